@@ -2,7 +2,7 @@
 //! [`DocumentSpace::Credential`], keyed by the account id followed by the credential id.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_directory::{Account, AccountId, Space};
+use posthouse_directory::{Account, AccountId, DocumentSpace};
 use ring::digest::{SHA256, digest};
 use uuid::Uuid;
 
@@ -35,7 +35,7 @@ pub(crate) mod fixed {
     /// The metadata and history of a local password.
     pub(crate) const PASSWORD: CredentialId = id(6);
     /// The highest fixed id. Random ids are greater.
-    pub(crate) const LAST: u128 = 255;
+    pub(crate) const MAX_FIXED: u128 = 255;
 }
 
 /// Returns the document key of a credential.
@@ -44,21 +44,21 @@ pub(crate) fn document_key(account: AccountId, id: CredentialId) -> Vec<u8> {
 }
 
 /// Extracts the credential id from a document key.
-pub(crate) fn id_of(key: &[u8]) -> Option<CredentialId> {
+pub(crate) fn credential_id(key: &[u8]) -> Option<CredentialId> {
     let id: [u8; 16] = key.get(16..)?.try_into().ok()?;
     Some(CredentialId(Uuid::from_bytes(id)))
 }
 
 /// Splits a document key into account id and credential id. Returns `None` for a credential with a
 /// fixed id.
-pub(crate) fn free(key: &[u8]) -> Option<(AccountId, CredentialId)> {
-    let id = id_of(key).filter(|id| id.0.as_u128() > fixed::LAST)?;
+pub(crate) fn parse_random_key(key: &[u8]) -> Option<(AccountId, CredentialId)> {
+    let id = credential_id(key).filter(|id| id.0.as_u128() > fixed::MAX_FIXED)?;
     let account: [u8; 16] = key.get(..16)?.try_into().ok()?;
     Some((AccountId(Uuid::from_bytes(account)), id))
 }
 
 /// Returns the change that stores a credential, or removes it if `value` is `None`.
-pub(crate) fn put<T: serde::Serialize>(
+pub(crate) fn put_credential<T: serde::Serialize>(
     account: AccountId,
     id: CredentialId,
     value: Option<&T>,
@@ -68,7 +68,7 @@ pub(crate) fn put<T: serde::Serialize>(
         None => None,
     };
     let key = document_key(account, id);
-    Some(posthouse_directory::Change::PutDocument { space: Space::Credential, key, value })
+    Some(posthouse_directory::Change::PutDocument { space: DocumentSpace::Credential, key, value })
 }
 
 /// Returns a hash that identifies the account's password verifier without revealing it. Everything
@@ -79,6 +79,6 @@ pub(crate) fn verifier_hash(account: &Account) -> Option<Vec<u8>> {
 }
 
 /// Returns [`verifier_hash`] in base64, for use in documents.
-pub(crate) fn verifier_of(account: &Account) -> Option<String> {
+pub(crate) fn verifier_hash_base64(account: &Account) -> Option<String> {
     verifier_hash(account).map(|hash| STANDARD.encode(hash))
 }

@@ -1,17 +1,17 @@
 //! Management of passwords and other credentials, for the web UI and the CLI.
 
+mod change_password;
+#[cfg(test)]
+mod change_password_tests;
 mod derived;
-#[cfg(test)]
-mod factor_tests;
 mod manage;
-mod new;
-mod renew;
-#[cfg(test)]
-mod renew_tests;
+mod new_password;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod totp_tests;
 
-pub(crate) use derived::complete;
-pub use new::NewPassword;
-pub use renew::Unchanged;
-pub(crate) use renew::judge as judge_new;
+pub use change_password::PasswordChangeError;
+pub(crate) use change_password::validate_new_password;
+pub(crate) use derived::backfill;
+pub use new_password::NewPassword;

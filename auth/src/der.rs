@@ -7,7 +7,7 @@ pub(crate) struct Element<'a> {
     pub(crate) tag: u8,
     pub(crate) content: &'a [u8],
     /// The complete encoding, including tag and length.
-    pub(crate) whole: &'a [u8],
+    pub(crate) encoded: &'a [u8],
 }
 
 pub(crate) const SEQUENCE: u8 = 0x30;
@@ -66,18 +66,18 @@ impl<'a> Reader<'a> {
             _ => return None,
         };
         let (content, after) = rest.split_at_checked(length)?;
-        let whole = self.0.get(..self.0.len() - after.len())?;
+        let encoded = self.0.get(..self.0.len() - after.len())?;
         self.0 = after;
-        Some(Element { tag, content, whole })
+        Some(Element { tag, content, encoded })
     }
 
     /// Returns whether the input consists entirely of valid elements, recursively, nested at most
     /// `depth` levels deep.
-    pub(crate) fn is_sound(mut self, depth: usize) -> bool {
+    pub(crate) fn is_well_formed(mut self, depth: usize) -> bool {
         while !self.0.is_empty() {
             let Some(element) = self.next() else { return false };
             let constructed = element.tag & 0x20 != 0;
-            let deeper = || Reader(element.content).is_sound(depth - 1);
+            let deeper = || Reader(element.content).is_well_formed(depth - 1);
             if constructed && (depth == 0 || !deeper()) {
                 return false;
             }
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn elements_never_reach_beyond_their_bytes() {
+    fn truncated_elements_are_rejected() {
         for bytes in [
             &b""[..],
             b"\x30",
@@ -138,8 +138,8 @@ mod tests {
     }
 
     #[test]
-    fn only_elements_of_some_depth_are_sound() {
-        for (bytes, depth, sound) in [
+    fn well_formedness_check_limits_depth() {
+        for (bytes, depth, well_formed) in [
             (&b""[..], 0, true),
             (b"\x02\x01\xff\x04\x02\x30\x09", 0, true),
             (b"\x30\x02\x05\x00", 0, false),
@@ -150,12 +150,17 @@ mod tests {
             (b"\x30\x03\x1f\x81\x00", 9, false),
             (b"\x05\x00\x05", 9, false),
         ] {
-            assert_eq!(Reader(bytes).is_sound(depth), sound, "{}", bytes.escape_ascii());
+            assert_eq!(
+                Reader(bytes).is_well_formed(depth),
+                well_formed,
+                "{}",
+                bytes.escape_ascii()
+            );
         }
     }
 
     #[test]
-    fn integers_of_32_bits() {
+    fn parses_32_bit_integers() {
         for (bytes, number) in [
             (&b"\x02\x01\x12"[..], Some(18)),
             (b"\x02\x01\xff", Some(-1)),

@@ -5,12 +5,12 @@
 mod cause;
 mod ticket;
 
-use cause::Cause;
+use cause::FailureCause;
 
 use crate::{
-    DirectoryRefusal, Reason, Service,
-    prove::keytab::{Entry, parse::etype_name},
-    reason::escaped,
+    AuthError, DirectoryAuthError, Service,
+    error::escaped,
+    verify::keytab::{KeytabEntry, parse::etype_name},
 };
 
 /// The diagnosis of a failed login, with suggested remedies.
@@ -23,8 +23,8 @@ pub(crate) struct Explanation {
 }
 
 impl Explanation {
-    fn add(&mut self, cause: Cause) {
-        let (sentence, remedy) = cause.words();
+    fn add(&mut self, cause: FailureCause) {
+        let (sentence, remedy) = cause.description_and_remedy();
         self.codes.push(cause.code());
         self.findings.push(sentence.to_owned());
         self.remedies.push(remedy.to_owned());
@@ -35,50 +35,56 @@ impl Explanation {
 #[cfg(test)]
 pub(crate) fn causes_markdown() -> String {
     let mut out = String::from("| code | what it means | what to do |\n| --- | --- | --- |\n");
-    for cause in Cause::ALL {
-        let (sentence, remedy) = cause.words();
+    for cause in FailureCause::ALL {
+        let (sentence, remedy) = cause.description_and_remedy();
         out += &format!("| `{}` | {sentence} | {remedy} |\n", cause.code());
     }
     out
 }
 
 /// The service, host and keytab against which a ticket is compared.
-pub(crate) struct Scene<'a> {
+pub(crate) struct ServiceContext<'a> {
     pub(crate) service: Service,
     pub(crate) host: &'a str,
-    pub(crate) keytab: &'a [Entry],
+    pub(crate) keytab: &'a [KeytabEntry],
 }
 
 /// Explains a failure from the error alone.
-pub(crate) fn reason(reason: &Reason) -> Explanation {
+pub(crate) fn reason(reason: &AuthError) -> Explanation {
     let mut explanation = Explanation::default();
-    explanation.add(Cause::of(reason));
-    if let Reason::Directory(DirectoryRefusal::NotLookedAt(text)) = reason {
+    explanation.add(FailureCause::from_error(reason));
+    if let AuthError::Directory(DirectoryAuthError::NotLookedAt(text)) = reason {
         explanation.findings.push(format!("It says: {text}."));
     }
     explanation
 }
 
 /// Explains a failure from the error and the ticket's cleartext fields.
-pub(crate) fn ticket(reason: &Reason, ap_req: Option<&[u8]>, scene: &Scene<'_>) -> Explanation {
+pub(crate) fn ticket(
+    reason: &AuthError,
+    ap_req: Option<&[u8]>,
+    service_ctx: &ServiceContext<'_>,
+) -> Explanation {
     let mut explanation = Explanation::default();
-    let Some(seen) = ap_req.and_then(ticket::parse) else {
-        explanation.add(Cause::of(reason));
+    let Some(info) = ap_req.and_then(ticket::parse) else {
+        explanation.add(FailureCause::from_error(reason));
         return explanation;
     };
     explanation.add(match reason {
-        Reason::WrongService(_) => other_service(&seen, scene),
-        Reason::NoKey(_) | Reason::Kerberos(_) => no_key(&seen, scene, reason),
-        _ => Cause::of(reason),
-    });
-    explanation.findings.push(seen.to_string());
-    match reason {
-        Reason::NoKey(text) | Reason::Kerberos(text) => {
-            explanation.findings.push(format!("The Kerberos library says: {}.", escaped(text)));
-            explanation.findings.push(keytab_in_words(&seen, scene));
+        AuthError::WrongService(_) => diagnose_wrong_service(&info, service_ctx),
+        AuthError::NoKey(_) | AuthError::Kerberos(_) => {
+            diagnose_missing_key(&info, service_ctx, reason)
         }
-        Reason::WrongService(_) => {
-            let (service, host) = (scene.service.kerberos_name(), scene.host);
+        _ => FailureCause::from_error(reason),
+    });
+    explanation.findings.push(info.to_string());
+    match reason {
+        AuthError::NoKey(text) | AuthError::Kerberos(text) => {
+            explanation.findings.push(format!("The Kerberos library says: {}.", escaped(text)));
+            explanation.findings.push(describe_keytab(&info, service_ctx));
+        }
+        AuthError::WrongService(_) => {
+            let (service, host) = (service_ctx.service.kerberos_name(), service_ctx.host);
             explanation.findings.push(format!("This service is {service}/{host}."));
         }
         _ => {}
@@ -86,58 +92,71 @@ pub(crate) fn ticket(reason: &Reason, ap_req: Option<&[u8]>, scene: &Scene<'_>) 
     explanation
 }
 
-fn other_service(seen: &ticket::Seen, scene: &Scene<'_>) -> Cause {
-    let ours = scene.service.accepted_names();
-    let service = seen.service.first().map_or("", String::as_str);
+fn diagnose_wrong_service(
+    info: &ticket::TicketInfo,
+    service_ctx: &ServiceContext<'_>,
+) -> FailureCause {
+    let ours = service_ctx.service.accepted_names();
+    let service = info.service.first().map_or("", String::as_str);
     if ours.iter().any(|name| name.eq_ignore_ascii_case(service)) {
-        Cause::OtherHost
+        FailureCause::OtherHost
     } else {
-        Cause::OtherService
+        FailureCause::OtherService
     }
 }
 
 /// Finds the mismatch between ticket and keytab by comparing realm, name, key version and
 /// encryption type.
-fn no_key(seen: &ticket::Seen, scene: &Scene<'_>, reason: &Reason) -> Cause {
-    if seen.is_weak() {
-        return Cause::WeakEncryption;
+fn diagnose_missing_key(
+    info: &ticket::TicketInfo,
+    service_ctx: &ServiceContext<'_>,
+    reason: &AuthError,
+) -> FailureCause {
+    if info.is_weak() {
+        return FailureCause::WeakEncryption;
     }
-    let realm: Vec<_> = scene.keytab.iter().filter(|entry| entry.realm == seen.realm).collect();
+    let realm: Vec<_> =
+        service_ctx.keytab.iter().filter(|entry| entry.realm == info.realm).collect();
     if realm.is_empty() {
-        let alike = |entry: &Entry| entry.realm.eq_ignore_ascii_case(&seen.realm);
-        return match scene.keytab.iter().any(alike) {
-            true => Cause::RealmLetters,
-            false => Cause::OtherRealm,
+        let alike = |entry: &KeytabEntry| entry.realm.eq_ignore_ascii_case(&info.realm);
+        return match service_ctx.keytab.iter().any(alike) {
+            true => FailureCause::RealmLetters,
+            false => FailureCause::OtherRealm,
         };
     }
-    let named: Vec<_> = realm.iter().filter(|entry| seen.is_named_by(entry)).collect();
+    let named: Vec<_> = realm.iter().filter(|entry| info.matches_principal(entry)).collect();
     let Some(newest) = named.iter().map(|entry| entry.kvno).max() else {
-        return Cause::NameNotInKeytab;
+        return FailureCause::NameNotInKeytab;
     };
-    let version = |entry: &Entry| seen.kvno.is_none_or(|kvno| kvno == entry.kvno);
+    let version = |entry: &KeytabEntry| info.kvno.is_none_or(|kvno| kvno == entry.kvno);
     if !named.iter().any(|entry| version(entry)) {
-        return if seen.kvno < Some(newest) { Cause::OldTicket } else { Cause::OldKeytab };
+        return if info.kvno < Some(newest) {
+            FailureCause::OldTicket
+        } else {
+            FailureCause::OldKeytab
+        };
     }
-    if !named.iter().any(|entry| version(entry) && i64::from(entry.etype) == seen.etype) {
-        return Cause::EncryptionType;
+    if !named.iter().any(|entry| version(entry) && i64::from(entry.etype) == info.etype) {
+        return FailureCause::EncryptionType;
     }
     match reason {
-        Reason::NoKey(_) => Cause::KeyDoesNotFit,
-        _ => Cause::Other,
+        AuthError::NoKey(_) => FailureCause::KeyDoesNotFit,
+        _ => FailureCause::Other,
     }
 }
 
 /// The maximum number of keytab entries listed in an explanation.
-const MAX_LISTED: usize = 12;
+const MAX_LISTED_ENTRIES: usize = 12;
 
-fn keytab_in_words(seen: &ticket::Seen, scene: &Scene<'_>) -> String {
-    let named: Vec<_> = scene.keytab.iter().filter(|entry| seen.is_named_by(entry)).collect();
-    let shown = if named.is_empty() { scene.keytab.iter().collect() } else { named };
-    let words: Vec<_> = shown.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+fn describe_keytab(info: &ticket::TicketInfo, service_ctx: &ServiceContext<'_>) -> String {
+    let named: Vec<_> =
+        service_ctx.keytab.iter().filter(|entry| info.matches_principal(entry)).collect();
+    let shown = if named.is_empty() { service_ctx.keytab.iter().collect() } else { named };
+    let words: Vec<_> = shown.iter().take(MAX_LISTED_ENTRIES).map(ToString::to_string).collect();
     format!("The keytab has: {}.", words.join("; "))
 }
 
-impl std::fmt::Display for ticket::Seen {
+impl std::fmt::Display for ticket::TicketInfo {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let name = escaped(&format!("{}@{}", self.service.join("/"), self.realm));
         write!(f, "The ticket is for {name}")?;

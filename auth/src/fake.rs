@@ -13,24 +13,24 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, ChangeRefusal, DomainId, Kind,
-    Origin as AccountOrigin, PasswordVerifier, Rights, SETTINGS, Sid, SourceId, SourceSpec, Space,
-    State, Update, User, fresh_id, key,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, ChangeError,
+    ChangeRefusedError, DirectoryUpdate, DocumentSpace, DomainId, PasswordVerifier, Rights,
+    SETTINGS, Sid, SourceId, SourceSpec, User, key, new_id,
 };
 use tokio::sync::broadcast;
 
 use crate::{
-    AuthOptions, Authenticator, Origin, Service, inner::Tuning, people::People,
-    prove::password::Cost,
+    AuthOptions, Authenticator, LoginOrigin, Service, directory_access::DirectoryAccess,
+    shared::AuthTuning, verify::password::Argon2Cost,
 };
 
 type Ephemerals = HashMap<(String, Vec<u8>), (Arc<Vec<u8>>, Timestamp)>;
 
 /// Document texts by space and key.
-type Documents = BTreeMap<(Space, Vec<u8>), Arc<str>>;
+type Documents = BTreeMap<(DocumentSpace, Vec<u8>), Arc<str>>;
 
 /// An in-memory directory. Its fields are public so that each test can set up the state it needs.
-pub(crate) struct Fake {
+pub(crate) struct MemoryDirectory {
     pub(crate) accounts: Mutex<Vec<Arc<Account>>>,
     pub(crate) settings: Mutex<HashMap<&'static str, u64>>,
     pub(crate) texts: Mutex<HashMap<&'static str, String>>,
@@ -52,10 +52,10 @@ pub(crate) struct Fake {
     pub(crate) disk_full: AtomicBool,
     /// Whether this is the only node.
     pub(crate) alone: AtomicBool,
-    updates: broadcast::Sender<Update>,
+    updates: broadcast::Sender<DirectoryUpdate>,
 }
 
-impl Fake {
+impl MemoryDirectory {
     pub(crate) fn new() -> Arc<Self> {
         let settings = HashMap::from([
             (key::LOCKOUT_ACCOUNT, 10),
@@ -94,12 +94,12 @@ impl Fake {
         accounts.retain(|old| old.id != account.id);
         let id = account.id;
         accounts.push(Arc::new(account));
-        let _ = self.updates.send(Update::Account(id));
+        let _ = self.updates.send(DirectoryUpdate::Account(id));
     }
 
     pub(crate) fn remove(&self, id: AccountId) {
         self.accounts.lock().retain(|account| account.id != id);
-        let _ = self.updates.send(Update::Account(id));
+        let _ = self.updates.send(DirectoryUpdate::Account(id));
     }
 
     pub(crate) fn set(&self, key: &'static str, value: u64) {
@@ -115,9 +115,9 @@ impl Fake {
     }
 
     /// Returns whether a change requires a key to be new that already exists.
-    fn is_taken(&self, change: &Change) -> bool {
+    fn has_conflict(&self, change: &Change) -> bool {
         match change {
-            Change::All(changes) => changes.iter().any(|change| self.is_taken(change)),
+            Change::All(changes) => changes.iter().any(|change| self.has_conflict(change)),
             Change::PutEphemeral { space, key, only_new: true, .. } => {
                 self.ephemeral(space, key).is_some()
             }
@@ -141,7 +141,7 @@ impl Fake {
             }
             Change::PutSecret { name, ciphertext } => {
                 self.secrets.lock().insert(name, Arc::new(ciphertext));
-                let _ = self.updates.send(Update::Configuration);
+                let _ = self.updates.send(DirectoryUpdate::Configuration);
             }
             Change::PutDocument { space, key, value } => {
                 let mut documents = self.documents.lock();
@@ -149,12 +149,12 @@ impl Fake {
                     Some(value) => documents.insert((space, key), value.into()),
                     None => documents.remove(&(space, key)),
                 };
-                let _ = self.updates.send(Update::Document(space));
+                let _ = self.updates.send(DirectoryUpdate::Document(space));
             }
             Change::SetPassword { account, verifier } => {
                 let found = self.account(account);
                 let mut account = found.map(|found| (*found).clone()).expect("an account");
-                if let Kind::User(user) = &mut account.kind {
+                if let AccountKind::User(user) = &mut account.kind {
                     user.password = Some(verifier);
                 }
                 self.put(account);
@@ -164,21 +164,21 @@ impl Fake {
                 let spec = SETTINGS.iter().find(|spec| spec.name == setting.name).expect("one");
                 let text = setting.value.map(|json| serde_json::from_str(&json).expect("a text"));
                 self.texts.lock().insert(spec.name, text.unwrap_or_default());
-                let _ = self.updates.send(Update::Configuration);
+                let _ = self.updates.send(DirectoryUpdate::Configuration);
             }
             other => panic!("not faked: {other:?}"),
         }
     }
 }
 
-impl People for Fake {
+impl DirectoryAccess for MemoryDirectory {
     fn login(&self, name: &str) -> Option<Arc<Account>> {
         let name = name.to_lowercase();
-        let fits = |account: &&Arc<Account>| {
+        let matches_name = |account: &&Arc<Account>| {
             account.name == name
                 || account.user().is_some_and(|user| user.login_names.contains(&name))
         };
-        self.accounts.lock().iter().find(fits).cloned()
+        self.accounts.lock().iter().find(matches_name).cloned()
     }
 
     fn principal(&self, principal: &str) -> Option<Arc<Account>> {
@@ -207,11 +207,11 @@ impl People for Fake {
         Box::new(accounts.map(|a| (*a).clone()).filter(|account| account.user().is_some()))
     }
 
-    fn without_names(&self, list: &str) -> String {
+    fn expand_network_groups(&self, list: &str) -> String {
         let plain = list.split(',').map(str::trim).map(|part| match part.strip_prefix('@') {
             None => part.to_owned(),
             Some(name) => {
-                let group = self.document(Space::Networks, name.as_bytes());
+                let group = self.document(DocumentSpace::Networks, name.as_bytes());
                 group.map(|list| list.to_string()).unwrap_or_default()
             }
         });
@@ -219,11 +219,11 @@ impl People for Fake {
     }
 
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
-        let is_called = |account: &Arc<Account>| account.name == format!("{name}@{host}");
-        self.accounts.lock().iter().find(|account| is_called(account)).cloned()
+        let has_name = |account: &Arc<Account>| account.name == format!("{name}@{host}");
+        self.accounts.lock().iter().find(|account| has_name(account)).cloned()
     }
 
-    fn canonical(&self, name: &str) -> String {
+    fn canonical_name(&self, name: &str) -> String {
         name.to_lowercase()
     }
 
@@ -264,11 +264,11 @@ impl People for Fake {
         of.map(|((_, key), (value, _))| (key.clone(), value.clone())).collect()
     }
 
-    fn document(&self, space: Space, key: &[u8]) -> Option<Arc<str>> {
+    fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
         self.documents.lock().get(&(space, key.to_vec())).cloned()
     }
 
-    fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
+    fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
         let documents = self.documents.lock();
         let of = documents.iter().filter(|((s, key), _)| *s == space && key.starts_with(prefix));
         of.map(|((_, key), text)| (key.clone(), text.clone())).collect()
@@ -287,7 +287,7 @@ impl People for Fake {
         self.delegates.lock().get(&mailbox).cloned().unwrap_or_default()
     }
 
-    fn keeps_documents(&self) -> bool {
+    fn supports_documents(&self) -> bool {
         true
     }
 
@@ -297,41 +297,43 @@ impl People for Fake {
             return Box::pin(std::future::pending());
         }
         if self.down.load(SeqCst) {
-            return Box::pin(async { Err(ChangeError::NoMajority(String::new())) });
+            return Box::pin(async { Err(ChangeError::NoQuorum(String::new())) });
         }
         if self.disk_full.load(SeqCst) {
             return Box::pin(async { Err(ChangeError::DiskFull) });
         }
-        if self.is_taken(&change) {
-            return Box::pin(async { Err(ChangeRefusal::Exists.into()) });
+        if self.has_conflict(&change) {
+            return Box::pin(async { Err(ChangeRefusedError::Exists.into()) });
         }
         self.apply(change);
         Box::pin(async { Ok(()) })
     }
 
-    fn can_change(&self) -> bool {
+    fn is_writable(&self) -> bool {
         !self.down.load(SeqCst)
     }
 
-    fn is_alone(&self) -> bool {
+    fn is_single_node(&self) -> bool {
         self.alone.load(SeqCst)
     }
 
-    fn updates(&self) -> broadcast::Receiver<Update> {
+    fn updates(&self) -> broadcast::Receiver<DirectoryUpdate> {
         self.updates.subscribe()
     }
 }
 
 /// Returns an authenticator over `fake` with cheap Argon2id parameters, and the guard of its
 /// temporary directory.
-pub(crate) async fn authenticator(fake: Arc<Fake>) -> (Authenticator, tempfile::TempDir) {
-    tuned(fake, 64, Duration::from_millis(1)).await
+pub(crate) async fn authenticator(
+    fake: Arc<MemoryDirectory>,
+) -> (Authenticator, tempfile::TempDir) {
+    tuned_authenticator(fake, 64, Duration::from_millis(1)).await
 }
 
 /// Works like [`authenticator`] for a second node that has joined and received the vault key of
 /// `first`.
-pub(crate) async fn joined(
-    fake: Arc<Fake>,
+pub(crate) async fn joined_authenticator(
+    fake: Arc<MemoryDirectory>,
     first: &Authenticator,
 ) -> (Authenticator, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
@@ -340,24 +342,24 @@ pub(crate) async fn joined(
 }
 
 /// Returns an authenticator with the given Argon2id memory cost and minimum failure delay.
-pub(crate) async fn tuned(
-    fake: Arc<Fake>,
+pub(crate) async fn tuned_authenticator(
+    fake: Arc<MemoryDirectory>,
     memory_kib: u32,
-    floor: Duration,
+    min_failure_delay: Duration,
 ) -> (Authenticator, tempfile::TempDir) {
-    open(fake, tempfile::tempdir().unwrap(), memory_kib, floor).await
+    open(fake, tempfile::tempdir().unwrap(), memory_kib, min_failure_delay).await
 }
 
 async fn open(
-    fake: Arc<Fake>,
+    fake: Arc<MemoryDirectory>,
     folder: tempfile::TempDir,
     memory_kib: u32,
-    floor: Duration,
+    min_failure_delay: Duration,
 ) -> (Authenticator, tempfile::TempDir) {
     let options =
         AuthOptions { folder: folder.path().to_owned(), host: "mail.example.test".to_owned() };
-    let tuning = Tuning { cost: Cost { memory_kib, passes: 1 }, floor };
-    (Authenticator::over(fake, options, tuning).await.unwrap(), folder)
+    let tuning = AuthTuning { cost: Argon2Cost { memory_kib, passes: 1 }, min_failure_delay };
+    (Authenticator::with_directory(fake, options, tuning).await.unwrap(), folder)
 }
 
 /// Returns the SID `S-1-5-21-<rid>` in binary format.
@@ -371,16 +373,16 @@ pub(crate) fn sid(rid: u8) -> Sid {
 
 pub(crate) fn user(name: &str, password: Option<PasswordVerifier>) -> Account {
     Account {
-        id: AccountId(fresh_id()),
-        domain: DomainId(fresh_id()),
+        id: AccountId(new_id()),
+        domain: DomainId(new_id()),
         name: name.to_owned(),
         display_name: String::new(),
         addresses: Vec::new(),
         origin: AccountOrigin::Local,
-        state: State::Enabled,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
-        kind: Kind::User(User { password, ..User::default() }),
+        kind: AccountKind::User(User { password, ..User::default() }),
         created: Timestamp(0),
         changed: Timestamp(0),
     }
@@ -391,14 +393,14 @@ pub(crate) fn mapped(name: &str, source: SourceId, principal: &str) -> Account {
     let mut account = user(name, None);
     account.origin =
         AccountOrigin::Mapped { source, key: name.as_bytes().to_vec(), dn: format!("CN={name}") };
-    if let Kind::User(user) = &mut account.kind {
+    if let AccountKind::User(user) = &mut account.kind {
         user.principals.push(principal.to_owned());
     }
     account
 }
 
-pub(crate) fn origin(service: Service, tls: bool) -> Origin {
+pub(crate) fn origin(service: Service, tls: bool) -> LoginOrigin {
     let address = IpAddr::from([192, 0, 2, 1]);
-    let origin = Origin::new(service, address);
-    if tls { origin.under_tls(crate::TlsFacts::default()) } else { origin }
+    let origin = LoginOrigin::new(service, address);
+    if tls { origin.with_tls(crate::TlsSessionInfo::default()) } else { origin }
 }

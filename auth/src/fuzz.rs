@@ -3,13 +3,13 @@
 use posthouse_cluster::Timestamp;
 
 use crate::{
-    Reason, Service,
-    explain::{self, Scene},
-    prove::{
-        kerberos::token::{TicketHead, Token},
+    AuthError, Service,
+    explain::{self, ServiceContext},
+    verify::{
+        kerberos::token::{GssToken, TicketHeader},
         keytab::Keytab,
-        ntlm::{Issued, Rules, TargetNames},
-        spnego::{Answer, Init},
+        ntlm::{NtlmPolicy, PendingChallenge, TargetNames},
+        spnego::{NegTokenInit, NegTokenResp},
     },
 };
 
@@ -17,7 +17,7 @@ use crate::{
 /// cleartext fields and explains them. Checks that no slice extends beyond the token and that the
 /// explanation has no control characters.
 pub fn token(data: &[u8]) {
-    if let Some(ap_req) = Token::parse(data).ap_req() {
+    if let Some(ap_req) = GssToken::parse(data).ap_req() {
         assert!(data.as_ptr_range().contains(&ap_req.as_ptr()) || ap_req.is_empty());
         ticket(ap_req);
     }
@@ -27,13 +27,14 @@ pub fn token(data: &[u8]) {
 }
 
 fn ticket(ap_req: &[u8]) {
-    let Some(head) = TicketHead::parse(ap_req) else { return };
+    let Some(head) = TicketHeader::parse(ap_req) else { return };
     assert!(head.principal().len() <= ap_req.len());
     let keytab = Keytab::parse(KEYTAB).map(|keytab| keytab.entries).unwrap_or_default();
-    let scene = Scene { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
-    for reason in [Reason::NoKey(String::new()), Reason::WrongService(head.principal())] {
-        let told = explain::ticket(&reason, Some(ap_req), &scene);
-        for sentence in told.findings.iter().chain(&told.remedies) {
+    let service_ctx =
+        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
+    for reason in [AuthError::NoKey(String::new()), AuthError::WrongService(head.principal())] {
+        let explanation = explain::ticket(&reason, Some(ap_req), &service_ctx);
+        for sentence in explanation.findings.iter().chain(&explanation.remedies) {
             assert!(!sentence.contains(char::is_control), "{sentence:?}");
         }
     }
@@ -64,17 +65,17 @@ pub const NTLM_NEGOTIATE: &[u8] =
 /// Treats arbitrary bytes as NTLM messages, with or without SPNEGO. Checks that authentication
 /// never succeeds without the password.
 pub fn ntlm(data: &[u8]) {
-    let inside = Init::parse(data).and_then(|init| init.token);
-    let inside = inside.or_else(|| Answer::parse(data).and_then(|answer| answer.token));
+    let inside = NegTokenInit::parse(data).and_then(|init| init.token);
+    let inside = inside.or_else(|| NegTokenResp::parse(data).and_then(|answer| answer.token));
     for message in [Some(data), inside].into_iter().flatten() {
-        let names = TargetNames::alone("mail.example.test");
-        let issue = |negotiate| Issued::new(negotiate, &names, [7; 8], Timestamp(0));
+        let names = TargetNames::standalone("mail.example.test");
+        let issue = |negotiate| PendingChallenge::new(negotiate, &names, [7; 8], Timestamp(0));
         if let Ok(issued) = issue(message) {
             assert!(issued.message().len() < 1024);
         }
         let Ok(issued) = issue(NTLM_NEGOTIATE) else { panic!("a good NEGOTIATE is refused") };
-        let rules = Rules::lenient();
-        if let Ok(answer) = issued.answer(message, &rules, Timestamp(0)) {
+        let rules = NtlmPolicy::lenient();
+        if let Ok(answer) = issued.parse_authenticate(message, &rules, Timestamp(0)) {
             assert!(answer.verify(&[9; 16]).is_none());
         }
     }

@@ -5,19 +5,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     CredentialId, Mechanism,
+    context::AuthContext,
     credential::{fixed, verifier_hash},
-    ground::Ground,
 };
 
 /// A counter that is incremented to end all sessions of an account. Sessions from a different epoch
 /// are invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Epoch {
+pub struct SessionEpoch {
     pub(crate) epoch: u64,
 }
 
-impl Epoch {
+impl SessionEpoch {
     pub(crate) fn next(self) -> Self {
         Self { epoch: self.epoch.wrapping_add(1) }
     }
@@ -26,7 +26,7 @@ impl Epoch {
 /// The state at login that must remain valid for a session to continue. It is also stored as part
 /// of a web session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Grant {
+pub(crate) struct SessionGrant {
     pub(crate) account: AccountId,
     pub(crate) mechanism: Mechanism,
     /// The hash of the local password verifier at login. Changing a compromised password thereby
@@ -41,17 +41,17 @@ pub(crate) struct Grant {
     /// The proxy user's own grant, in a proxy session. The session ends when either grant becomes
     /// invalid.
     #[serde(default)]
-    pub(crate) acting: Option<Box<Grant>>,
+    pub(crate) acting: Option<Box<SessionGrant>>,
 }
 
-impl Grant {
+impl SessionGrant {
     pub(crate) fn new(
-        ground: &Ground,
+        ctx: &AuthContext,
         account: &Account,
         mechanism: Mechanism,
         credential: Option<CredentialId>,
     ) -> Self {
-        let epoch: Epoch = ground.credential(account.id, fixed::SESSIONS).unwrap_or_default();
+        let epoch: SessionEpoch = ctx.credential(account.id, fixed::SESSIONS).unwrap_or_default();
         let password = verifier_hash(account);
         Self {
             account: account.id,

@@ -3,9 +3,11 @@
 use std::{net::IpAddr, path::PathBuf, sync::Arc};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, Rights, State};
+use posthouse_directory::{Account, AccountState, Rights};
 
-use crate::{ClientChain, CredentialId, Mechanism, Reason, Service, TlsFacts, grant::Grant};
+use crate::{
+    AuthError, ClientChain, CredentialId, Mechanism, Service, TlsSessionInfo, grant::SessionGrant,
+};
 
 /// The configuration of an authenticator.
 #[derive(Clone, Debug)]
@@ -21,7 +23,7 @@ pub struct AuthOptions {
 /// The service and connection on which a login arrives.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Origin {
+pub struct LoginOrigin {
     pub service: Service,
     /// The client's address.
     pub address: IpAddr,
@@ -39,7 +41,7 @@ pub struct Origin {
     pub certificate: Option<ClientChain>,
 }
 
-impl Origin {
+impl LoginOrigin {
     /// Creates the origin of a plaintext connection.
     pub fn new(service: Service, address: IpAddr) -> Self {
         let (channel_binding, exporter, certificate) = (None, None, None);
@@ -47,21 +49,25 @@ impl Origin {
     }
 
     /// Sets the local address that the client connected to.
-    pub fn to(self, local: Option<IpAddr>) -> Self {
+    pub fn with_local_address(self, local: Option<IpAddr>) -> Self {
         Self { local: local.map(|local| local.to_canonical()), ..self }
     }
 
     /// Marks the connection as using TLS.
-    pub fn under_tls(self, facts: TlsFacts) -> Self {
-        let TlsFacts { end_point, exporter, certificate } = facts;
+    pub fn with_tls(self, tls_info: TlsSessionInfo) -> Self {
+        let TlsSessionInfo { end_point, exporter, certificate } = tls_info;
         Self { tls: true, channel_binding: end_point, exporter, certificate, ..self }
     }
 
     /// Creates the origin of a connection, which uses TLS if `tls` is given.
-    pub fn over(service: Service, address: IpAddr, tls: Option<&TlsFacts>) -> Self {
+    pub fn from_connection(
+        service: Service,
+        address: IpAddr,
+        tls: Option<&TlsSessionInfo>,
+    ) -> Self {
         let origin = Self::new(service, address);
         match tls {
-            Some(facts) => origin.under_tls(facts.clone()),
+            Some(tls_info) => origin.with_tls(tls_info.clone()),
             None => origin,
         }
     }
@@ -77,9 +83,9 @@ pub struct Identity {
     pub rights: Rights,
     /// The user who authenticated, in a proxy or delegate session. `account` is then the owner of
     /// the mailbox.
-    pub acting: Option<Arc<Account>>,
+    pub proxy_user: Option<Arc<Account>>,
     /// The state that must remain valid for the session to continue.
-    pub(crate) grant: Grant,
+    pub(crate) grant: SessionGrant,
 }
 
 impl Identity {
@@ -91,17 +97,19 @@ impl Identity {
 
 /// Checks that another user may act as this account. A shared mailbox qualifies even though it
 /// cannot log in.
-pub(crate) fn openable(account: &Account, now: Timestamp) -> Result<(), Reason> {
-    let is_shared = account.state != State::Enabled && account.state.is_in_use();
-    if is_shared && account.user().is_some() { Ok(()) } else { usable(account, now) }
+pub(crate) fn check_proxy_target(account: &Account, now: Timestamp) -> Result<(), AuthError> {
+    let is_shared = account.state != AccountState::Enabled && account.state.is_in_use();
+    if is_shared && account.user().is_some() { Ok(()) } else { check_usable(account, now) }
 }
 
 /// Checks that an account may log in or stay logged in.
-pub(crate) fn usable(account: &Account, now: Timestamp) -> Result<(), Reason> {
-    let Some(user) = account.user() else { return Err(Reason::UnknownUser) };
+pub(crate) fn check_usable(account: &Account, now: Timestamp) -> Result<(), AuthError> {
+    let Some(user) = account.user() else { return Err(AuthError::UnknownUser) };
     match &account.state {
-        State::Disabled(cause) => Err(Reason::Disabled(cause.clone())),
-        State::Enabled if user.expires.is_some_and(|at| at <= now) => Err(Reason::Expired),
-        State::Enabled => Ok(()),
+        AccountState::Disabled(cause) => Err(AuthError::Disabled(cause.clone())),
+        AccountState::Enabled if user.expires.is_some_and(|at| at <= now) => {
+            Err(AuthError::Expired)
+        }
+        AccountState::Enabled => Ok(()),
     }
 }

@@ -47,8 +47,8 @@ impl KdcRequest {
         if bytes.len() > MAX_KDC_MESSAGE + 1024 {
             return Err(KdcProxyError::Length);
         }
-        let mut outside = Reader(bytes);
-        let mut fields = outside.expect(SEQUENCE).ok_or(KdcProxyError::Malformed)?;
+        let mut outer = Reader(bytes);
+        let mut fields = outer.expect(SEQUENCE).ok_or(KdcProxyError::Malformed)?;
         let message = fields.field(0).and_then(|field| field.only(OCTET_STRING));
         let message = message.ok_or(KdcProxyError::Malformed)?.to_vec();
         let realm = match fields.field(1) {
@@ -57,10 +57,10 @@ impl KdcRequest {
         };
         // The DC locator hint is ignored, because the domain controllers are already known.
         let _ = fields.field(2);
-        if !fields.0.is_empty() || !outside.0.is_empty() {
+        if !fields.0.is_empty() || !outer.0.is_empty() {
             return Err(KdcProxyError::Malformed);
         }
-        let service = kind(&message)?;
+        let service = classify(&message)?;
         Ok(Self { message, realm, service })
     }
 
@@ -88,17 +88,17 @@ fn realm(field: der::Reader<'_>) -> Option<String> {
 
 /// Classifies a message as an AS-REQ (RFC 4120 §5.4.1) or TGS-REQ by its tag, or as a password
 /// change by its version number (RFC 3244 §2).
-fn kind(message: &[u8]) -> Result<KdcService, KdcProxyError> {
-    let (length, inside) = message.split_first_chunk::<4>().ok_or(KdcProxyError::Length)?;
-    if inside.len() != u32::from_be_bytes(*length) as usize || inside.len() > MAX_KDC_MESSAGE {
+fn classify(message: &[u8]) -> Result<KdcService, KdcProxyError> {
+    let (length, payload) = message.split_first_chunk::<4>().ok_or(KdcProxyError::Length)?;
+    if payload.len() != u32::from_be_bytes(*length) as usize || payload.len() > MAX_KDC_MESSAGE {
         return Err(KdcProxyError::Length);
     }
     const AS_REQ: u8 = der::application(10);
     const TGS_REQ: u8 = der::application(12);
-    match inside {
+    match payload {
         [AS_REQ | TGS_REQ, ..] => Ok(KdcService::Kerberos),
         [a, b, 0x00, 0x01, ..] | [a, b, 0xff, 0x80, ..]
-            if usize::from(u16::from_be_bytes([*a, *b])) == inside.len() =>
+            if usize::from(u16::from_be_bytes([*a, *b])) == payload.len() =>
         {
             Ok(KdcService::ChangePassword)
         }
@@ -110,13 +110,13 @@ fn kind(message: &[u8]) -> Result<KdcService, KdcProxyError> {
 mod tests {
     use super::*;
 
-    fn framed(inside: &[u8]) -> Vec<u8> {
-        [&(inside.len() as u32).to_be_bytes()[..], inside].concat()
+    fn framed(payload: &[u8]) -> Vec<u8> {
+        [&(payload.len() as u32).to_be_bytes()[..], payload].concat()
     }
 
-    fn request(inside: &[u8], realm: Option<&str>) -> Vec<u8> {
+    fn request(payload: &[u8], realm: Option<&str>) -> Vec<u8> {
         let request = KdcRequest {
-            message: framed(inside),
+            message: framed(payload),
             realm: realm.map(Into::into),
             service: KdcService::Kerberos,
         };
@@ -124,26 +124,26 @@ mod tests {
     }
 
     #[test]
-    fn requests_for_tickets_and_changes_of_passwords_are_told_apart() {
-        for (inside, service) in [
+    fn ticket_requests_and_password_changes_are_distinguished() {
+        for (payload, service) in [
             (&b"\x6a\x03\x02\x01\x05"[..], KdcService::Kerberos),
             (b"\x6c\x03\x02\x01\x05", KdcService::Kerberos),
             (b"\0\x08\0\x01\0\0\x01\x02", KdcService::ChangePassword),
             (b"\0\x08\xff\x80\0\0\x01\x02", KdcService::ChangePassword),
         ] {
-            let read = KdcRequest::decode(&request(inside, Some("AD.EXAMPLE.TEST"))).unwrap();
-            assert_eq!(read.service, service, "{}", inside.escape_ascii());
-            assert_eq!(read.message, framed(inside));
+            let read = KdcRequest::decode(&request(payload, Some("AD.EXAMPLE.TEST"))).unwrap();
+            assert_eq!(read.service, service, "{}", payload.escape_ascii());
+            assert_eq!(read.message, framed(payload));
             assert_eq!(read.realm.as_deref(), Some("AD.EXAMPLE.TEST"));
         }
     }
 
     #[test]
-    fn everything_else_is_refused_with_the_reason() {
+    fn other_messages_are_rejected_with_specific_error() {
         let good = request(b"\x6a\x03\x02\x01\x05", None);
         let trailing = [&good[..], b"\0"].concat();
         let short = element(SEQUENCE, &element(context(0), &element(OCTET_STRING, b"\0\0\0\x09x")));
-        for (bytes, why) in [
+        for (bytes, expected) in [
             (&b""[..], KdcProxyError::Malformed),
             (b"\x30\x80", KdcProxyError::Malformed),
             (&trailing, KdcProxyError::Malformed),
@@ -156,7 +156,7 @@ mod tests {
             (&request(b"\0\x09\0\x01\0\0\x01\x02", None), KdcProxyError::Kind),
             (&vec![0x30; MAX_KDC_MESSAGE + 2048], KdcProxyError::Length),
         ] {
-            assert_eq!(KdcRequest::decode(bytes), Err(why), "{}", bytes.escape_ascii());
+            assert_eq!(KdcRequest::decode(bytes), Err(expected), "{}", bytes.escape_ascii());
         }
     }
 }

@@ -8,87 +8,90 @@
 #![deny(unsafe_code)]
 
 mod authenticator;
-mod bare_name;
+mod connection_limiter;
+mod context;
 mod credential;
 mod credentials;
-mod decide;
+mod default_domain;
 mod der;
+mod directory_access;
+mod error;
 mod explain;
 #[cfg(test)]
 mod fake;
 #[cfg(test)]
-mod fake_directory;
+mod fake_ldap;
 #[doc(hidden)]
 pub mod fuzz;
-mod gate;
-mod generated;
 mod grant;
-mod ground;
-mod hourly;
+mod hourly_throttle;
 mod identity;
-mod inner;
 mod kdc_proxy;
+#[cfg(test)]
+mod layering;
 mod machine;
 mod mechanism;
 pub mod membership;
-mod people;
+mod password_generator;
+mod password_policy;
+mod policy;
 mod pool;
-mod prove;
-mod reason;
-mod remember;
-#[cfg(test)]
-mod rooms;
 mod sasl;
-mod strength;
+mod shared;
+mod state;
 mod tls;
 mod vault;
+mod verify;
 
 pub use authenticator::Authenticator;
-pub use credential::CredentialId;
-pub use credentials::{NewPassword, Unchanged};
-pub use decide::{
-    access::{AccessRule, Network},
-    acting::ProxyGrant,
-    leavers::{Ended, Standing},
+pub use connection_limiter::{
+    ConnectionLimitError, ConnectionLimiter, ConnectionPermit, client_network,
 };
+pub use credential::CredentialId;
+pub use credentials::{NewPassword, PasswordChangeError};
 pub use der::element as der_element;
-pub use gate::{Gate, Pass, Refused, network};
-pub use generated::generate_password;
-pub use identity::{AuthOptions, Identity, Origin};
+pub use error::AuthError;
+pub use identity::{AuthOptions, Identity, LoginOrigin};
 pub use kdc_proxy::{KdcProxyError, KdcRequest, KdcService, MAX_KDC_MESSAGE, encode_kdc_reply};
 pub use mechanism::{MECHANISMS, Mechanism, MechanismSpec, Service, mechanisms_markdown};
-pub use prove::{
-    app_password::{APP_PASSWORD_SERVICES, AppPassword, LastUse},
-    certificates::{RegisteredCertificate, Registrar, TrustedAuthority},
-    kerberos::know_realms,
-    ntlm::{ChannelHolder, NtlmRefusal},
-    password::DirectoryRefusal,
-    second_factor::{NewTotp, TotpState},
+pub use password_generator::generate_password;
+pub use password_policy::{MIN_PASSWORD_CHARS, PasswordPolicy, password_problem};
+pub use policy::{
+    access::{AccessRule, Network},
+    proxy_authz::ProxyGrant,
+    session_monitor::{SessionEndReason, SessionWatch},
 };
-pub use reason::Reason;
-pub use remember::{
+pub use sasl::{Exchange, Step, TokenError, TokenVerifier};
+pub use state::{
     failures::FailureRecord,
-    last_sign_on::SignedOn,
+    last_login::LastLogin,
     password_record::PasswordState,
-    sessions::{Computer, Seat, Terms},
+    sessions::{DeviceKind, SessionClient, SessionTimeouts},
 };
-pub use sasl::{Exchange, Step, TokenRefusal, TokenVerifier};
-pub use strength::{PASSWORD_MIN, PasswordRules, password_problem};
 pub use tls::{
-    ClientChain, Misfit, Obstacle, PemPair, Presented, ServerTls, TlsError, TlsFacts, key_kind,
+    CertificateInfo, ClientChain, HandshakeFailure, HandshakeFailureCause, PemPair, ServerTls,
+    TlsError, TlsSessionInfo, key_type,
 };
 pub use vault::seed_vault;
+pub use verify::{
+    app_password::{APP_PASSWORD_SERVICES, AppPassword, LastUse},
+    certificates::{RegisteredCertificate, Registrar, TrustedCa},
+    kerberos::set_krb5_config_path,
+    ntlm::{NetlogonForwarder, NtlmError},
+    password::DirectoryAuthError,
+    second_factor::{TotpEnrolment, TotpState},
+};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
 pub mod stored {
     pub use crate::{
-        decide::acting::Kept as Proxy,
-        grant::Epoch as SessionEpoch,
-        prove::{
-            app_password::Document as AppPassword, ntlm::local::NtHash,
-            scram::keys::Kept as ScramKeys, second_factor::Document as Totp,
+        grant::SessionEpoch,
+        policy::proxy_authz::StoredProxyGrant as Proxy,
+        state::password_record::PasswordRecord,
+        verify::{
+            app_password::StoredAppPassword as AppPassword, ntlm::local::NtHash,
+            scram::keys::StoredScramKeys as ScramKeys, second_factor::StoredTotp as Totp,
         },
-        remember::password_record::Record as PasswordRecord,
     };
 }

@@ -4,18 +4,18 @@
 use std::sync::Arc;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_directory::{SourceId, Space};
+use posthouse_directory::{DocumentSpace, SourceId};
 use posthouse_sources::join::{Machine, MachineKey};
 use zeroize::Zeroizing;
 
-use crate::{people::People, vault::Vault};
+use crate::{directory_access::DirectoryAccess, vault::Vault};
 
 /// The vault context for encrypting a machine account's password.
 pub(crate) const PASSWORD_CONTEXT: &str = "machine.password";
 
 /// A machine account and its source.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct MachineAccount {
     /// The source to which the account belongs.
     pub source: SourceId,
     /// The stored account data.
@@ -23,12 +23,12 @@ pub struct Member {
 }
 
 /// Returns all stored machine accounts.
-pub(crate) fn members(people: &dyn People) -> Vec<Member> {
+pub(crate) fn machine_accounts(directory: &dyn DirectoryAccess) -> Vec<MachineAccount> {
     let member = |(key, text): (Vec<u8>, Arc<str>)| {
         let source = SourceId(uuid::Uuid::from_slice(&key).ok()?);
-        Some(Member { source, machine: serde_json::from_str(&text).ok()? })
+        Some(MachineAccount { source, machine: serde_json::from_str(&text).ok()? })
     };
-    people.documents(Space::Machine, &[]).into_iter().filter_map(member).collect()
+    directory.documents(DocumentSpace::MachineAccount, &[]).into_iter().filter_map(member).collect()
 }
 
 /// Decrypts a machine account's password. Returns `None` if it was encrypted with a different vault

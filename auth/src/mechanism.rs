@@ -40,7 +40,7 @@ impl Service {
         &[Self::Imap, Self::Pop3, Self::Submission, Self::Ldap, Self::Http, Self::Dav, Self::Jmap];
 
     /// Returns the keyword used in access rules and in the service lists of app passwords.
-    pub const fn word(self) -> &'static str {
+    pub const fn keyword(self) -> &'static str {
         match self {
             Self::Imap => "imap",
             Self::Submission => "smtp",
@@ -53,8 +53,8 @@ impl Service {
     }
 
     /// Returns the service with this keyword.
-    pub fn named(word: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|service| service.word() == word)
+    pub fn from_keyword(word: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|service| service.keyword() == word)
     }
 
     /// Returns the service part of the Kerberos principal, such as `imap` in `imap/host@REALM`.
@@ -114,7 +114,7 @@ pub enum Mechanism {
 
 impl Mechanism {
     /// Returns whether the mechanism proves only knowledge of the account's password.
-    pub(crate) const fn is_by_password(self) -> bool {
+    pub(crate) const fn is_password_based(self) -> bool {
         match self {
             Self::Plain
             | Self::Login
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_guide_shows_the_table_of_the_code() {
+    fn guide_contains_mechanism_table() {
         let table = mechanisms_markdown();
         println!("{table}");
         let guide = include_str!("../../docs/guide/kerberos.md");
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_sends_a_password_needs_tls_and_names_are_unique() {
+    fn plaintext_mechanisms_need_tls_and_names_are_unique() {
         for (at, spec) in MECHANISMS.iter().enumerate() {
             let sends_password =
                 matches!(spec.mechanism, Mechanism::Plain | Mechanism::Login | Mechanism::Basic);

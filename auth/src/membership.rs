@@ -5,37 +5,39 @@
 //! is generated from it. An administrator's password is used for one connection and then zeroized.
 //! It is never stored or logged.
 
-mod checkup;
 mod doctor;
 mod error;
+mod health_check;
 mod join;
 mod lease;
 mod leave;
+mod maintenance;
 mod realm;
 mod rotate;
-mod tend;
+mod service_account;
 mod trust;
-mod user;
 
 use std::{collections::HashMap, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use parking_lot::Mutex;
-use posthouse_directory::{Actor, Change, Directory, SourceId, SourceSpec, SourceTls, Space};
-use posthouse_sources::join::{Machine, MachineKey, Target};
+use posthouse_directory::{
+    Actor, Change, Directory, DocumentSpace, SourceId, SourceSpec, SourceTls,
+};
+use posthouse_sources::join::{JoinTarget, Machine, MachineKey};
 use zeroize::Zeroizing;
 
-pub use checkup::Trouble;
-pub use doctor::{Finding, Verdict};
+pub use doctor::{CheckStatus, DoctorFinding};
 pub use error::MembershipError;
+pub use health_check::HealthProblem;
 pub use join::{JoinReport, JoinRequest};
 pub use rotate::RotateReport;
 
-pub use crate::machine::Member;
+pub use crate::machine::MachineAccount;
 use crate::{
     Authenticator, Service,
-    machine::{PASSWORD_CONTEXT, members, password},
-    prove::keytab::Keytab,
+    machine::{PASSWORD_CONTEXT, machine_accounts, password},
+    verify::keytab::Keytab,
 };
 
 /// The name of the keytab among the directory's secrets, which is also its encryption context.
@@ -58,22 +60,22 @@ fn service_list() -> Vec<String> {
 pub struct Membership {
     auth: Authenticator,
     directory: Directory,
-    pauses: Arc<Mutex<HashMap<SourceId, tend::Pause>>>,
+    backoffs: Arc<Mutex<HashMap<SourceId, maintenance::Backoff>>>,
 }
 
 impl Membership {
     pub fn new(auth: Authenticator, directory: Directory) -> Self {
-        Self { auth, directory, pauses: Arc::default() }
+        Self { auth, directory, backoffs: Arc::default() }
     }
 
     /// Returns all machine accounts.
-    pub fn members(&self) -> Vec<Member> {
-        members(&self.directory)
+    pub fn machine_accounts(&self) -> Vec<MachineAccount> {
+        machine_accounts(&self.directory)
     }
 
     /// Returns the machine account of a source.
-    pub fn member(&self, source: SourceId) -> Option<Member> {
-        self.members().into_iter().find(|member| member.source == source)
+    pub fn machine_account(&self, source: SourceId) -> Option<MachineAccount> {
+        self.machine_accounts().into_iter().find(|member| member.source == source)
     }
 
     /// Returns the host names that clients use: first those configured by an administrator, then
@@ -104,7 +106,7 @@ impl Membership {
     }
 
     /// Returns the key record for a password that is being set now.
-    fn key(&self, kvno: u32, password: &str) -> MachineKey {
+    fn new_key(&self, kvno: u32, password: &str) -> MachineKey {
         MachineKey {
             kvno,
             secret: self.seal(password),
@@ -114,35 +116,35 @@ impl Membership {
         }
     }
 
-    fn open(&self, key: &MachineKey) -> Option<Zeroizing<String>> {
+    fn decrypt_password(&self, key: &MachineKey) -> Option<Zeroizing<String>> {
         password(&self.auth.inner.vault, key)
     }
 
     /// Builds a keytab with this machine account's keys and the current keys of other realms. Key
     /// derivation takes several milliseconds per password.
-    async fn keytab_of(&self, machine: &Machine) -> Result<Zeroizing<Vec<u8>>, MembershipError> {
-        let present = self.auth.secret(KEYTAB).unwrap_or_default();
-        self.keytab_with(vec![machine.clone()], present).await
+    async fn build_keytab(&self, machine: &Machine) -> Result<Zeroizing<Vec<u8>>, MembershipError> {
+        let current = self.auth.secret(KEYTAB).unwrap_or_default();
+        self.merge_keytab(vec![machine.clone()], current).await
     }
 
     /// Builds a keytab with the keys of these machine accounts and the keys that `current` holds
     /// for other realms. A key that cannot be decrypted is an error, because tickets would be
     /// rejected without it.
-    async fn keytab_with(
+    async fn merge_keytab(
         &self,
         machines: Vec<Machine>,
-        present: Zeroizing<Vec<u8>>,
+        current: Zeroizing<Vec<u8>>,
     ) -> Result<Zeroizing<Vec<u8>>, MembershipError> {
         let this = self.clone();
         let made = tokio::task::spawn_blocking(move || {
-            let mut file = present;
+            let mut file = current;
             for machine in machines {
-                let made = machine.keytab(&services(), &file, |key| this.open(key));
+                let made = machine.keytab(&services(), &file, |key| this.decrypt_password(key));
                 file = made.ok_or(MembershipError::NoPassword)?;
             }
             Ok(file)
         });
-        made.await.map_err(|e| MembershipError::NotWritten(e.to_string()))?
+        made.await.map_err(|e| MembershipError::WriteFailed(e.to_string()))?
     }
 
     /// Activates an uploaded keytab on all nodes and returns the entries then in use. The machine
@@ -157,18 +159,21 @@ impl Membership {
         file: &[u8],
     ) -> Result<Vec<String>, MembershipError> {
         let (this, file) = (self.clone(), Zeroizing::new(file.to_vec()));
-        whole(async move {
-            let given = Keytab::parse_with(&file, true).map_err(MembershipError::BadKeytab)?;
+        run_to_completion(async move {
+            let uploaded = Keytab::parse_with(&file, true).map_err(MembershipError::BadKeytab)?;
             let lease = this.lease().await?;
-            let machines: Vec<Machine> = this.members().into_iter().map(|m| m.machine).collect();
+            let machines: Vec<Machine> =
+                this.machine_accounts().into_iter().map(|m| m.machine).collect();
             let ours = |realm: &str| machines.iter().any(|m| m.realm().eq_ignore_ascii_case(realm));
-            if !given.entries.is_empty() && given.entries.iter().all(|entry| ours(&entry.realm)) {
+            if !uploaded.entries.is_empty()
+                && uploaded.entries.iter().all(|entry| ours(&entry.realm))
+            {
                 let text = "all its keys are of realms whose keys this cluster makes itself";
                 return Err(MembershipError::BadKeytab(text.to_owned()));
             }
             let merged = match machines.is_empty() {
                 true => file,
-                false => this.keytab_with(machines, file).await?,
+                false => this.merge_keytab(machines, file).await?,
             };
             let put = this.auth.put_keytab(actor, &merged).await;
             drop(lease);
@@ -183,18 +188,18 @@ impl Membership {
     }
 
     /// Stores a machine account and its keytab atomically with other changes.
-    async fn keep(
+    async fn store_machine(
         &self,
         actor: Actor,
         source: SourceId,
         machine: &Machine,
         mut others: Vec<Change>,
     ) -> Result<(), MembershipError> {
-        let keytab = self.keytab_of(machine).await?;
+        let keytab = self.build_keytab(machine).await?;
         let value = serde_json::to_string(machine)
-            .map_err(|e| MembershipError::NotWritten(e.to_string()))?;
+            .map_err(|e| MembershipError::WriteFailed(e.to_string()))?;
         others.push(Change::PutDocument {
-            space: Space::Machine,
+            space: DocumentSpace::MachineAccount,
             key: source.0.as_bytes().to_vec(),
             value: Some(value),
         });
@@ -208,19 +213,24 @@ impl Membership {
 
     async fn write(&self, actor: Actor, changes: Vec<Change>) -> Result<(), MembershipError> {
         let written = self.directory.change(actor, Change::All(changes)).await;
-        written.map_err(|e| MembershipError::NotWritten(e.to_string()))?;
-        self.auth.inner.follow_keytab().await;
+        written.map_err(|e| MembershipError::WriteFailed(e.to_string()))?;
+        self.auth.inner.reload_kerberos().await;
         Ok(())
     }
 
     /// Returns the password of the source's bind account.
-    fn reading_password(&self, spec: &SourceSpec) -> Option<Zeroizing<String>> {
+    fn bind_password(&self, spec: &SourceSpec) -> Option<Zeroizing<String>> {
         let secret = self.auth.unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)?;
         String::from_utf8(secret).ok().map(Zeroizing::new)
     }
 
     /// Returns the source, configured to bind as the machine account with this password.
-    fn bound(&self, spec: &SourceSpec, machine: &Machine, password: &str) -> SourceSpec {
+    fn with_machine_bind(
+        &self,
+        spec: &SourceSpec,
+        machine: &Machine,
+        password: &str,
+    ) -> SourceSpec {
         SourceSpec {
             bind_name: machine.bind_name(),
             bind_secret: self.auth.seal(SourceSpec::SECRET_CONTEXT, password.as_bytes()),
@@ -231,16 +241,16 @@ impl Membership {
 
 /// Runs `work` in its own task so that it completes even if the caller disconnects. An interrupted
 /// operation would leave the external directory and the cluster inconsistent.
-async fn whole<T: Send + 'static>(
+async fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = Result<T, MembershipError>> + Send + 'static,
 ) -> Result<T, MembershipError> {
     let done = tokio::spawn(work).await;
-    done.unwrap_or_else(|e| Err(MembershipError::NotWritten(e.to_string())))
+    done.unwrap_or_else(|e| Err(MembershipError::WriteFailed(e.to_string())))
 }
 
 /// Returns a target for a domain whose controllers are discovered through DNS.
-pub fn target(domain: &str) -> Target {
-    Target {
+pub fn target(domain: &str) -> JoinTarget {
+    JoinTarget {
         domain: domain.trim().trim_end_matches('.').to_lowercase(),
         controllers: Vec::new(),
         tls: SourceTls::Ldaps,

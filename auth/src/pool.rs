@@ -11,55 +11,55 @@ use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::timeout};
 
 /// The maximum time that a job waits in the queue. A client will have given up by then.
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The queue was full, the job timed out in the queue, or the job panicked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Overloaded;
+pub(crate) struct OverloadedError;
 
 /// A queued job. It becomes `None` when it starts or is cancelled.
-type Work = Arc<Mutex<Option<Box<dyn FnOnce() + Send>>>>;
+type Job = Arc<Mutex<Option<Box<dyn FnOnce() + Send>>>>;
 
 /// A bounded share of the runtime's blocking threads. A thread that finishes a job takes the next
 /// one from the queue, because waking a thread costs as much as a short job.
-pub(crate) struct Pool {
-    concurrent: usize,
-    waiting: usize,
-    queue: Arc<Mutex<Queue>>,
+pub(crate) struct BlockingPool {
+    max_threads: usize,
+    max_queued: usize,
+    queue: Arc<Mutex<JobQueue>>,
 }
 
 #[derive(Default)]
-struct Queue {
-    works: VecDeque<Work>,
+struct JobQueue {
+    jobs: VecDeque<Job>,
     threads: usize,
 }
 
 /// Cancels a queued job on drop.
-struct Given(Work);
+struct JobGuard(Job);
 
-impl Given {
+impl JobGuard {
     /// Cancels the job and returns whether it had not started yet.
-    fn take_back(&self) -> bool {
+    fn cancel(&self) -> bool {
         self.0.lock().take().is_some()
     }
 }
 
-impl Drop for Given {
+impl Drop for JobGuard {
     fn drop(&mut self) {
-        self.take_back();
+        self.cancel();
     }
 }
 
-impl Pool {
-    pub(crate) fn new(concurrent: usize, waiting: usize) -> Self {
-        Self { concurrent, waiting, queue: Arc::default() }
+impl BlockingPool {
+    pub(crate) fn new(max_threads: usize, max_queued: usize) -> Self {
+        Self { max_threads, max_queued, queue: Arc::default() }
     }
 
     /// Creates a pool with one thread more than there are cores, so that a thread that stalls on
     /// memory or disk does not delay others.
-    pub(crate) fn per_core(waiting: usize) -> Self {
+    pub(crate) fn per_core(max_queued: usize) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        Self::new(cores + 1, waiting)
+        Self::new(cores + 1, max_queued)
     }
 
     /// Runs `work` on a blocking thread. Once started, it runs to completion even if the caller is
@@ -67,28 +67,28 @@ impl Pool {
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Overloaded> {
+    ) -> Result<T, OverloadedError> {
         let (sender, mut outcome) = oneshot::channel();
         let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-        let work = Given(Arc::new(Mutex::new(Some(work))));
+        let work = JobGuard(Arc::new(Mutex::new(Some(work))));
         self.queue(work.0.clone())?;
-        match timeout(LONGEST_WAIT, &mut outcome).await {
-            Ok(outcome) => outcome.map_err(|_| Overloaded),
-            Err(_) if work.take_back() => Err(Overloaded),
-            Err(_) => outcome.await.map_err(|_| Overloaded),
+        match timeout(QUEUE_TIMEOUT, &mut outcome).await {
+            Ok(outcome) => outcome.map_err(|_| OverloadedError),
+            Err(_) if work.cancel() => Err(OverloadedError),
+            Err(_) => outcome.await.map_err(|_| OverloadedError),
         }
     }
 
-    fn queue(&self, work: Work) -> Result<(), Overloaded> {
+    fn queue(&self, work: Job) -> Result<(), OverloadedError> {
         let mut queue = self.queue.lock();
-        if queue.threads == self.concurrent {
-            if queue.works.len() >= self.waiting {
-                queue.works.retain(|work| work.lock().is_some());
+        if queue.threads == self.max_threads {
+            if queue.jobs.len() >= self.max_queued {
+                queue.jobs.retain(|work| work.lock().is_some());
             }
-            if queue.works.len() >= self.waiting {
-                return Err(Overloaded);
+            if queue.jobs.len() >= self.max_queued {
+                return Err(OverloadedError);
             }
-            queue.works.push_back(work);
+            queue.jobs.push_back(work);
             return Ok(());
         }
         queue.threads += 1;
@@ -97,11 +97,11 @@ impl Pool {
         tokio::task::spawn_blocking(move || {
             let mut next = Some(work);
             while let Some(work) = next {
-                let begun = work.lock().take();
+                let claimed = work.lock().take();
                 // After a panic, the caller sees its channel close.
-                let _ = begun.map(|work| catch_unwind(AssertUnwindSafe(work)));
+                let _ = claimed.map(|work| catch_unwind(AssertUnwindSafe(work)));
                 let mut queue = queue.lock();
-                next = queue.works.pop_front();
+                next = queue.jobs.pop_front();
                 queue.threads -= usize::from(next.is_none());
             }
         });
@@ -116,25 +116,25 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn more_work_than_places_is_refused_at_once() {
-        let pool = Arc::new(Pool::new(1, 1));
-        let (release, gate) = mpsc::channel::<()>();
-        let (started, begun) = tokio::sync::oneshot::channel();
+    async fn full_queue_rejects_immediately() {
+        let pool = Arc::new(BlockingPool::new(1, 1));
+        let (release, released) = mpsc::channel::<()>();
+        let (started, running) = tokio::sync::oneshot::channel();
         let first = tokio::spawn({
             let pool = pool.clone();
             async move {
                 pool.run(move || {
                     let _ = started.send(());
-                    gate.recv()
+                    released.recv()
                 })
                 .await
             }
         });
-        begun.await.unwrap();
+        running.await.unwrap();
         let second = pool.run(|| 2);
         tokio::pin!(second);
         assert!(futures_poll_once(second.as_mut()).await.is_none());
-        assert_eq!(pool.run(|| 3).await, Err(Overloaded));
+        assert_eq!(pool.run(|| 3).await, Err(OverloadedError));
         release.send(()).unwrap();
         assert_eq!(second.await, Ok(2));
         assert!(first.await.unwrap().is_ok());
@@ -142,20 +142,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_that_breaks_down_takes_no_place_and_nobody_works_for_who_has_gone() {
-        let pool = Arc::new(Pool::new(1, 2));
+    async fn panics_free_their_thread_and_dropped_jobs_are_skipped() {
+        let pool = Arc::new(BlockingPool::new(1, 2));
         for _ in 0..3 {
             let broken: Result<(), _> = pool.run(|| panic!("on purpose")).await;
-            assert_eq!(broken, Err(Overloaded));
+            assert_eq!(broken, Err(OverloadedError));
         }
-        let (release, gate) = mpsc::channel::<()>();
-        let (begin, begun) = tokio::sync::oneshot::channel();
+        let (release, released) = mpsc::channel::<()>();
+        let (begin, running) = tokio::sync::oneshot::channel();
         let first = tokio::spawn({
             let pool = pool.clone();
-            let work = move || begin.send(()).and_then(|()| gate.recv().map_err(drop));
+            let work = move || begin.send(()).and_then(|()| released.recv().map_err(drop));
             async move { pool.run(work).await }
         });
-        begun.await.unwrap();
+        running.await.unwrap();
         let (sender, done) = mpsc::channel();
         for number in 0..10 {
             let sender = sender.clone();

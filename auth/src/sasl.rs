@@ -2,14 +2,11 @@
 
 mod basic;
 mod bearer;
+mod cached_login;
 #[cfg(test)]
 mod directory_tests;
 mod external;
-#[cfg(test)]
-mod kept_tests;
 mod kerberos;
-mod lately;
-mod layer;
 mod ntlm;
 pub(crate) mod ntlm_response;
 pub(crate) mod password;
@@ -17,28 +14,31 @@ pub(crate) mod password;
 mod password_tests;
 mod plain;
 pub(crate) mod scram;
+mod security_layer;
 mod spnego;
+#[cfg(test)]
+mod stored_credential_tests;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
-use bearer::Bearer;
-pub use bearer::{TokenRefusal, TokenVerifier};
-use kerberos::Kerberos;
-use ntlm::Ntlm;
-use scram::Scram;
-use spnego::Spnego;
+use bearer::BearerExchange;
+pub use bearer::{TokenError, TokenVerifier};
+use kerberos::KerberosExchange;
+use ntlm::NtlmExchange;
+use scram::ScramExchange;
+use spnego::SpnegoExchange;
 
 use crate::{
-    Identity, Mechanism, Origin, Reason,
-    inner::{Failure, Inner},
-    prove::password::text::Password,
-    sasl::password::Claim,
+    AuthError, Identity, LoginOrigin, Mechanism,
+    sasl::password::PasswordAttempt,
+    shared::{AuthState, LoginFailure},
+    verify::password::text::Password,
 };
 
 /// The maximum length of one client message.
-const MAX_INPUT: usize = 64 * 1024;
+const MAX_INPUT_LEN: usize = 64 * 1024;
 
 /// The next step of a SASL exchange.
 #[derive(Debug)]
@@ -54,55 +54,60 @@ pub enum Step {
         last: Option<Vec<u8>>,
     },
     /// Authentication failed. The failure has already been counted, logged and recorded.
-    Failed(Reason),
+    Failed(AuthError),
 }
 
-enum State {
+enum ExchangeState {
     Plain,
     Basic,
     LoginName,
     LoginPassword(String),
-    Kerberos(Box<Kerberos>),
-    Spnego(Box<Spnego>),
-    Ntlm(Box<Ntlm>),
-    Scram(Box<Scram>),
+    Kerberos(Box<KerberosExchange>),
+    Spnego(Box<SpnegoExchange>),
+    Ntlm(Box<NtlmExchange>),
+    Scram(Box<ScramExchange>),
     External,
-    Bearer(Box<Bearer>),
-    Over,
+    Bearer(Box<BearerExchange>),
+    Finished,
 }
 
 /// A SASL exchange. Dropping it cancels the exchange.
 pub struct Exchange {
-    inner: Arc<Inner>,
+    inner: Arc<AuthState>,
     mechanism: Mechanism,
-    origin: Origin,
-    state: State,
+    origin: LoginOrigin,
+    state: ExchangeState,
 }
 
 impl Exchange {
-    pub(crate) fn new(inner: Arc<Inner>, mechanism: Mechanism, origin: Origin) -> Self {
+    pub(crate) fn new(inner: Arc<AuthState>, mechanism: Mechanism, origin: LoginOrigin) -> Self {
         let state = match (mechanism, inner.keytabs.acceptor()) {
-            (Mechanism::Plain, _) => State::Plain,
-            (Mechanism::Basic, _) => State::Basic,
-            (Mechanism::Login, _) => State::LoginName,
-            (Mechanism::Ntlm, _) => State::Ntlm(Box::new(Ntlm::new(inner.clone(), origin.clone()))),
-            (Mechanism::GssSpnego | Mechanism::Negotiate, _) => {
-                State::Spnego(Box::new(Spnego::new(inner.clone(), mechanism, origin.clone())))
+            (Mechanism::Plain, _) => ExchangeState::Plain,
+            (Mechanism::Basic, _) => ExchangeState::Basic,
+            (Mechanism::Login, _) => ExchangeState::LoginName,
+            (Mechanism::Ntlm, _) => {
+                ExchangeState::Ntlm(Box::new(NtlmExchange::new(inner.clone(), origin.clone())))
             }
-            (Mechanism::ScramSha256 | Mechanism::ScramSha256Plus, _) => {
-                State::Scram(Box::new(Scram::new(inner.clone(), mechanism, origin.clone())))
-            }
-            (Mechanism::External, _) => State::External,
+            (Mechanism::GssSpnego | Mechanism::Negotiate, _) => ExchangeState::Spnego(Box::new(
+                SpnegoExchange::new(inner.clone(), mechanism, origin.clone()),
+            )),
+            (Mechanism::ScramSha256 | Mechanism::ScramSha256Plus, _) => ExchangeState::Scram(
+                Box::new(ScramExchange::new(inner.clone(), mechanism, origin.clone())),
+            ),
+            (Mechanism::External, _) => ExchangeState::External,
             (Mechanism::OauthBearer, _) => match inner.bearer.get().cloned() {
-                Some(verifier) => {
-                    State::Bearer(Box::new(Bearer::new(inner.clone(), verifier, origin.clone())))
-                }
-                None => State::Over,
+                Some(verifier) => ExchangeState::Bearer(Box::new(BearerExchange::new(
+                    inner.clone(),
+                    verifier,
+                    origin.clone(),
+                ))),
+                None => ExchangeState::Finished,
             },
-            (Mechanism::Password, _) | (_, None) => State::Over,
+            (Mechanism::Password, _) | (_, None) => ExchangeState::Finished,
             (Mechanism::Gssapi, Some(acceptor)) => {
-                let kerberos = Kerberos::new(inner.clone(), acceptor, mechanism, origin.clone());
-                State::Kerberos(Box::new(kerberos))
+                let kerberos =
+                    KerberosExchange::new(inner.clone(), acceptor, mechanism, origin.clone());
+                ExchangeState::Kerberos(Box::new(kerberos))
             }
         };
         Self { inner, mechanism, origin, state }
@@ -112,109 +117,111 @@ impl Exchange {
     /// LOGIN and empty for other mechanisms.
     pub fn first_challenge(&mut self) -> Vec<u8> {
         match self.state {
-            State::LoginName => b"Username:".to_vec(),
+            ExchangeState::LoginName => b"Username:".to_vec(),
             _ => Vec::new(),
         }
     }
 
     /// Returns whether a missing initial response counts as an empty one, which is how LDAP clients
     /// send EXTERNAL (RFC 4513 §5.2.3.1).
-    pub fn takes_nothing_first(&self) -> bool {
-        matches!(self.state, State::External)
+    pub fn treats_missing_response_as_empty(&self) -> bool {
+        matches!(self.state, ExchangeState::External)
     }
 
     /// Processes the client's next message, which the caller has decoded from base64 and limited to
     /// 64 KiB.
     pub async fn step(&mut self, input: &[u8]) -> Step {
-        if input.len() > MAX_INPUT {
-            return self.refuse(Reason::Malformed("the message is too long".to_owned()));
+        if input.len() > MAX_INPUT_LEN {
+            return self.fail(AuthError::Malformed("the message is too long".to_owned()));
         }
-        match std::mem::replace(&mut self.state, State::Over) {
-            State::Plain => match plain::parse(input) {
+        match std::mem::replace(&mut self.state, ExchangeState::Finished) {
+            ExchangeState::Plain => match plain::parse(input) {
                 Ok(message) => {
                     self.password(message.authzid, message.authcid, message.passwd).await
                 }
-                Err(reason) => self.refuse(reason),
+                Err(reason) => self.fail(reason),
             },
-            State::Basic => match basic::parse(input) {
-                Ok(claimed) => self.request(claimed).await,
-                Err(reason) => self.refuse(reason),
+            ExchangeState::Basic => match basic::parse(input) {
+                Ok(credentials) => self.verify_basic(credentials).await,
+                Err(reason) => self.fail(reason),
             },
-            State::LoginName => match std::str::from_utf8(input) {
+            ExchangeState::LoginName => match std::str::from_utf8(input) {
                 Ok(name) => {
-                    self.state = State::LoginPassword(name.to_owned());
+                    self.state = ExchangeState::LoginPassword(name.to_owned());
                     Step::Challenge(b"Password:".to_vec())
                 }
-                Err(_) => self.refuse(Reason::Malformed("the name is not UTF-8".to_owned())),
+                Err(_) => self.fail(AuthError::Malformed("the name is not UTF-8".to_owned())),
             },
-            State::LoginPassword(name) => match std::str::from_utf8(input) {
+            ExchangeState::LoginPassword(name) => match std::str::from_utf8(input) {
                 Ok(password) => self.password("", &name, password).await,
-                Err(_) => self.refuse(Reason::Malformed("the password is not UTF-8".to_owned())),
+                Err(_) => self.fail(AuthError::Malformed("the password is not UTF-8".to_owned())),
             },
-            State::Kerberos(mut kerberos) => {
+            ExchangeState::Kerberos(mut kerberos) => {
                 let step = kerberos.step(input).await;
                 if matches!(step, Step::Challenge(_)) {
-                    self.state = State::Kerberos(kerberos);
+                    self.state = ExchangeState::Kerberos(kerberos);
                 }
                 step
             }
-            State::Spnego(mut spnego) => {
+            ExchangeState::Spnego(mut spnego) => {
                 let step = spnego.step(input).await;
                 if matches!(step, Step::Challenge(_)) {
-                    self.state = State::Spnego(spnego);
+                    self.state = ExchangeState::Spnego(spnego);
                 }
                 step
             }
-            State::Ntlm(mut ntlm) => {
+            ExchangeState::Ntlm(mut ntlm) => {
                 let step = ntlm.step(input).await;
                 if matches!(step, Step::Challenge(_)) {
-                    self.state = State::Ntlm(ntlm);
+                    self.state = ExchangeState::Ntlm(ntlm);
                 }
                 step
             }
-            State::Scram(mut scram) => {
+            ExchangeState::Scram(mut scram) => {
                 let step = scram.step(input).await;
                 if matches!(step, Step::Challenge(_)) {
-                    self.state = State::Scram(scram);
+                    self.state = ExchangeState::Scram(scram);
                 }
                 step
             }
-            State::External => external::step(&self.inner, &self.origin, input).await,
-            State::Bearer(mut bearer) => {
+            ExchangeState::External => external::step(&self.inner, &self.origin, input).await,
+            ExchangeState::Bearer(mut bearer) => {
                 let step = bearer.step(input).await;
                 if matches!(step, Step::Challenge(_)) {
-                    self.state = State::Bearer(bearer);
+                    self.state = ExchangeState::Bearer(bearer);
                 }
                 step
             }
-            State::Over => self.refuse(Reason::Malformed("the exchange is over".to_owned())),
+            ExchangeState::Finished => {
+                self.fail(AuthError::Malformed("the exchange is over".to_owned()))
+            }
         }
     }
 
     /// Returns whether the exchange expects another NTLM message, raw or within SPNEGO.
-    pub fn goes_on_with_ntlm(&self) -> bool {
+    pub fn awaits_ntlm_message(&self) -> bool {
         match &self.state {
-            State::Ntlm(_) => true,
-            State::Spnego(spnego) => spnego.goes_on_with_ntlm(),
+            ExchangeState::Ntlm(_) => true,
+            ExchangeState::Spnego(spnego) => spnego.awaits_ntlm_message(),
             _ => false,
         }
     }
 
     /// Verifies the HTTP Basic credentials of one request. The result is cached, because the next
     /// request repeats them.
-    async fn request(&mut self, claimed: (&str, &str)) -> Step {
-        if let Some(identity) = self.inner.proven_lately(claimed, &self.origin) {
+    async fn verify_basic(&mut self, credentials: (&str, &str)) -> Step {
+        if let Some(identity) = self.inner.cached_identity(credentials, &self.origin) {
             return Step::Done { identity, last: None };
         }
-        let step = self.password("", claimed.0, claimed.1).await;
+        let step = self.password("", credentials.0, credentials.1).await;
         if let Step::Done { identity, .. } = &step {
-            self.inner.keep_proof(claimed, identity);
+            self.inner.cache_login(credentials, identity);
         }
         step
     }
 
     async fn password(&mut self, authzid: &str, name: &str, password: &str) -> Step {
-        let claim = Claim {
+        let attempt = PasswordAttempt {
             mechanism: self.mechanism,
             origin: self.origin.clone(),
             name: name.to_owned(),
@@ -222,14 +229,14 @@ impl Exchange {
             authzid: authzid.to_owned(),
             new_password: None,
         };
-        match password::check(self.inner.clone(), claim).await {
+        match password::check(self.inner.clone(), attempt).await {
             Ok(identity) => Step::Done { identity, last: None },
             Err(reason) => Step::Failed(reason),
         }
     }
 
-    fn refuse(&mut self, reason: Reason) -> Step {
-        let failure = Failure::new(reason, "", None);
-        Step::Failed(self.inner.refused(failure, self.mechanism, &self.origin))
+    fn fail(&mut self, reason: AuthError) -> Step {
+        let failure = LoginFailure::new(reason, "", None);
+        Step::Failed(self.inner.record_failure(failure, self.mechanism, &self.origin))
     }
 }

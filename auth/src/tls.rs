@@ -4,12 +4,12 @@
 //! time, which affects new handshakes but not open connections.
 
 mod accept;
+mod acme_challenge;
+mod cert_resolver;
+mod certificate_info;
 mod client_auth;
-mod facts;
-mod misfits;
-mod presented;
-mod question;
-mod shown;
+mod handshake_failures;
+mod session_info;
 #[cfg(test)]
 mod tests;
 
@@ -18,15 +18,15 @@ use std::{net::IpAddr, sync::Arc};
 use parking_lot::RwLock;
 use rustls::{ServerConfig, sign::CertifiedKey};
 
+pub use cert_resolver::{PemPair, key_type};
+pub use certificate_info::CertificateInfo;
 pub(crate) use client_auth::ClientAuth;
-pub use facts::{ClientChain, TlsFacts};
-pub use misfits::{Misfit, Obstacle};
-pub use presented::Presented;
-pub use shown::{PemPair, key_kind};
+pub use handshake_failures::{HandshakeFailure, HandshakeFailureCause};
+pub use session_info::{ClientChain, TlsSessionInfo};
 
-use misfits::Misfits;
-use question::Questions;
-use shown::{Certificates, Chooser};
+use acme_challenge::AcmeChallenges;
+use cert_resolver::{CertResolver, ServerCertificates};
+use handshake_failures::HandshakeFailureLog;
 
 /// The reason why a certificate and key cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -41,56 +41,56 @@ pub enum TlsError {
 
 /// The TLS configuration for all listeners. Cloning is cheap.
 #[derive(Clone)]
-pub struct ServerTls(Arc<Shared>);
+pub struct ServerTls(Arc<TlsState>);
 
-struct Shared {
-    certificates: RwLock<Arc<Certificates>>,
+struct TlsState {
+    certificates: RwLock<Arc<ServerCertificates>>,
     /// The pending ACME challenges for the nodes' names.
-    questions: RwLock<Arc<Questions>>,
+    acme_challenges: RwLock<Arc<AcmeChallenges>>,
     /// The configuration that never requests a client certificate.
-    plain: ServerConfig,
+    no_client_auth: ServerConfig,
     /// The configuration for protocols that support SASL EXTERNAL.
-    asking: RwLock<(ClientAuth, Arc<ServerConfig>)>,
-    misfits: Misfits,
+    with_client_auth: RwLock<(ClientAuth, Arc<ServerConfig>)>,
+    handshake_failures: HandshakeFailureLog,
 }
 
 impl ServerTls {
     /// Creates the configuration from a certificate chain and a private key in PEM.
     pub fn new(chain_pem: &[u8], key_pem: &[u8]) -> Result<Self, TlsError> {
-        Self::with((chain_pem, key_pem), &[])
+        Self::with_certificates((chain_pem, key_pem), &[])
     }
 
     /// Creates the configuration with additional certificates for clients that cannot use the
     /// first. Each client receives the first certificate that it supports.
-    pub fn with(first: PemPair<'_>, others: &[PemPair<'_>]) -> Result<Self, TlsError> {
-        let certificates = Arc::new(Certificates::load(first, others)?);
-        let plain = build(&certificates, &ClientAuth::Off)?;
-        let asking = RwLock::new((ClientAuth::Off, Arc::new(plain.clone())));
-        Ok(Self(Arc::new(Shared {
+    pub fn with_certificates(first: PemPair<'_>, others: &[PemPair<'_>]) -> Result<Self, TlsError> {
+        let certificates = Arc::new(ServerCertificates::load(first, others)?);
+        let no_client_auth = build(&certificates, &ClientAuth::Off)?;
+        let with_client_auth = RwLock::new((ClientAuth::Off, Arc::new(no_client_auth.clone())));
+        Ok(Self(Arc::new(TlsState {
             certificates: RwLock::new(certificates),
-            questions: RwLock::default(),
-            plain,
-            asking,
-            misfits: Misfits::default(),
+            acme_challenges: RwLock::default(),
+            no_client_auth,
+            with_client_auth,
+            handshake_failures: HandshakeFailureLog::default(),
         })))
     }
 
     /// Returns the current rustls configuration, for callers that perform the handshake themselves.
     pub fn config(&self) -> Arc<ServerConfig> {
-        let mut config = ServerConfig::clone(&self.0.asking.read().1);
+        let mut config = ServerConfig::clone(&self.0.with_client_auth.read().1);
         let certificates = self.0.certificates.read().clone();
-        config.cert_resolver = Arc::new(Chooser::new(certificates, None));
+        config.cert_resolver = Arc::new(CertResolver::new(certificates, None));
         Arc::new(config)
     }
 
     /// Sets whether new connections request a client certificate. Browsers never get the request,
     /// because they would prompt the user.
-    pub(crate) fn ask_clients(&self, auth: &ClientAuth) {
-        if self.0.asking.read().0 == *auth {
+    pub(crate) fn set_client_auth(&self, auth: &ClientAuth) {
+        if self.0.with_client_auth.read().0 == *auth {
             return;
         }
         match build(&self.0.certificates.read(), auth) {
-            Ok(config) => *self.0.asking.write() = (auth.clone(), Arc::new(config)),
+            Ok(config) => *self.0.with_client_auth.write() = (auth.clone(), Arc::new(config)),
             Err(error) => {
                 tracing::error!(target: "error", %error, "clients cannot be asked for certificates");
             }
@@ -104,13 +104,13 @@ impl ServerTls {
     }
 
     /// Returns the details of the first certificate.
-    pub fn presented(&self) -> Option<Presented> {
-        self.0.certificates.read().presented()
+    pub fn certificate_info(&self) -> Option<CertificateInfo> {
+        self.0.certificates.read().info()
     }
 
     /// Returns the available key types (`ECDSA`, `RSA` or `Ed25519`) in order of preference.
-    pub fn kinds(&self) -> Vec<&'static str> {
-        self.0.certificates.read().kinds()
+    pub fn key_types(&self) -> Vec<&'static str> {
+        self.0.certificates.read().key_types()
     }
 
     /// Returns the certificates and their keys in order of preference, for creating signatures as
@@ -120,15 +120,15 @@ impl ServerTls {
     }
 
     /// Returns the failed handshakes of the last week, newest first.
-    pub fn misfits(&self) -> Vec<Misfit> {
-        self.0.misfits.all()
+    pub fn handshake_failures(&self) -> Vec<HandshakeFailure> {
+        self.0.handshake_failures.all()
     }
 
     /// Returns whether a handshake with this address failed in the last few hours for lack of a
     /// common TLS version or cipher suite. If such a mail server were offered STARTTLS again, it
     /// would fail again and never deliver its mail.
-    pub fn has_failed_with(&self, address: IpAddr) -> bool {
-        self.0.misfits.is_spared(address.to_canonical())
+    pub fn is_incompatible_peer(&self, address: IpAddr) -> bool {
+        self.0.handshake_failures.is_incompatible(address.to_canonical())
     }
 
     /// Replaces the certificate for new connections. On error, the current certificates stay in
@@ -140,23 +140,26 @@ impl ServerTls {
     /// Works like [`ServerTls::replace`] with additional certificates; see
     /// [`ServerTls::with_certificates`].
     pub fn replace_with(&self, first: PemPair<'_>, others: &[PemPair<'_>]) -> Result<(), TlsError> {
-        *self.0.certificates.write() = Arc::new(Certificates::load(first, others)?);
+        *self.0.certificates.write() = Arc::new(ServerCertificates::load(first, others)?);
         Ok(())
     }
 
     /// Sets the tls-alpn-01 challenges (RFC 8737) that are served on the HTTPS port, replacing any
     /// previous ones. Each consists of a name, a DER certificate and its PKCS #8 key. An empty list
     /// clears them.
-    pub fn answer_authority(
+    pub fn set_acme_challenges(
         &self,
-        answers: Vec<(String, Vec<u8>, Vec<u8>)>,
+        challenges: Vec<(String, Vec<u8>, Vec<u8>)>,
     ) -> Result<(), TlsError> {
-        *self.0.questions.write() = Arc::new(Questions::new(answers)?);
+        *self.0.acme_challenges.write() = Arc::new(AcmeChallenges::new(challenges)?);
         Ok(())
     }
 }
 
-fn build(certificates: &Arc<Certificates>, auth: &ClientAuth) -> Result<ServerConfig, TlsError> {
+fn build(
+    certificates: &Arc<ServerCertificates>,
+    auth: &ClientAuth,
+) -> Result<ServerConfig, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
@@ -164,10 +167,10 @@ fn build(certificates: &Arc<Certificates>, auth: &ClientAuth) -> Result<ServerCo
     let builder = match auth {
         ClientAuth::Off => builder.with_no_client_auth(),
         ClientAuth::Any(hints) => {
-            let asking = client_auth::Asking { hints: hints.clone(), provider };
-            builder.with_client_cert_verifier(Arc::new(asking))
+            let verifier = client_auth::DeferredClientVerifier { hints: hints.clone(), provider };
+            builder.with_client_cert_verifier(Arc::new(verifier))
         }
     };
     // Each connection replaces this resolver with its own.
-    Ok(builder.with_cert_resolver(Arc::new(Chooser::new(certificates.clone(), None))))
+    Ok(builder.with_cert_resolver(Arc::new(CertResolver::new(certificates.clone(), None))))
 }

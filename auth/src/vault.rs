@@ -22,7 +22,7 @@ const AES_256_GCM_V1: u8 = 1;
 pub(crate) struct Vault {
     key: LessSafeKey,
     /// The raw key bytes, which joining nodes need.
-    plain: Zeroizing<Vec<u8>>,
+    raw_key: Zeroizing<Vec<u8>>,
 }
 
 /// Installs the cluster's vault key on a joining node, before [`crate::Authenticator::open`] would
@@ -39,8 +39,8 @@ pub fn seed_vault(folder: &Path, key: &[u8]) -> Result<(), String> {
     let in_file = |e: std::io::Error| format!("{}: {e}", path.display());
     match File::open(&path) {
         Ok(file) => {
-            let present = read_key(file, &path)?;
-            if present.as_slice() == key {
+            let existing = read_key(file, &path)?;
+            if existing.as_slice() == key {
                 return Ok(());
             }
             let old = (0..u32::MAX)
@@ -66,18 +66,18 @@ impl Vault {
         let key = match File::open(&path) {
             Ok(file) => read_key(file, &path)?,
             Err(e) if e.kind() == ErrorKind::NotFound => {
-                make_key(folder, &path).map_err(in_file)?
+                generate_key(folder, &path).map_err(in_file)?
             }
             Err(e) => return Err(in_file(e)),
         };
         let unbound = UnboundKey::new(&AES_256_GCM, &key[..])
             .map_err(|_| format!("{}: not a key", path.display()))?;
-        Ok(Self { key: LessSafeKey::new(unbound), plain: key })
+        Ok(Self { key: LessSafeKey::new(unbound), raw_key: key })
     }
 
     /// Returns the raw key.
     pub(crate) fn key(&self) -> Zeroizing<Vec<u8>> {
-        self.plain.clone()
+        self.raw_key.clone()
     }
 
     /// Encrypts `secret` for `context`.
@@ -129,7 +129,7 @@ fn read_key(file: File, path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     Ok(key)
 }
 
-fn make_key(folder: &Path, path: &Path) -> std::io::Result<Zeroizing<Vec<u8>>> {
+fn generate_key(folder: &Path, path: &Path) -> std::io::Result<Zeroizing<Vec<u8>>> {
     let mut key = Zeroizing::new(vec![0; KEY_LEN]);
     rand::rng().fill_bytes(&mut key);
     write_key(folder, path, &key)?;
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_opens_only_with_its_context_and_unchanged() {
+    fn secret_decrypts_only_unmodified_and_with_its_context() {
         let folder = tempfile::tempdir().unwrap();
         let vault = Vault::open(folder.path()).unwrap();
         let sealed = vault.seal("keytab", b"secret");
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_survives_a_restart_and_another_node_cannot_read() {
+    fn key_survives_restart_and_differs_between_vaults() {
         let [folder, other] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let sealed = Vault::open(folder.path()).unwrap().seal("c", b"s");
         assert!(Vault::open(folder.path()).unwrap().unseal("c", &sealed).is_some());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_joins_reads_what_the_cluster_sealed() {
+    fn joining_node_decrypts_cluster_secrets() {
         let [first, second] = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let cluster = Vault::open(first.path()).unwrap();
         let sealed = cluster.seal("c", b"s");
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_or_readable_key_is_refused_and_not_replaced() {
+    fn corrupt_or_world_readable_key_is_rejected_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
         Vault::open(folder.path()).unwrap();
         let path = folder.path().join(KEY_FILE);

@@ -12,23 +12,27 @@ use parking_lot::Mutex;
 
 use crate::env::Clock;
 
-const USUAL: u64 = 64 << 20;
+const DEFAULT_BYTES_PER_SECOND: u64 = 64 << 20;
 /// The longest sleep before a waiter checks whether the rate has changed.
-const LOOK: Duration = Duration::from_secs(1);
+const RATE_RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Limits the combined bandwidth of a node's replica copies, both sent and fetched, regardless of
 /// which node started them. Cheap to clone.
 #[derive(Clone)]
-pub struct CopyRate {
+pub struct CopyRateLimiter {
     clock: Arc<dyn Clock>,
     rate: Arc<AtomicU64>,
     /// The monotonic time at which the next bytes may be transferred.
     next: Arc<Mutex<Duration>>,
 }
 
-impl CopyRate {
+impl CopyRateLimiter {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, rate: Arc::new(AtomicU64::new(USUAL)), next: Arc::default() }
+        Self {
+            clock,
+            rate: Arc::new(AtomicU64::new(DEFAULT_BYTES_PER_SECOND)),
+            next: Arc::default(),
+        }
     }
 
     /// Sets the rate in bytes per second.
@@ -39,13 +43,13 @@ impl CopyRate {
     }
 
     /// Waits until the limit permits transferring `bytes` more bytes.
-    pub async fn spend(&self, bytes: u64) {
+    pub async fn acquire(&self, bytes: u64) {
         let rate = self.rate.load(Ordering::Relaxed);
-        let takes = Duration::from_secs_f64(bytes as f64 / rate as f64);
+        let cost = Duration::from_secs_f64(bytes as f64 / rate as f64);
         let at = {
             let mut next = self.next.lock();
             let at = self.clock.monotonic().max(*next);
-            *next = at.saturating_add(takes);
+            *next = at.saturating_add(cost);
             at
         };
         loop {
@@ -53,7 +57,7 @@ impl CopyRate {
             if left.is_zero() || self.rate.load(Ordering::Relaxed) != rate {
                 return;
             }
-            self.clock.sleep(left.min(LOOK)).await;
+            self.clock.sleep(left.min(RATE_RECHECK_INTERVAL)).await;
         }
     }
 }

@@ -93,7 +93,7 @@ pub trait File: Send + Sync {
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Open {
+pub enum OpenMode {
     /// Opens an existing file read-only.
     Read,
     /// Opens an existing file for reading and writing.
@@ -101,26 +101,26 @@ pub enum Open {
     /// Opens a file for reading and writing, and creates it if it is missing.
     Create,
     /// Creates a file for reading and writing, and fails if it exists.
-    New,
+    CreateNew,
 }
 
 /// A file system.
 pub trait Disk: Send + Sync + 'static {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>>;
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
     /// Creates a directory and its parents.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Returns the sorted paths of the files in a directory.
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>>;
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
     /// Renames a file, replacing the target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Waits until creations, renames and removals in `dir` are on disk.
-    fn sync_dir(&self, folder: &Path) -> io::Result<()>;
+    fn sync_dir(&self, dir: &Path) -> io::Result<()>;
     /// Returns the free bytes on the file system that holds `path`.
     fn free_space(&self, path: &Path) -> io::Result<u64>;
     /// Locks the directory for this process until the guard is dropped. Fails with `WouldBlock` if
     /// another process holds the lock.
-    fn lock(&self, folder: &Path) -> io::Result<Box<dyn Send + Sync>>;
+    fn lock(&self, dir: &Path) -> io::Result<Box<dyn Send + Sync>>;
 }
 
 /// Starts tasks and threads.
@@ -160,8 +160,8 @@ impl fmt::Debug for Environment {
 }
 
 mod block_on;
-pub(crate) mod lent;
 mod real;
+pub(crate) mod seeded_rng;
 
 impl Environment {
     /// Returns the environment of the real machine. Tasks run on the tokio runtime.
@@ -175,9 +175,9 @@ impl Environment {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, String> {
-        let (answer, result) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         // The caller may have been cancelled in the meantime.
-        self.spawner.blocking(Box::new(move || drop(answer.send(work()))));
+        self.spawner.blocking(Box::new(move || drop(sender.send(work()))));
         result.await.map_err(|_| "the work did not come to its end".to_owned())
     }
 }

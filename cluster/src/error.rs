@@ -20,7 +20,7 @@ pub enum OpenError {
     /// The state machine ends before the log begins, so the entries in between exist only in the
     /// state of other members. See [`crate::Node::start_group_from`].
     #[error("{0}")]
-    Behind(String),
+    StateBehindLog(String),
     /// The state machine failed to start.
     #[error(transparent)]
     Machine(#[from] MachineError),

@@ -3,7 +3,7 @@
 
 /// The environment variable that names the fail point and, after `:`, the visit (counted from 1) at
 /// which it triggers: `staged:3`.
-pub const VARIABLE: &str = "POSTHOUSE_FAIL_POINT";
+pub const ENV_VAR: &str = "POSTHOUSE_FAIL_POINT";
 
 /// Before a batch of log records is written.
 pub const LOG_BEFORE_WRITE: &str = "log-before-write";
@@ -16,7 +16,7 @@ pub const BEFORE_APPLY: &str = "before-apply";
 /// After a batch is applied and before the result is published.
 pub const AFTER_APPLY: &str = "after-apply";
 /// Before a command's response is returned to its proposer.
-pub const BEFORE_ANSWER: &str = "before-answer";
+pub const BEFORE_RESPONSE: &str = "before-answer";
 /// Before a state machine is made durable.
 pub const CHECKPOINT_BEFORE: &str = "checkpoint-before";
 /// After a state machine is made durable and before the log is purged.
@@ -31,7 +31,7 @@ pub const POINTS: &[&str] = &[
     LOG_AFTER_SYNC,
     BEFORE_APPLY,
     AFTER_APPLY,
-    BEFORE_ANSWER,
+    BEFORE_RESPONSE,
     CHECKPOINT_BEFORE,
     CHECKPOINT_AFTER,
     PURGE_AFTER,
@@ -58,7 +58,7 @@ mod armed {
     static VISITS: AtomicU64 = AtomicU64::new(0);
 
     fn parse() -> Option<(String, u64)> {
-        let value = std::env::var(super::VARIABLE).ok()?;
+        let value = std::env::var(super::ENV_VAR).ok()?;
         match value.split_once(':') {
             Some((name, visit)) => Some((name.to_owned(), visit.parse().ok()?)),
             None => Some((value, 1)),

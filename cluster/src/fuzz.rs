@@ -7,7 +7,7 @@
 pub fn segment(data: &[u8]) {
     let Some((mode, rest)) = data.split_first() else { return };
     for payload in crate::log::fuzz::segment(rest, mode % 2 == 1) {
-        crate::raft::fuzz::stored(&payload);
+        crate::raft::fuzz::check_payload(&payload);
     }
 }
 

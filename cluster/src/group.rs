@@ -26,36 +26,36 @@ use crate::{
     network::Network,
     raft::{
         Proposal, Raft, Types,
-        machine::{Handle, Position, RaftMachine},
-        snapshot::Copies,
+        machine::{ApplyProgress, MachineHandle, RaftMachine},
+        snapshot::SnapshotTransfers,
         storage::RaftLog,
-        timing::{READ_LEASE, Timing},
+        timing::{READ_LEASE, RaftTiming},
     },
-    sim::plant::{self, Plant},
+    sim::injected_bug::{self, InjectedBug},
     watch,
 };
 
+mod adaptive_timing;
 pub(crate) mod checkpoint;
-mod history;
-mod members;
-mod pace;
+mod divergence;
+mod failover;
+mod forward;
+mod membership;
 mod peers;
-mod remote;
-mod running;
-mod serve;
+mod registry;
+mod service;
 mod status;
-mod succeed;
 
-pub(crate) use history::History;
-pub use members::MemberError;
-pub(crate) use pace::{follow_round_trips, release, round_trip};
-pub(crate) use peers::Peers;
-pub(crate) use remote::GroupService;
-pub(crate) use running::{Neighbours, Running};
-pub(crate) use serve::{RaftService, SnapshotService};
-pub(crate) use status::follow;
+pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
+pub(crate) use divergence::DivergenceState;
+pub(crate) use failover::watch_peer_deaths as watch_leader_deaths;
+pub(crate) use forward::GroupService;
+pub use membership::MembershipError;
+pub(crate) use peers::PeerFactory;
+pub(crate) use registry::{GroupRegistry, WeakGroupRegistry};
+pub(crate) use service::{RaftService, SnapshotService};
+pub(crate) use status::spawn_state_publisher;
 pub use status::{GroupState, GroupStatus, LogEnd, MemberStatus, Members};
-pub(crate) use succeed::watch as watch_leaders;
 
 /// The parameters for starting a group.
 #[derive(Clone, Debug)]
@@ -98,58 +98,63 @@ pub enum ProposeError {
 /// The reason given for [`ProposeError::DiskFull`] by errors that have no variant for a full disk.
 const DISK_FULL: &str = "the disk is full";
 /// How long a proposal or a read barrier waits for a quorum.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of outstanding proposals per group. Further proposals wait for a permit.
-pub(crate) const MAX_WAITING: u32 = 4096;
+pub(crate) const MAX_PENDING_PROPOSALS: u32 = 4096;
 
 /// A handle to one Raft group. Cheap to clone.
 #[derive(Clone)]
 pub struct Group {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Arc<GroupInner>,
 }
 
-pub(crate) struct Inner {
+pub(crate) struct GroupInner {
     pub spec: GroupSpec,
     pub node: NodeId,
-    pub home: Neighbours,
-    pub history: History,
+    pub registry: WeakGroupRegistry,
+    pub divergence: DivergenceState,
     pub env: Environment,
     pub network: Arc<dyn Network>,
     /// The Raft instance, which is restarted when the timings change.
     pub raft: RwLock<Raft>,
     /// The monotonic time at which the Raft instance started.
     pub started: RwLock<Duration>,
-    pub timing: RwLock<Timing>,
+    pub timing: RwLock<RaftTiming>,
     pub log: RaftLog,
-    pub machine: Handle,
+    pub machine: MachineHandle,
     pub raft_machine: Mutex<RaftMachine>,
-    pub applied: watch::Receiver<Position>,
+    pub applied: watch::Receiver<ApplyProgress>,
     pub engine: Arc<dyn LogEngine>,
     /// Limits the bytes of outstanding proposals across all groups.
     pub in_flight: Arc<Semaphore>,
     /// Limits this group's outstanding proposals. The semaphore is closed when the group stops.
-    pub waiting: Semaphore,
+    pub proposal_permits: Semaphore,
     /// The monotonic time of the last message from a leader, in milliseconds, or 0 if there was
     /// none.
-    pub heard: AtomicU64,
+    pub leader_heard_ms: AtomicU64,
     /// The term in which this node began a leadership transfer. Its lease is invalid in that term.
-    pub yielded: AtomicU64,
+    pub transfer_term: AtomicU64,
     /// Whether a task is waiting to take over from a leader whose process has exited.
-    pub succeeding: AtomicBool,
+    pub failover_pending: AtomicBool,
     /// Whether the group is stopping on this node, and therefore refuses leadership transfers.
     pub leaving: AtomicBool,
     pub state: watch::Sender<GroupState>,
-    pub copies: Copies,
+    pub snapshots: SnapshotTransfers,
 }
 
-impl Inner {
+impl GroupInner {
     pub(crate) fn raft(&self) -> Raft {
         self.raft.read().clone()
     }
 
-    pub(crate) fn peers(&self) -> Peers {
+    pub(crate) fn peers(&self) -> PeerFactory {
         let (network, group) = (self.network.clone(), self.spec.id);
-        Peers { network, group, copies: self.copies.clone(), home: self.home.clone() }
+        PeerFactory {
+            network,
+            group,
+            snapshots: self.snapshots.clone(),
+            registry: self.registry.clone(),
+        }
     }
 }
 
@@ -161,17 +166,22 @@ impl Group {
     /// quorum and applied locally. Succeeds only on the leader. Dropping the future does not cancel
     /// the command.
     pub fn propose(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
-        Box::pin(async move { self.propose_at(command).await.map(|(_, answer)| answer) })
+        Box::pin(
+            async move { self.propose_with_index(command).await.map(|(_, response)| response) },
+        )
     }
 
     /// Like [`Self::propose`], but also returns the index of the entry.
-    pub(crate) async fn propose_at(&self, command: Bytes) -> Result<(u64, Bytes), ProposeError> {
+    pub(crate) async fn propose_with_index(
+        &self,
+        command: Bytes,
+    ) -> Result<(u64, Bytes), ProposeError> {
         let inner = &self.inner;
         let limit = inner.engine.in_flight_limit();
         if command.len() > Self::MAX_COMMAND.min(limit) {
             return Err(ProposeError::TooLarge(command.len()));
         }
-        let _waiting = inner.waiting.acquire().await.map_err(|_| ProposeError::Stopping)?;
+        let _permit = inner.proposal_permits.acquire().await.map_err(|_| ProposeError::Stopping)?;
         if inner.engine.is_full() {
             inner.engine.check_space();
             return Err(ProposeError::DiskFull);
@@ -181,9 +191,10 @@ impl Group {
             inner.in_flight.acquire_many(bytes).await.map_err(|_| ProposeError::Stopping)?;
         let raft = inner.raft();
         let written = raft.client_write(Proposal(command));
-        let answer = self.in_time(written).await?.map_err(|error| self.write_error(error))?;
-        failpoint::hit(failpoint::BEFORE_ANSWER);
-        Ok((answer.log_id.index, answer.data))
+        let response =
+            self.with_quorum_timeout(written).await?.map_err(|error| self.write_error(error))?;
+        failpoint::hit(failpoint::BEFORE_RESPONSE);
+        Ok((response.log_id.index, response.data))
     }
 
     /// Like [`Self::propose`], but forwards the command if another node is the leader. Follows
@@ -192,21 +203,21 @@ impl Group {
     ///
     /// The command may be proposed more than once, so it must carry an id that makes it idempotent.
     pub fn submit(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
-        Box::pin(remote::submit(self, command))
+        Box::pin(forward::submit(self, command))
     }
 
     /// Waits until every command acknowledged on any node before the call is applied locally. A
     /// leader with a valid lease sends no request; other members query the leader.
     pub fn read_barrier(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(async move {
-            if let Some(index) = self.leased() {
-                return self.applied_here(index).await;
+            if let Some(index) = self.lease_read_index() {
+                return self.wait_applied(index).await;
             }
             let index = match self.read_index().await {
-                Err(ProposeError::NotLeader { .. }) => remote::read_index(self).await?,
-                answer => answer?,
+                Err(ProposeError::NotLeader { .. }) => forward::read_index(self).await?,
+                response => response?,
             };
-            self.applied_here(index).await
+            self.wait_applied(index).await
         })
     }
 
@@ -218,20 +229,20 @@ impl Group {
     /// starts when a heartbeat that a quorum acknowledged was sent, and an acknowledging member
     /// votes for no other candidate for a longer period.
     pub fn leads(&self) -> bool {
-        self.leased().is_some_and(|index| self.inner.applied.borrow().next > index)
+        self.lease_read_index().is_some_and(|index| self.inner.applied.borrow().next > index)
     }
 
     /// Returns whether this node holds a valid leader lease. Unlike [`Self::leads`], the result
     /// does not change while a command is being applied, which suits maintenance tasks that do not
     /// read.
     pub fn has_lease(&self) -> bool {
-        self.leased().is_some()
+        self.lease_read_index().is_some()
     }
 
     /// On a leader with a valid lease, returns the index that must be applied before a read. This
     /// is the commit index, even if it is not applied locally yet, because other members may
     /// already have applied and exposed it.
-    pub(crate) fn leased(&self) -> Option<u64> {
+    pub(crate) fn lease_read_index(&self) -> Option<u64> {
         let inner = &self.inner;
         let raft = inner.raft.read();
         let metrics = raft.metrics();
@@ -239,17 +250,17 @@ impl Group {
         if !metrics.state.is_leader() || metrics.running_state.is_err() {
             return None;
         }
-        if plant::is(Plant::NoLeaseCheck) {
+        if injected_bug::is_active(InjectedBug::NoLeaseCheck) {
             return Some(0);
         }
         let term = metrics.current_term;
         // A leader's first entry carries its term and node id. Everything that earlier leaders
         // acknowledged, even in the same term, precedes that entry.
-        let first = {
+        let applied_own_entry = {
             let applied = inner.applied.borrow();
             (applied.term, applied.leader) == (term, inner.node.0)
         };
-        if !first || inner.yielded.load(Ordering::SeqCst) == term {
+        if !applied_own_entry || inner.transfer_term.load(Ordering::SeqCst) == term {
             return None;
         }
         let sole = metrics.membership_config.voter_ids().eq([inner.node.0]);
@@ -264,7 +275,7 @@ impl Group {
     async fn read_index(&self) -> Result<u64, ProposeError> {
         let raft = self.inner.raft();
         let read = raft.get_read_log_id(ReadPolicy::ReadIndex);
-        match self.in_time(read).await? {
+        match self.with_quorum_timeout(read).await? {
             Ok((read, _)) => Ok(read.index()),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
                 Err(ProposeError::NotLeader { leader: to.leader_id.map(NodeId) })
@@ -272,12 +283,12 @@ impl Group {
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
                 Err(ProposeError::Unavailable)
             }
-            Err(RaftError::Fatal(fatal)) => Err(self.fatal(&fatal)),
+            Err(RaftError::Fatal(fatal)) => Err(self.map_fatal(&fatal)),
         }
     }
 
     /// Waits until the entry at `index` is applied locally.
-    async fn applied_here(&self, index: u64) -> Result<(), ProposeError> {
+    async fn wait_applied(&self, index: u64) -> Result<(), ProposeError> {
         let mut applied = self.inner.applied.clone();
         let reached = async {
             loop {
@@ -289,7 +300,7 @@ impl Group {
                 }
             }
         };
-        self.in_time(reached).await?
+        self.with_quorum_timeout(reached).await?
     }
 
     /// Makes the state machine durable and purges the log up to that point.
@@ -305,21 +316,24 @@ impl Group {
 
     /// Returns whether the group has stopped or is stopping on this node. Its directory may then
     /// belong to a new instance of the group.
-    pub fn has_ended(&self) -> bool {
-        self.inner.waiting.is_closed()
+    pub fn is_stopped(&self) -> bool {
+        self.inner.proposal_permits.is_closed()
     }
 
     /// Stops sending snapshots to other members, because the local database is known to be corrupt.
-    pub fn give_no_copies(&self) {
-        self.inner.copies.give_none();
+    pub fn disable_snapshots(&self) {
+        self.inner.snapshots.disable_sending();
     }
 
     fn failure(&self) -> Option<String> {
-        self.inner.machine.failure().or_else(|| self.inner.engine.failed())
+        self.inner.machine.failure().or_else(|| self.inner.engine.failure())
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, ProposeError> {
-        let timeout = self.inner.env.clock.sleep(ANSWER_TIMEOUT);
+    async fn with_quorum_timeout<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, ProposeError> {
+        let timeout = self.inner.env.clock.sleep(QUORUM_TIMEOUT);
         match select(pin!(work), timeout).await {
             Either::Left((done, _)) => Ok(done),
             Either::Right(((), _)) => match self.failure() {
@@ -330,8 +344,8 @@ impl Group {
     }
 
     /// Runs `work`, and returns `None` if it takes longer than `timeout`.
-    async fn within<T>(&self, patience: Duration, work: impl Future<Output = T>) -> Option<T> {
-        match select(pin!(work), self.inner.env.clock.sleep(patience)).await {
+    async fn with_timeout<T>(&self, timeout: Duration, work: impl Future<Output = T>) -> Option<T> {
+        match select(pin!(work), self.inner.env.clock.sleep(timeout)).await {
             Either::Left((done, _)) => Some(done),
             Either::Right(((), _)) => None,
         }
@@ -345,15 +359,17 @@ impl Group {
             // The command may have been committed under another leader, so the outcome is unknown,
             // as after a timeout.
             RaftError::APIError(_) => ProposeError::Unavailable,
-            RaftError::Fatal(fatal) => self.fatal(&fatal),
+            RaftError::Fatal(fatal) => self.map_fatal(&fatal),
         }
     }
 
-    pub(crate) fn fatal(&self, fatal: &Fatal<Types>) -> ProposeError {
+    pub(crate) fn map_fatal(&self, fatal: &Fatal<Types>) -> ProposeError {
         match (self.failure(), fatal) {
             (Some(reason), _) => ProposeError::Storage(reason),
             // Raft is restarting with new timings.
-            (None, Fatal::Stopped) if !self.inner.waiting.is_closed() => ProposeError::Unavailable,
+            (None, Fatal::Stopped) if !self.inner.proposal_permits.is_closed() => {
+                ProposeError::Unavailable
+            }
             (None, Fatal::Stopped) => ProposeError::Stopping,
             (None, fatal) => ProposeError::Storage(fatal.to_string()),
         }

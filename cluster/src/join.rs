@@ -8,13 +8,13 @@
 //! only the public key ([`SecretVerifier`]), so reading the directory or a stolen backup does not
 //! allow joining.
 
-pub(crate) mod code;
+mod client;
 pub(crate) mod codec;
 pub(crate) mod fuzz;
-mod knock;
-pub(crate) mod serve;
+pub(crate) mod invite_code;
+pub(crate) mod server;
 mod session;
-mod trust;
+mod verifier;
 mod wire;
 
 use std::net::SocketAddr;
@@ -23,8 +23,8 @@ use zeroize::Zeroizing;
 
 use crate::{NodeId, env::BoxFuture, network::Peer};
 
-pub use code::{CodeError, InviteCode, SecretVerifier};
-pub use knock::{JoinError, knock};
+pub use client::{JoinError, request_join};
+pub use invite_code::{InviteCode, InviteCodeError, SecretVerifier};
 
 pub type InviteId = [u8; 16];
 
@@ -125,7 +125,7 @@ pub enum JoinRefusal {
 }
 
 /// Decides on join requests. This is the part of the join protocol that depends on the directory.
-pub trait Door: Send + Sync + 'static {
+pub trait JoinHandler: Send + Sync + 'static {
     /// Returns the verifier of an invite's secret, or `None` if the invite is unknown. Used,
     /// expired and revoked invites also have a verifier while they are stored, so that only a
     /// client that proves the secret learns their status.

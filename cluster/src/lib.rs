@@ -36,7 +36,7 @@ extern crate self as posthouse_cluster;
 #[path = "../tests/it/common.rs"]
 mod common;
 
-pub mod authority;
+pub mod ca;
 mod copy_rate;
 pub mod env;
 mod error;
@@ -61,15 +61,17 @@ pub mod sqlite;
 mod tls;
 pub mod watch;
 
-pub use copy_rate::CopyRate;
+pub use copy_rate::CopyRateLimiter;
 pub use env::{Environment, Timestamp};
 pub use error::OpenError;
 pub use group::{
-    Group, GroupSpec, GroupState, GroupStatus, LogEnd, MemberError, MemberStatus, Members,
+    Group, GroupSpec, GroupState, GroupStatus, LogEnd, MemberStatus, Members, MembershipError,
     ProposeError,
 };
 pub use ids::{GroupId, NodeId};
-pub use machine::{Applied, Command, CopyWork, MachineError, Schema, StateMachine};
-pub use node::{ForceError, Forced, Node, NodeOptions};
+pub use machine::{
+    AppliedPosition, Command, MachineError, SchemaVersion, SnapshotJob, StateMachine,
+};
+pub use node::{ForceError, ForceReport, Node, NodeOptions};
 pub use raft::snapshot::SnapshotProgress;
-pub use secret::Secret;
+pub use secret::DirSecret;

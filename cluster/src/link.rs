@@ -8,22 +8,22 @@
 //! [`accept`] establish connections.
 
 mod accept;
-mod assembly;
 mod channel;
 mod connection;
 mod dial;
 mod frame;
 pub(crate) mod fuzz;
-mod gate;
 mod hello;
-mod judge;
-mod measure;
+mod limiter;
 mod output;
 mod peer;
+mod peer_stats;
+mod reassembly;
 mod registry;
 mod roles;
 mod socket;
 mod trust;
+mod verifier;
 
 use std::{
     collections::BTreeMap,
@@ -42,13 +42,16 @@ use tokio::{
     sync::{Notify, oneshot, watch},
 };
 
-use self::{gate::Gate, peer::PeerLinks, registry::Registry, roles::Handlers, trust::Trust};
+use self::{
+    limiter::HandshakeLimiter, peer::PeerLinks, registry::ConnectionRegistry, roles::Handlers,
+    trust::TrustStore,
+};
 use crate::{
     Environment, NodeId,
-    authority::NodeKey,
+    ca::NodeKey,
     env::BoxFuture,
-    join::Door,
-    network::{Handler, Hint, LinkError, Network, PeerState, Service, Watcher},
+    join::JoinHandler,
+    network::{LinkError, Network, PeerEvent, PeerState, PeerWatcher, RequestHandler, Service},
 };
 
 pub use crate::network::Peer;
@@ -63,40 +66,40 @@ pub struct LinkOptions {
     /// This node's certificate (DER).
     pub certificate: Vec<u8>,
     /// The trusted CA certificates (DER).
-    pub authorities: Vec<Vec<u8>>,
+    pub ca_certificates: Vec<Vec<u8>>,
     pub listener: TcpListener,
     /// The highest level that this release supports.
     pub level: u32,
-    pub timing: Timing,
+    pub timing: LinkTiming,
 }
 
 /// The intervals and timeouts of links.
 #[derive(Clone, Copy, Debug)]
-pub struct Timing {
+pub struct LinkTiming {
     /// How often a connection is pinged.
-    pub ping: Duration,
+    pub ping_interval: Duration,
     /// How long a peer may send nothing before it is considered down.
-    pub silence: Duration,
+    pub idle_timeout: Duration,
     /// The timeout from the first packet to the end of the handshake.
-    pub handshake: Duration,
+    pub handshake_timeout: Duration,
     /// The maximum delay between two connection attempts.
-    pub longest_pause: Duration,
+    pub max_backoff: Duration,
 }
 
-impl Default for Timing {
+impl Default for LinkTiming {
     fn default() -> Self {
         Self {
-            ping: Duration::from_millis(200),
-            silence: Duration::from_millis(1500),
-            handshake: Duration::from_secs(5),
-            longest_pause: Duration::from_secs(1),
+            ping_interval: Duration::from_millis(200),
+            idle_timeout: Duration::from_millis(1500),
+            handshake_timeout: Duration::from_secs(5),
+            max_backoff: Duration::from_secs(1),
         }
     }
 }
 
 /// An error from starting or reconfiguring the links.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum LinkConfigError {
     /// A certificate or key is unusable. The message says which.
     #[error("{0}")]
     Certificate(String),
@@ -106,35 +109,35 @@ pub enum StartError {
 }
 
 /// How often all connections are verified again, to catch expired certificates.
-const CHECK: Duration = Duration::from_secs(30);
+const REVALIDATE_INTERVAL: Duration = Duration::from_secs(30);
 /// Refusals beyond this rate are only counted.
-const LOGGED: u64 = 30;
+const MAX_REFUSALS_LOGGED_PER_MINUTE: u64 = 30;
 
 /// The links of this node, which run until [`Self::stop`] is called. Cheap to clone.
 #[derive(Clone)]
 pub struct Links {
-    inner: Arc<Inner>,
+    inner: Arc<LinksInner>,
 }
 
-struct Inner {
+struct LinksInner {
     env: Environment,
-    timing: Timing,
+    timing: LinkTiming,
     level: u32,
     address: RwLock<SocketAddr>,
-    trust: Arc<Trust>,
+    trust: Arc<TrustStore>,
     handlers: Arc<Handlers>,
-    door: RwLock<Option<Arc<dyn Door>>>,
+    join_handler: RwLock<Option<Arc<dyn JoinHandler>>>,
     peers: RwLock<BTreeMap<NodeId, Arc<PeerLinks>>>,
-    registry: Registry,
-    gate: Arc<Gate>,
-    check: Notify,
+    registry: ConnectionRegistry,
+    limiter: Arc<HandshakeLimiter>,
+    revalidate: Notify,
     stop: watch::Sender<bool>,
     /// One receiver per listener, which completes when its port is released.
     listening: Mutex<Vec<oneshot::Receiver<()>>>,
-    watchers: RwLock<Vec<Watcher>>,
+    watchers: RwLock<Vec<PeerWatcher>>,
     removed: AtomicBool,
     /// The minute of the last refusal, and the number of refusals in that minute.
-    logged: Mutex<(u64, u64)>,
+    refusals_logged: Mutex<(u64, u64)>,
 }
 
 impl std::fmt::Debug for Links {
@@ -146,27 +149,28 @@ impl std::fmt::Debug for Links {
 impl Links {
     /// Starts listening. No peers are known until [`Self::set_peers`] is called. Must be called on
     /// a tokio runtime.
-    pub fn start(env: Environment, options: LinkOptions) -> Result<Self, StartError> {
-        let LinkOptions { id, key, certificate, authorities, listener, level, timing } = options;
-        let inner = Arc::new(Inner {
-            trust: Arc::new(Trust::new(&env, id, key, certificate, authorities)?),
+    pub fn start(env: Environment, options: LinkOptions) -> Result<Self, LinkConfigError> {
+        let LinkOptions { id, key, certificate, ca_certificates, listener, level, timing } =
+            options;
+        let inner = Arc::new(LinksInner {
+            trust: Arc::new(TrustStore::new(&env, id, key, certificate, ca_certificates)?),
             address: RwLock::new(listener.local_addr()?),
             env,
             timing,
             level,
             handlers: Arc::default(),
-            door: RwLock::default(),
+            join_handler: RwLock::default(),
             peers: RwLock::default(),
-            registry: Registry::default(),
-            gate: Arc::default(),
-            check: Notify::new(),
+            registry: ConnectionRegistry::default(),
+            limiter: Arc::default(),
+            revalidate: Notify::new(),
             stop: watch::Sender::new(false),
             listening: Mutex::default(),
             watchers: RwLock::default(),
             removed: AtomicBool::new(false),
-            logged: Mutex::default(),
+            refusals_logged: Mutex::default(),
         });
-        let checks = Arc::clone(&inner).keep_checking(inner.stop.subscribe());
+        let checks = Arc::clone(&inner).revalidate_loop(inner.stop.subscribe());
         inner.env.spawner.spawn("check", Box::pin(checks));
         let links = Self { inner };
         links.listen(listener)?;
@@ -175,7 +179,7 @@ impl Links {
 
     /// Adds a listener and makes its address the local address. This is for a port that was in use
     /// when the node started.
-    pub fn listen(&self, listener: TcpListener) -> Result<(), StartError> {
+    pub fn listen(&self, listener: TcpListener) -> Result<(), LinkConfigError> {
         let inner = &self.inner;
         let mut listening = inner.listening.lock();
         if *inner.stop.borrow() {
@@ -223,29 +227,32 @@ impl Links {
             }
         }
         drop(links);
-        inner.registry.check(&inner.trust, inner.env.clock.monotonic());
+        inner.registry.revalidate(&inner.trust, inner.env.clock.monotonic());
     }
 
     /// Installs a renewed certificate (DER) for the same key. Connections are replaced one by one,
     /// without interruption.
-    pub fn set_certificate(&self, certificate: Vec<u8>) -> Result<(), StartError> {
+    pub fn set_certificate(&self, certificate: Vec<u8>) -> Result<(), LinkConfigError> {
         self.inner.trust.set_certificate(certificate)?;
-        self.inner.registry.renew();
+        self.inner.registry.renew_all();
         Ok(())
     }
 
     /// Sets the trusted CA certificates (DER). There are several during a rotation. Connections
     /// that none of them validates are replaced without interruption if possible, and otherwise
     /// closed after a few seconds.
-    pub fn set_authorities(&self, authorities: Vec<Vec<u8>>) -> Result<(), StartError> {
-        self.inner.trust.set_authorities(authorities)?;
-        self.inner.check.notify_one();
+    pub fn set_ca_certificates(
+        &self,
+        ca_certificates: Vec<Vec<u8>>,
+    ) -> Result<(), LinkConfigError> {
+        self.inner.trust.set_ca_certificates(ca_certificates)?;
+        self.inner.revalidate.notify_one();
         Ok(())
     }
 
     /// Starts accepting join requests.
-    pub fn serve_join(&self, door: Arc<dyn Door>) {
-        *self.inner.door.write() = Some(door);
+    pub fn serve_join(&self, join_handler: Arc<dyn JoinHandler>) {
+        *self.inner.join_handler.write() = Some(join_handler);
     }
 
     /// Returns the listening address.
@@ -259,7 +266,7 @@ impl Links {
     }
 
     /// Returns whether a peer has reported that this node was removed from the cluster.
-    pub fn removed(&self) -> bool {
+    pub fn is_removed(&self) -> bool {
         self.inner.removed.load(Ordering::Relaxed)
     }
 
@@ -270,7 +277,7 @@ impl Links {
         for peer in peers.values() {
             peer.stop();
         }
-        self.inner.registry.cut_all("this node stops");
+        self.inner.registry.abort_all("this node stops");
         let listening = std::mem::take(&mut *self.inner.listening.lock());
         for free in listening {
             let _ = free.await;
@@ -295,30 +302,34 @@ impl Links {
     }
 
     /// Returns the number of connections whose peer is not authenticated yet.
-    fn strangers(&self) -> usize {
-        self.inner.gate.len()
+    fn unauthenticated_count(&self) -> usize {
+        self.inner.limiter.len()
     }
 
-    fn trust(&self) -> Arc<Trust> {
+    fn trust(&self) -> Arc<TrustStore> {
         Arc::clone(&self.inner.trust)
     }
 
     /// Returns whether all connections, or only the inbound ones if `accepted` is set, would stay
     /// valid with only these CAs.
-    fn rests_on(&self, authorities: &[&[u8]], accepted: bool) -> bool {
-        self.inner.registry.rests_on(authorities, accepted, self.inner.env.clock.now())
+    fn all_valid_under(&self, ca_certificates: &[&[u8]], accepted: bool) -> bool {
+        self.inner.registry.all_valid_under(ca_certificates, accepted, self.inner.env.clock.now())
     }
 }
 
-impl Inner {
-    async fn keep_checking(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+impl LinksInner {
+    async fn revalidate_loop(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         loop {
-            self.registry.check(&self.trust, self.env.clock.monotonic());
-            let wait = if self.registry.has_doubts() { registry::GRACE } else { CHECK };
+            self.registry.revalidate(&self.trust, self.env.clock.monotonic());
+            let wait = if self.registry.has_invalid_certificates() {
+                registry::RENEWAL_GRACE_PERIOD
+            } else {
+                REVALIDATE_INTERVAL
+            };
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return,
-                () = self.check.notified() => {}
+                () = self.revalidate.notified() => {}
                 () = self.env.clock.sleep(wait) => {}
             }
         }
@@ -326,10 +337,10 @@ impl Inner {
 
     /// Records an inbound connection from a peer. The peer is evidently up, so the reconnection
     /// backoff is skipped.
-    fn heard_from(&self, node: NodeId, level: u32) {
+    fn peer_connected(&self, node: NodeId, level: u32) {
         if let Some(peer) = self.peers.read().get(&node) {
             peer.level.store(level, Ordering::Relaxed);
-            peer.try_now();
+            peer.reconnect_now();
         }
     }
 
@@ -339,7 +350,7 @@ impl Inner {
         }
     }
 
-    fn hint(&self, node: NodeId, hint: Hint) {
+    fn notify_watchers(&self, node: NodeId, hint: PeerEvent) {
         let watchers = self.watchers.read().clone();
         for watcher in watchers {
             watcher(node, hint);
@@ -348,46 +359,46 @@ impl Inner {
 
     /// Returns whether another refusal may be logged. Unauthenticated clients must not flood the
     /// log.
-    fn may_log(&self) -> bool {
+    fn may_log_refusal(&self) -> bool {
         let minute = self.env.clock.monotonic().as_secs() / 60;
-        let mut logged = self.logged.lock();
-        if logged.0 != minute {
-            *logged = (minute, 0);
+        let mut refusals_logged = self.refusals_logged.lock();
+        if refusals_logged.0 != minute {
+            *refusals_logged = (minute, 0);
         }
-        logged.1 += 1;
-        logged.1 <= LOGGED
+        refusals_logged.1 += 1;
+        refusals_logged.1 <= MAX_REFUSALS_LOGGED_PER_MINUTE
     }
 }
 
 impl Network for Links {
-    fn ask(
+    fn request(
         &self,
         to: NodeId,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>> {
         let peer = self.inner.peers.read().get(&to).cloned();
         let env = self.inner.env.clone();
         Box::pin(async move {
             match peer {
                 Some(peer) => {
-                    peer.channel(service.class()).ask(&env, service, question, patience).await
+                    peer.channel(service.class()).request(&env, service, request, timeout).await
                 }
                 None => Err(LinkError::Unreachable(to, "it is not a node of the cluster".into())),
             }
         })
     }
 
-    fn serve(&self, service: Service, handler: Arc<dyn Handler>) {
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>) {
         self.inner.handlers.write().insert(service, handler);
     }
 
     fn peers(&self) -> Vec<PeerState> {
-        self.inner.peers.read().values().map(|peer| peer.measure.lock().state()).collect()
+        self.inner.peers.read().values().map(|peer| peer.stats.lock().state()).collect()
     }
 
-    fn watch(&self, watcher: Watcher) {
+    fn watch(&self, watcher: PeerWatcher) {
         self.inner.watchers.write().push(watcher);
     }
 }

@@ -10,11 +10,11 @@ use crate::GroupId;
 
 mod engine;
 pub(crate) mod fuzz;
-mod mark;
 mod memory;
 mod record;
 mod recover;
 mod segment;
+mod segment_tag;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -22,7 +22,7 @@ mod writer;
 pub(crate) use engine::SegmentedLog;
 
 /// A callback that runs once, when the operation is durable or has failed.
-pub(crate) type Done = Box<dyn FnOnce(Result<(), LogError>) + Send>;
+pub(crate) type Completion = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 
 /// An error from a log operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,7 +51,7 @@ pub(crate) enum LogError {
 
 /// The stored state of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct GroupState {
+pub(crate) struct GroupLogState {
     /// The index of the first entry that has not been purged.
     pub first: u64,
     /// The index of the next entry. It equals `first` if the log is empty.
@@ -68,16 +68,16 @@ pub(crate) struct GroupState {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogOptions {
     /// The size of a segment in bytes.
-    pub segment: u64,
+    pub segment_size: u64,
     /// The free bytes on the file system below which the log counts as full.
     pub min_free: u64,
     /// The bytes of recent entries that each group keeps in memory.
-    pub cache: usize,
+    pub cache_size: usize,
 }
 
 impl Default for LogOptions {
     fn default() -> Self {
-        Self { segment: 64 << 20, min_free: 128 << 20, cache: 4 << 20 }
+        Self { segment_size: 64 << 20, min_free: 128 << 20, cache_size: 4 << 20 }
     }
 }
 
@@ -88,30 +88,36 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
     fn groups(&self) -> Vec<GroupId>;
 
     /// Returns the stored state of `group`.
-    fn state(&self, group: GroupId) -> GroupState;
+    fn state(&self, group: GroupId) -> GroupLogState;
 
     /// Appends entries with consecutive indexes. They can be read when this returns.
     fn append(
         &self,
         group: GroupId,
         entries: Vec<(u64, Bytes)>,
-        done: Done,
+        done: Completion,
     ) -> Result<(), LogError>;
 
     /// Saves the vote.
-    fn save_vote(&self, group: GroupId, vote: Bytes, done: Done) -> Result<(), LogError>;
+    fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) -> Result<(), LogError>;
 
     /// Saves the commit position with the next write, without a sync of its own.
     fn save_committed(&self, group: GroupId, committed: Option<Bytes>);
 
     /// Removes all entries from index `next` on.
-    fn truncate(&self, group: GroupId, next: u64, done: Done) -> Result<(), LogError>;
+    fn truncate(&self, group: GroupId, next: u64, done: Completion) -> Result<(), LogError>;
 
     /// Removes all entries before index `first`. `id` is returned in [`GroupLogState::purged`].
-    fn purge(&self, group: GroupId, first: u64, id: Bytes, done: Done) -> Result<(), LogError>;
+    fn purge(
+        &self,
+        group: GroupId,
+        first: u64,
+        id: Bytes,
+        done: Completion,
+    ) -> Result<(), LogError>;
 
     /// Removes all entries and state of `group`.
-    fn forget(&self, group: GroupId, done: Done) -> Result<(), LogError>;
+    fn forget(&self, group: GroupId, done: Completion) -> Result<(), LogError>;
 
     /// Reads the entries in `from..to`, up to `max_bytes` but at least one. Blocks on file I/O, so
     /// it must not run on the async runtime.
@@ -127,7 +133,7 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
     fn read_cached(&self, group: GroupId, from: u64, to: u64, max: usize) -> Option<Vec<Bytes>>;
 
     /// Returns the failure that stopped the log from acknowledging writes, if any.
-    fn failed(&self) -> Option<String>;
+    fn failure(&self) -> Option<String>;
 
     /// Returns whether the disk is too full for new proposals. Proposals that were already accepted
     /// still fit.
@@ -139,12 +145,12 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
 
     /// Returns the groups whose entries prevent the oldest segment from being reused, if many
     /// segments are in use.
-    fn pinning(&self) -> Vec<GroupId>;
+    fn pinning_groups(&self) -> Vec<GroupId>;
 
     /// Returns the maximum number of bytes that may be proposed but not yet on disk.
     fn in_flight_limit(&self) -> usize;
 
     /// Writes the queued operations and closes the log. Later operations fail with
     /// [`LogError::Closed`].
-    fn close(&self, done: Done);
+    fn close(&self, done: Completion);
 }

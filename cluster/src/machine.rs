@@ -8,7 +8,7 @@ use rusqlite::ErrorCode;
 /// The log position that a state machine has applied. It is stored in the same transaction as the
 /// effects of the commands.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Applied {
+pub struct AppliedPosition {
     /// The index of the last applied log entry.
     pub index: u64,
     /// Raft's own state (log id and membership), which is opaque to the state machine.
@@ -67,7 +67,7 @@ impl From<std::io::Error> for MachineError {
 
 /// Writes a snapshot of the state as it was when the job was created. The job blocks, but the state
 /// machine keeps running.
-pub type CopyWork = Box<dyn FnOnce() -> Result<(), MachineError> + Send>;
+pub type SnapshotJob = Box<dyn FnOnce() -> Result<(), MachineError> + Send>;
 
 /// A deterministic state machine: the same commands in the same order produce the same state and
 /// responses on every node. Time, random numbers and external results must be part of the command.
@@ -75,19 +75,23 @@ pub type CopyWork = Box<dyn FnOnce() -> Result<(), MachineError> + Send>;
 /// All methods are called from one thread, never from the async runtime, and may block.
 pub trait StateMachine: Send + 'static {
     /// Returns the applied position, or `None` if the state machine is new.
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError>;
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError>;
 
     /// Applies a batch and stores `applied` in one transaction, and returns one response per
     /// command. If the batch is empty, only the position advances. An unrecognised or refused
     /// command must produce a response that says so, not an error.
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError>;
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError>;
 
     /// Makes all applied commands durable. The log may be purged only up to a checkpoint.
     fn checkpoint(&mut self) -> Result<(), MachineError>;
 
     /// Returns a job that durably writes a complete, consistent snapshot of the current state into
     /// the empty directory `into`. The job may take minutes, and runs on another thread.
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError>;
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError>;
 
     /// Replaces the whole state with the snapshot in `from`. A crash leaves either the old or the
     /// new state.
@@ -95,14 +99,14 @@ pub trait StateMachine: Send + 'static {
 
     /// Returns the schema version. A snapshot that needs more migration steps than this node knows
     /// is refused, because its sender was upgraded first.
-    fn schema(&self) -> Schema {
-        Schema::default()
+    fn schema(&self) -> SchemaVersion {
+        SchemaVersion::default()
     }
 }
 
 /// The schema version in migration steps, for exchanging snapshots between different releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Schema {
+pub struct SchemaVersion {
     /// The number of steps that this release knows.
     pub known: u32,
     /// The number of steps that a release must know to use a snapshot from this one.

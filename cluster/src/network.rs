@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::{NodeId, env::BoxFuture};
 
 /// The maximum size of a request or response in bytes.
-pub const MAX_MESSAGE: usize = 16 << 20;
+pub const MAX_MESSAGE_SIZE: usize = 16 << 20;
 
 /// Another node, as recorded in the directory.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -29,7 +29,7 @@ pub struct Peer {
 /// A class of traffic. Each class has its own connections, so that a large body never delays a
 /// heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Class {
+pub enum TrafficClass {
     /// Votes, heartbeats and log entries.
     Raft,
     /// Proposals, store requests, change events and node status.
@@ -62,11 +62,11 @@ impl Service {
     pub const UPDATES: Self = Self(33);
 
     /// Returns the traffic class that the service uses.
-    pub fn class(self) -> Class {
+    pub fn class(self) -> TrafficClass {
         match self {
-            Self::RAFT => Class::Raft,
-            Self::SNAPSHOT | Self::BODIES | Self::UPDATES => Class::Bulk,
-            _ => Class::Request,
+            Self::RAFT => TrafficClass::Raft,
+            Self::SNAPSHOT | Self::BODIES | Self::UPDATES => TrafficClass::Bulk,
+            _ => TrafficClass::Request,
         }
     }
 }
@@ -88,9 +88,9 @@ pub enum LinkError {
 
 /// Handles requests from other nodes. The caller receives an error string as
 /// [`LinkError::Refused`].
-pub trait Handler: Send + Sync + 'static {
+pub trait RequestHandler: Send + Sync + 'static {
     /// Handles one request from node `from`.
-    fn handle(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>>;
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>>;
 }
 
 /// The current state of the link to a peer.
@@ -112,7 +112,7 @@ pub struct PeerState {
 
 /// A change in a peer's state that the network reports without being queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hint {
+pub enum PeerEvent {
     /// The peer has become reachable.
     Up,
     /// The peer's host refuses connections that it accepted before, so its process has crashed or
@@ -123,37 +123,37 @@ pub enum Hint {
 }
 
 /// A callback for peer events. It must not block.
-pub type Watcher = Arc<dyn Fn(NodeId, Hint) + Send + Sync>;
+pub type PeerWatcher = Arc<dyn Fn(NodeId, PeerEvent) + Send + Sync>;
 
 /// The transport to other nodes.
 pub trait Network: Send + Sync + 'static {
     /// Sends a request to node `to`, and waits at most `timeout` for the response.
-    fn ask(
+    fn request(
         &self,
         to: NodeId,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>>;
 
     /// Registers the handler for `service`, replacing any earlier one.
-    fn serve(&self, service: Service, handler: Arc<dyn Handler>);
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>);
 
     /// Returns the state of all known peers, excluding this node.
     fn peers(&self) -> Vec<PeerState>;
 
     /// Registers a callback for peer events. A network that detects none never calls it.
-    fn watch(&self, watcher: Watcher) {
+    fn watch(&self, watcher: PeerWatcher) {
         let _ = watcher;
     }
 }
 
 /// A network without other nodes.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Alone;
+pub struct NoNetwork;
 
-impl Network for Alone {
-    fn ask(
+impl Network for NoNetwork {
+    fn request(
         &self,
         to: NodeId,
         _: Service,
@@ -163,7 +163,7 @@ impl Network for Alone {
         Box::pin(async move { Err(LinkError::Unreachable(to, "there is no link".into())) })
     }
 
-    fn serve(&self, _: Service, _: Arc<dyn Handler>) {}
+    fn serve(&self, _: Service, _: Arc<dyn RequestHandler>) {}
 
     fn peers(&self) -> Vec<PeerState> {
         Vec::new()

@@ -6,17 +6,17 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::{
-    CopyRate, Environment, Group, GroupId, LEVEL, NodeId, OpenError,
-    group::{GroupService, Neighbours, RaftService, Running, SnapshotService},
+    CopyRateLimiter, Environment, Group, GroupId, LEVEL, NodeId, OpenError,
+    group::{GroupRegistry, GroupService, RaftService, SnapshotService, WeakGroupRegistry},
     log::{LogEngine, LogError, LogOptions, SegmentedLog},
-    network::{Alone, Network, Service},
-    raft::{snapshot::Bulk, storage::FileReader},
+    network::{Network, NoNetwork, Service},
+    raft::{snapshot::SnapshotIo, storage::IoThread},
 };
 
 mod force;
 mod groups;
 
-pub use force::{ForceError, Forced};
+pub use force::{ForceError, ForceReport};
 
 /// The options for opening a node.
 #[derive(Clone)]
@@ -33,8 +33,8 @@ pub struct NodeOptions {
 
 impl NodeOptions {
     /// Returns the options for a node without peers.
-    pub fn alone(id: NodeId, log: impl Into<PathBuf>) -> Self {
-        Self { id, log: log.into(), network: Arc::new(Alone), level: LEVEL }
+    pub fn standalone(id: NodeId, log: impl Into<PathBuf>) -> Self {
+        Self { id, log: log.into(), network: Arc::new(NoNetwork), level: LEVEL }
     }
 }
 
@@ -45,22 +45,22 @@ impl fmt::Debug for NodeOptions {
 }
 
 /// How often the free disk space is checked.
-const SPACE_INTERVAL: Duration = Duration::from_secs(1);
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One node's part of the cluster: the shared log and the groups that use it.
 #[derive(Clone)]
 pub struct Node {
-    inner: Arc<Inner>,
+    inner: Arc<NodeInner>,
 }
 
-struct Inner {
+struct NodeInner {
     env: Environment,
     options: NodeOptions,
     engine: Arc<dyn LogEngine>,
-    files: FileReader,
-    bulk: Bulk,
+    files: IoThread,
+    snapshot_io: SnapshotIo,
     in_flight: Arc<Semaphore>,
-    groups: Arc<Running>,
+    groups: Arc<GroupRegistry>,
 }
 
 impl Node {
@@ -73,7 +73,7 @@ impl Node {
     /// 64 KiB, a quarter of a segment.
     #[cfg(feature = "simulation")]
     pub async fn open_small(env: Environment, options: NodeOptions) -> Result<Self, OpenError> {
-        let log = LogOptions { segment: 256 << 10, min_free: 512 << 10, cache: 64 << 10 };
+        let log = LogOptions { segment_size: 256 << 10, min_free: 512 << 10, cache_size: 64 << 10 };
         Self::open_with(env, options, log).await
     }
 
@@ -84,16 +84,17 @@ impl Node {
         log: LogOptions,
     ) -> Result<Self, OpenError> {
         let engine: Arc<dyn LogEngine> = Arc::new(open_log(&env, &options, log).await?);
-        let files = FileReader::start(&env, "log-reader")?;
+        let files = IoThread::start(&env, "log-reader")?;
         let in_flight = Arc::new(Semaphore::new(engine.in_flight_limit()));
-        watch_space(&env, &engine);
-        let (bulk, groups) = (Bulk::start(&env)?, Running::on(options.id));
-        let inner = Arc::new(Inner { env, options, engine, files, bulk, in_flight, groups });
-        let (network, groups) = (&inner.options.network, Neighbours::of(&inner.groups));
+        spawn_space_monitor(&env, &engine);
+        let (snapshot_io, groups) = (SnapshotIo::start(&env)?, GroupRegistry::new(options.id));
+        let inner =
+            Arc::new(NodeInner { env, options, engine, files, snapshot_io, in_flight, groups });
+        let (network, groups) = (&inner.options.network, WeakGroupRegistry::new(&inner.groups));
         network.serve(Service::RAFT, Arc::new(RaftService(groups.clone())));
         network.serve(Service::GROUP, Arc::new(GroupService(groups.clone())));
         network.serve(Service::SNAPSHOT, Arc::new(SnapshotService(groups.clone())));
-        crate::group::watch_leaders(network.as_ref(), groups);
+        crate::group::watch_leader_deaths(network.as_ref(), groups);
         Ok(Self { inner })
     }
 
@@ -116,12 +117,12 @@ impl Node {
 
     /// Sets the combined rate limit for this node's replica copies.
     pub fn set_copy_rate(&self, bytes_per_second: u64) {
-        self.inner.bulk.rate.set(bytes_per_second);
+        self.inner.snapshot_io.rate.set(bytes_per_second);
     }
 
     /// Returns the rate limiter for replica copies.
-    pub fn copy_rate(&self) -> &CopyRate {
-        &self.inner.bulk.rate
+    pub fn copy_rate(&self) -> &CopyRateLimiter {
+        &self.inner.snapshot_io.rate
     }
 
     /// Returns the groups that run on this node.
@@ -132,7 +133,7 @@ impl Node {
     /// Returns the groups that have state in the log, whether or not they are running. A group that
     /// is not running prevents log segments from being reused, so start it or remove it with
     /// [`Self::forget_group`].
-    pub fn logged(&self) -> Vec<GroupId> {
+    pub fn stored_groups(&self) -> Vec<GroupId> {
         self.inner.engine.groups()
     }
 
@@ -146,10 +147,10 @@ impl Node {
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async move {
             let groups = self.groups();
-            groups.iter().for_each(Group::leave);
-            join_all(groups.iter().map(Group::hand_over)).await;
+            groups.iter().for_each(Group::refuse_leadership);
+            join_all(groups.iter().map(Group::step_down)).await;
             for group in &groups {
-                group.end().await;
+                group.stop().await;
             }
             self.inner.groups.clear();
             let (done, closed) = oneshot::channel();
@@ -168,10 +169,10 @@ async fn open_log(
     options: &NodeOptions,
     log: LogOptions,
 ) -> Result<SegmentedLog, OpenError> {
-    let (answer, opened) = oneshot::channel();
-    let (inner, folder) = (env.clone(), options.log.clone());
+    let (sender, opened) = oneshot::channel();
+    let (inner, dir) = (env.clone(), options.log.clone());
     let open = async move {
-        let _ = answer.send(SegmentedLog::open(&inner, &folder, log));
+        let _ = sender.send(SegmentedLog::open(&inner, &dir, log));
     };
     let storage = |reason: String| OpenError::Storage(reason);
     env.spawner.worker("log-open", Box::pin(open)).map_err(|error| storage(error.to_string()))?;
@@ -179,13 +180,13 @@ async fn open_log(
 }
 
 /// Spawns a task that checks the free disk space until the log is dropped.
-fn watch_space(env: &Environment, engine: &Arc<dyn LogEngine>) {
+fn spawn_space_monitor(env: &Environment, engine: &Arc<dyn LogEngine>) {
     let (clock, engine) = (env.clock.clone(), Arc::downgrade(engine));
     let watch = async move {
         while let Some(engine) = engine.upgrade() {
             engine.check_space();
             drop(engine);
-            clock.sleep(SPACE_INTERVAL).await;
+            clock.sleep(SPACE_CHECK_INTERVAL).await;
         }
     };
     env.spawner.spawn("log-space", Box::pin(watch));

@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The modules, from the top layer down. Each may use only those after it.
-const ORDER: &[&str] = &[
+const MODULE_ORDER: &[&str] = &[
     "fuzz",
     "node",
     "placement",
@@ -19,7 +19,7 @@ const ORDER: &[&str] = &[
     "sim",
     "network",
     "tls",
-    "authority",
+    "ca",
     "sqlite",
     "secret",
     "copy_rate",
@@ -39,7 +39,7 @@ fn code(path: &Path) -> String {
 }
 
 /// Returns the first segment of each path in a braced list, or of a single path.
-fn first_words(paths: &str) -> Vec<String> {
+fn first_segments(paths: &str) -> Vec<String> {
     let word = |text: &str| {
         text.trim().split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap().to_owned()
     };
@@ -65,20 +65,20 @@ fn first_words(paths: &str) -> Vec<String> {
 }
 
 /// Maps each name that `lib.rs` re-exports to its module.
-fn homes() -> BTreeMap<String, String> {
+fn reexports() -> BTreeMap<String, String> {
     let lib = code(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lib.rs"));
     let mut homes = BTreeMap::new();
-    for shown in lib.split("pub use ").skip(1) {
-        let (module, names) = shown.split_once("::").unwrap();
+    for reexport in lib.split("pub use ").skip(1) {
+        let (module, names) = reexport.split_once("::").unwrap();
         let names = names.rsplit_once("::").map_or(names, |(_, last)| last);
-        homes.extend(first_words(names).into_iter().map(|name| (name, module.to_owned())));
+        homes.extend(first_segments(names).into_iter().map(|name| (name, module.to_owned())));
     }
     homes
 }
 
 /// Collects the files below a directory, excluding tests.
-fn add_files(folder: &Path, all: &mut Vec<PathBuf>) {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+fn add_files(dir: &Path, all: &mut Vec<PathBuf>) {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
     for path in entries.filter(|path| path.file_stem().is_none_or(|name| name != "tests")) {
         match path.is_dir() {
             true => add_files(&path, all),
@@ -88,35 +88,35 @@ fn add_files(folder: &Path, all: &mut Vec<PathBuf>) {
 }
 
 #[test]
-fn modules_use_what_stands_below_them() {
-    let (source, homes) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), homes());
-    let mut wrong = Vec::new();
-    for (place, module) in ORDER.iter().enumerate() {
+fn modules_depend_only_on_lower_layers() {
+    let (source, homes) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), reexports());
+    let mut violations = Vec::new();
+    for (position, module) in MODULE_ORDER.iter().enumerate() {
         let mut all = vec![source.join(module).with_extension("rs")];
         add_files(&source.join(module), &mut all);
         for file in all {
-            for used in code(&file).split("crate::").skip(1).flat_map(first_words) {
+            for used in code(&file).split("crate::").skip(1).flat_map(first_segments) {
                 let used = homes.get(&used).unwrap_or(&used);
-                if ORDER[..place].contains(&used.as_str()) {
-                    wrong.push(format!("{} uses {used}", file.display()));
+                if MODULE_ORDER[..position].contains(&used.as_str()) {
+                    violations.push(format!("{} uses {used}", file.display()));
                 }
             }
         }
     }
-    assert_eq!(wrong, Vec::<String>::new());
+    assert_eq!(violations, Vec::<String>::new());
 }
 
 #[test]
-fn every_module_has_its_place() {
+fn every_module_is_listed_in_order() {
     let lib = code(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lib.rs"));
     let modules = lib.split("mod ").skip(1).filter_map(|rest| rest.split_once(';'));
     let tests = ["common", "order"];
     for (module, _) in modules.filter(|(module, _)| !tests.contains(module)) {
-        assert!(ORDER.contains(&module), "{module} has no place");
+        assert!(MODULE_ORDER.contains(&module), "{module} has no place");
     }
-    assert_eq!(homes()["GroupId"], "ids");
+    assert_eq!(reexports()["GroupId"], "ids");
     assert_eq!(
-        first_words("{\n  Group, raft::{Vote, wire},\n node,\n}; use x"),
+        first_segments("{\n  Group, raft::{Vote, wire},\n node,\n}; use x"),
         ["Group", "raft", "node"]
     );
 }

@@ -27,8 +27,8 @@ use std::{
 
 use crate::{GroupId, NodeId, log::LogOptions};
 
-pub use loss::{Loss, can_leave, can_remove, what_if_lost};
-pub use members::{MemberStep, Target, next_step};
+pub use loss::{LossImpact, can_leave, can_remove, impact_of_losing};
+pub use members::{MemberStep, MembershipTarget, next_step};
 
 /// The maximum number of voters in a group.
 pub const MAX_VOTERS: usize = 5;
@@ -41,7 +41,7 @@ pub struct NodeView {
     pub site: String,
     /// Whether the node is being drained.
     pub draining: bool,
-    pub answers: bool,
+    pub reachable: bool,
     /// How long the node has been reachable or unreachable.
     pub since: Duration,
     /// The free bytes on the node's data disk, if known.
@@ -60,7 +60,7 @@ pub struct GroupView {
 }
 
 impl GroupView {
-    fn has(&self, node: NodeId) -> bool {
+    fn contains(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.learners.contains(&node)
     }
 }
@@ -88,64 +88,64 @@ pub struct StoreView {
     pub group: Option<GroupView>,
     /// While `group` is `None`, the membership as the reachable members know it. The ready members
     /// are those with the longest log and all bodies. The state of unreachable members is unknown.
-    pub stuck: GroupView,
+    pub leaderless: GroupView,
 }
 
 /// The placement policy. See the `cluster.*` settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
+pub struct PlacementRules {
     /// How long a node may be unreachable before it is replaced.
     pub replace_after: Duration,
     /// How long a home node must have been reachable before leadership returns to it.
-    pub settle: Duration,
+    pub settle_time: Duration,
     /// The free bytes below which a leader transfers leadership to a replica with enough space,
     /// because its log and database will soon refuse writes.
     pub low_disk: u64,
     /// The free bytes at which a node has enough space to lead. This exceeds `low_disk`, so that
     /// leadership does not flap.
-    pub room: u64,
+    pub enough_disk: u64,
 }
 
-impl Default for Rules {
+impl Default for PlacementRules {
     fn default() -> Self {
         let log = LogOptions::default().min_free;
         Self {
             replace_after: Duration::from_secs(600),
-            settle: Duration::from_secs(30),
+            settle_time: Duration::from_secs(30),
             low_disk: log,
-            room: 2 * log,
+            enough_disk: 2 * log,
         }
     }
 }
 
 /// The cluster as the domain group's leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct View {
+pub struct ClusterView {
     /// All members, including draining ones.
     pub nodes: Vec<NodeView>,
     pub domain: GroupView,
     pub stores: Vec<StoreView>,
-    pub rules: Rules,
+    pub rules: PlacementRules,
 }
 
-impl View {
+impl ClusterView {
     fn node(&self, id: NodeId) -> Option<&NodeView> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
     /// Returns whether the node is listed and reachable.
-    fn answers(&self, id: NodeId) -> bool {
-        self.node(id).is_some_and(|node| node.answers)
+    fn is_reachable(&self, id: NodeId) -> bool {
+        self.node(id).is_some_and(|node| node.reachable)
     }
 
     /// Returns whether the node has enough disk space to lead. Unknown free space counts as enough.
-    fn has_room(&self, id: NodeId) -> bool {
+    fn has_enough_disk(&self, id: NodeId) -> bool {
         let free = self.node(id).and_then(|node| node.disk_free);
-        free.is_none_or(|free| free >= self.rules.room)
+        free.is_none_or(|free| free >= self.rules.enough_disk)
     }
 
     /// Returns the node's free bytes if they are below the `low_disk` threshold.
-    fn short_of_room(&self, id: NodeId) -> Option<u64> {
+    fn low_disk_space(&self, id: NodeId) -> Option<u64> {
         self.node(id)?.disk_free.filter(|free| *free < self.rules.low_disk)
     }
 
@@ -156,21 +156,21 @@ impl View {
     /// Returns whether the node is not draining, and is reachable or only briefly unreachable.
     fn is_usable(&self, id: NodeId) -> bool {
         self.node(id).is_some_and(|node| {
-            !node.draining && (node.answers || node.since <= self.rules.replace_after)
+            !node.draining && (node.reachable || node.since <= self.rules.replace_after)
         })
     }
 
     /// Returns whether a majority of `voters` is reachable.
-    fn majority_answers(&self, voters: &BTreeSet<NodeId>) -> bool {
-        voters.iter().filter(|node| self.answers(**node)).count() > voters.len() / 2
+    fn has_reachable_quorum(&self, voters: &BTreeSet<NodeId>) -> bool {
+        voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len() / 2
     }
 
     /// Describes what is wrong with a node. Returns an empty string if the node is healthy.
-    fn trouble(&self, id: NodeId) -> String {
+    fn describe_problem(&self, id: NodeId) -> String {
         match self.node(id) {
             None => format!("{id} was removed"),
             Some(node) if node.draining => format!("{id} is being emptied"),
-            Some(node) if !node.answers => {
+            Some(node) if !node.reachable => {
                 format!("{id} has not answered for {} s", node.since.as_secs())
             }
             Some(_) => String::new(),
@@ -180,7 +180,7 @@ impl View {
 
 /// A change that the planner requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum PlacementChange {
     /// A membership change of the domain group.
     Domain(MemberStep),
     /// The new home and replicas of a store, to be written to the directory.
@@ -197,26 +197,31 @@ pub enum Order {
 
 /// A change and its reason, which is a phrase such as `node 3 has not answered for 700 s`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Action {
-    pub order: Order,
-    pub why: String,
+pub struct PlannedAction {
+    pub change: PlacementChange,
+    pub reason: String,
 }
 
-impl std::fmt::Display for Action {
+impl std::fmt::Display for PlannedAction {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match &self.order {
-            Order::Domain(step) => write!(f, "directory: {step}")?,
-            Order::Store { store, home, replicas } => {
-                write!(f, "store {}: replicas on {}, home on {home}", store.0, list(replicas))?;
+        match &self.change {
+            PlacementChange::Domain(step) => write!(f, "directory: {step}")?,
+            PlacementChange::Store { store, home, replicas } => {
+                write!(
+                    f,
+                    "store {}: replicas on {}, home on {home}",
+                    store.0,
+                    format_nodes(replicas)
+                )?;
             }
-            Order::RemoveStore(store) => write!(f, "store {}: forgotten", store.0)?,
+            PlacementChange::RemoveStore(store) => write!(f, "store {}: forgotten", store.0)?,
         }
-        write!(f, " ({})", self.why)
+        write!(f, " ({})", self.reason)
     }
 }
 
 /// Formats node ids for a message.
-pub(crate) fn list(nodes: &BTreeSet<NodeId>) -> String {
+pub(crate) fn format_nodes(nodes: &BTreeSet<NodeId>) -> String {
     let numbers: Vec<String> = nodes.iter().map(|node| node.0.to_string()).collect();
     match numbers.as_slice() {
         [] => "no node".into(),
@@ -227,12 +232,12 @@ pub(crate) fn list(nodes: &BTreeSet<NodeId>) -> String {
 
 /// Returns the actions to perform now, in order. The list is empty if the cluster is in its desired
 /// state or nothing can be done at the moment.
-pub fn plan(view: &View) -> Vec<Action> {
+pub fn plan(view: &ClusterView) -> Vec<PlannedAction> {
     let mut actions = Vec::new();
-    if let Some((step, why)) = next_step(view, &view.domain, &domain_target(view)) {
-        actions.push(Action { order: Order::Domain(step), why });
+    if let Some((step, reason)) = next_step(view, &view.domain, &domain_target(view)) {
+        actions.push(PlannedAction { change: PlacementChange::Domain(step), reason });
     }
-    let mut load = Load::of(view);
+    let mut load = NodeLoad::from_view(view);
     for store in &view.stores {
         if let Some(action) = stores::plan(view, store, &mut load) {
             actions.push(action);
@@ -242,38 +247,38 @@ pub fn plan(view: &View) -> Vec<Action> {
 }
 
 /// Returns the target of the domain group: all nodes are members, and the selected ones vote.
-pub fn domain_target(view: &View) -> Target {
-    Target {
+pub fn domain_target(view: &ClusterView) -> MembershipTarget {
+    MembershipTarget {
         members: view.nodes.iter().map(|node| node.id).collect(),
-        voters: voters::of_domain(view),
+        voters: voters::domain_voters(view),
         home: None,
     }
 }
 
 /// Returns the target membership of a store's group.
-pub fn store_target(view: &View, store: &StoreView) -> Target {
+pub fn store_target(view: &ClusterView, store: &StoreView) -> MembershipTarget {
     let empty = GroupView::default();
     let group = store.group.as_ref().unwrap_or(&empty);
-    Target {
+    MembershipTarget {
         members: store.replicas.clone(),
-        voters: voters::of_store(view, store, group),
+        voters: voters::store_voters(view, store, group),
         home: Some(store.home),
     }
 }
 
 /// The load of each node, which is updated while a plan is built.
 #[derive(Debug, Default)]
-struct Load {
+struct NodeLoad {
     replicas: BTreeMap<NodeId, usize>,
     /// The number of stores with mailboxes that have their home on each node. The empty store with
     /// which a new node starts does not count.
     homes: BTreeMap<NodeId, usize>,
     /// The number of replicas that are still catching up on each node.
-    filling: BTreeMap<NodeId, usize>,
+    syncing: BTreeMap<NodeId, usize>,
 }
 
-impl Load {
-    fn of(view: &View) -> Self {
+impl NodeLoad {
+    fn from_view(view: &ClusterView) -> Self {
         let mut load = Self::default();
         for store in &view.stores {
             *load.homes.entry(store.home).or_default() += usize::from(store.mailboxes > 0);
@@ -281,14 +286,14 @@ impl Load {
                 *load.replicas.entry(*replica).or_default() += 1;
                 let ready = store.group.as_ref().is_none_or(|group| group.ready.contains(replica));
                 if !ready {
-                    *load.filling.entry(*replica).or_default() += 1;
+                    *load.syncing.entry(*replica).or_default() += 1;
                 }
             }
         }
         load
     }
 
-    fn of_node(map: &BTreeMap<NodeId, usize>, node: NodeId) -> usize {
+    fn count(map: &BTreeMap<NodeId, usize>, node: NodeId) -> usize {
         map.get(&node).copied().unwrap_or(0)
     }
 }

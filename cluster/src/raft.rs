@@ -7,7 +7,7 @@ use bytes::Bytes;
 use openraft::{RaftNetworkFactory, network::NetSnapshot};
 
 use crate::{NodeId, OpenError};
-use timing::Timing;
+use timing::RaftTiming;
 
 pub(crate) mod codec;
 pub(crate) mod fuzz;
@@ -21,10 +21,10 @@ pub(crate) mod timing;
 pub(crate) mod wire;
 
 /// The maximum number of proposals that wait for the Raft core.
-const API_QUEUE: u64 = 8192;
+const API_QUEUE_SIZE: u64 = 8192;
 
 /// The maximum number of entries in one request to a follower. The log reader bounds their size.
-const PAYLOAD: u64 = 1024;
+const MAX_APPEND_ENTRIES: u64 = 1024;
 
 /// A command as a log entry's payload.
 #[derive(Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -50,7 +50,7 @@ openraft::declare_raft_types!(
         R = Bytes,
         NodeId = u64,
         Node = openraft::impls::BasicNode,
-        AsyncRuntime = runtime::Runtime,
+        AsyncRuntime = runtime::RaftRuntime,
 );
 
 pub(crate) type LogId = openraft::alias::LogIdOf<Types>;
@@ -61,7 +61,7 @@ pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<Types>;
 pub(crate) type Raft = openraft::Raft<Types, machine::RaftMachine>;
 
 /// Builds the openraft configuration of a group.
-pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config>, OpenError> {
+pub(crate) fn config(name: &str, timing: &RaftTiming) -> Result<Arc<openraft::Config>, OpenError> {
     let config = openraft::Config {
         cluster_name: name.to_owned(),
         heartbeat_interval: timing.heartbeat.as_millis() as u64,
@@ -77,9 +77,9 @@ pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config
         snapshot_policy: openraft::SnapshotPolicy::Never,
         // The same policy purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
-        max_payload_entries: PAYLOAD,
+        max_payload_entries: MAX_APPEND_ENTRIES,
         purge_batch_size: 1,
-        api_channel_size: Some(API_QUEUE),
+        api_channel_size: Some(API_QUEUE_SIZE),
         install_snapshot_timeout: 60_000,
         ..Default::default()
     };
@@ -90,7 +90,7 @@ pub(crate) fn config(name: &str, timing: &Timing) -> Result<Arc<openraft::Config
 pub(crate) async fn start<P>(
     node: NodeId,
     name: &str,
-    timing: &Timing,
+    timing: &RaftTiming,
     peers: P,
     log: storage::RaftLog,
     machine: machine::RaftMachine,

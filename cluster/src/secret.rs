@@ -5,46 +5,46 @@ use std::{io, path::Path};
 
 use ring::hmac;
 
-use crate::{Environment, env::Open};
+use crate::{Environment, env::OpenMode};
 
-const FILE: &str = "secret";
+const FILE_NAME: &str = "secret";
 /// The length of the secret in bytes. Its CRC-32 follows it in the file.
-const LENGTH: usize = 32;
+const SECRET_LEN: usize = 32;
 
 /// The secret of a directory.
-pub struct Secret(hmac::Key);
+pub struct DirSecret(hmac::Key);
 
-impl Secret {
+impl DirSecret {
     /// Reads the secret of `dir`, or durably creates one if it is missing or corrupt. If `used`
     /// says that files already depend on the secret, the directory is unrecoverable instead, and
     /// the call fails with [`io::ErrorKind::InvalidData`]. Blocks.
-    pub fn open(env: &Environment, folder: &Path, used: bool) -> io::Result<Self> {
-        let path = folder.join(FILE);
-        let mut bytes = [0; LENGTH + 4];
-        let read = match env.disk.open(&path, Open::Read) {
+    pub fn open(env: &Environment, dir: &Path, used: bool) -> io::Result<Self> {
+        let path = dir.join(FILE_NAME);
+        let mut bytes = [0; SECRET_LEN + 4];
+        let read = match env.disk.open(&path, OpenMode::Read) {
             Ok(file) => file.read_at(&mut bytes, 0)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
             Err(error) => return Err(error),
         };
-        let (secret, sum) = bytes.split_at_mut(LENGTH);
-        if read < LENGTH + 4 || *sum != crc32fast::hash(secret).to_le_bytes() {
+        let (secret, sum) = bytes.split_at_mut(SECRET_LEN);
+        if read < SECRET_LEN + 4 || *sum != crc32fast::hash(secret).to_le_bytes() {
             if used {
                 let what = format!("{} is missing or damaged", path.display());
                 return Err(io::Error::new(io::ErrorKind::InvalidData, what));
             }
             env.random.fill(secret);
             sum.copy_from_slice(&crc32fast::hash(secret).to_le_bytes());
-            let file = env.disk.open(&path, Open::Create)?;
+            let file = env.disk.open(&path, OpenMode::Create)?;
             file.write_at(&bytes, 0)?;
             file.sync_data()?;
-            env.disk.sync_dir(folder)?;
+            env.disk.sync_dir(dir)?;
         }
-        let key = bytes.get(..LENGTH).unwrap_or_default();
+        let key = bytes.get(..SECRET_LEN).unwrap_or_default();
         Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, key)))
     }
 
     /// Returns the tag of the file with this number.
-    pub fn mark(&self, number: u64) -> [u8; 8] {
+    pub fn tag(&self, number: u64) -> [u8; 8] {
         let tag = hmac::sign(&self.0, &number.to_le_bytes());
         std::array::from_fn(|at| tag.as_ref().get(at).copied().unwrap_or_default())
     }
@@ -53,25 +53,25 @@ impl Secret {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::{Crash, SimClock, SimDisk, environment};
+    use crate::sim::{CrashKind, SimClock, SimDisk, environment};
 
     #[test]
-    fn a_secret_stays_the_same_and_is_never_replaced_once_it_was_used() {
-        let folder = Path::new("/folder");
+    fn secret_is_stable_and_never_regenerated_after_use() {
+        let dir = Path::new("/folder");
         let disk = SimDisk::new(1);
         let open = |disk: &SimDisk, used| {
             let env = environment(disk.operations(), disk, &SimClock::default());
-            env.disk.create_dir_all(folder).unwrap();
-            Secret::open(&env, folder, used)
+            env.disk.create_dir_all(dir).unwrap();
+            DirSecret::open(&env, dir, used)
         };
         assert_eq!(open(&disk, true).err().map(|e| e.kind()), Some(io::ErrorKind::InvalidData));
-        let mark = open(&disk, false).unwrap().mark(7);
-        let disk = disk.crash(Crash::Power);
+        let mark = open(&disk, false).unwrap().tag(7);
+        let disk = disk.crash(CrashKind::Power);
         let again = open(&disk, true).unwrap();
-        assert_eq!(again.mark(7), mark);
-        assert_ne!(again.mark(8), mark);
-        disk.flip(&folder.join(FILE), 3, 1);
+        assert_eq!(again.tag(7), mark);
+        assert_ne!(again.tag(8), mark);
+        disk.flip_bits(&dir.join(FILE_NAME), 3, 1);
         assert!(open(&disk, true).is_err());
-        assert_ne!(open(&disk, false).unwrap().mark(7), mark);
+        assert_ne!(open(&disk, false).unwrap().tag(7), mark);
     }
 }

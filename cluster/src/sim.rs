@@ -28,39 +28,39 @@ mod disk;
 pub mod history;
 #[cfg(any(test, feature = "simulation"))]
 mod host;
+pub mod injected_bug;
 #[cfg(any(test, feature = "simulation"))]
 mod net;
-pub mod plant;
 #[cfg(test)]
 mod tests;
 #[cfg(any(test, feature = "simulation"))]
 mod world;
 
-pub use disk::{Crash, Lie, SimDisk};
+pub use disk::{CrashKind, FakeSync, SimDisk};
 #[cfg(any(test, feature = "simulation"))]
-pub use net::{Exchange, Link, SimNetwork, Wires};
+pub use net::{Exchange, LinkConditions, SimFabric, SimNetwork};
 #[cfg(any(test, feature = "simulation"))]
-pub use world::{Boot, Sequence, World};
+pub use world::{ProcessContext, Sequence, World};
 
 /// The start of simulated time: 2026-01-01, UTC.
-const START: u64 = 1_767_225_600_000;
+const START_TIME_MS: u64 = 1_767_225_600_000;
 
 /// The environment variable that selects a single seed, to reproduce a failure.
-pub const SEED: &str = "POSTHOUSE_SIM_SEED";
+pub const SEED_VAR: &str = "POSTHOUSE_SIM_SEED";
 /// The environment variable that overrides the number of seeds.
-pub const ROUNDS: &str = "POSTHOUSE_SIM_ROUNDS";
+pub const ROUNDS_VAR: &str = "POSTHOUSE_SIM_ROUNDS";
 /// The environment variable that sets for how many minutes random seeds are run.
-pub const MINUTES: &str = "POSTHOUSE_SIM_MINUTES";
+pub const MINUTES_VAR: &str = "POSTHOUSE_SIM_MINUTES";
 /// The environment variable that sets on how many threads random seeds are run.
-pub const THREADS: &str = "POSTHOUSE_SIM_THREADS";
+pub const THREADS_VAR: &str = "POSTHOUSE_SIM_THREADS";
 
 /// Returns the seeds for a test: `default_count` seeds, unless [`SEED_VAR`] or [`ROUNDS_VAR`] is
 /// set.
-pub fn seeds(usual: u64) -> Range<u64> {
+pub fn seeds(default_count: u64) -> Range<u64> {
     let number = |name| std::env::var(name).ok().and_then(|value| value.parse().ok());
-    match number(SEED) {
+    match number(SEED_VAR) {
         Some(seed) => seed..seed + 1,
-        None => 0..number(ROUNDS).unwrap_or(usual),
+        None => 0..number(ROUNDS_VAR).unwrap_or(default_count),
     }
 }
 
@@ -75,16 +75,16 @@ pub fn environment(seed: u64, disk: &SimDisk, clock: &SimClock) -> Environment {
 }
 
 #[derive(Default)]
-struct Time {
+struct ClockState {
     now: Duration,
-    jumped: i64,
+    wall_offset_ms: i64,
     sleepers: BTreeMap<(Duration, u64), Option<Waker>>,
     next: u64,
 }
 
 /// A clock that moves only through [`SimClock::advance`]. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct SimClock(Arc<Mutex<Time>>);
+pub struct SimClock(Arc<Mutex<ClockState>>);
 
 impl SimClock {
     /// Advances the time and wakes the sleepers that are due.
@@ -100,15 +100,15 @@ impl SimClock {
 
     /// Shifts the wall clock without affecting the monotonic clock.
     pub fn jump(&self, milliseconds: i64) {
-        self.0.lock().jumped += milliseconds;
+        self.0.lock().wall_offset_ms += milliseconds;
     }
 }
 
 impl Clock for SimClock {
     fn now(&self) -> Timestamp {
         let time = self.0.lock();
-        let now = START + time.now.as_millis() as u64;
-        Timestamp(now.saturating_add_signed(time.jumped))
+        let now = START_TIME_MS + time.now.as_millis() as u64;
+        Timestamp(now.saturating_add_signed(time.wall_offset_ms))
     }
 
     fn monotonic(&self) -> Duration {
@@ -138,7 +138,7 @@ impl Clock for SimClock {
 }
 
 struct Sleeper {
-    clock: Arc<Mutex<Time>>,
+    clock: Arc<Mutex<ClockState>>,
     key: (Duration, u64),
 }
 

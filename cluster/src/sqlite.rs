@@ -11,15 +11,15 @@ use rusqlite::{
     Connection, OpenFlags, OptionalExtension, Transaction, backup::Backup, config::DbConfig,
 };
 
-use crate::{Applied, CopyWork, MachineError, Schema};
+use crate::{AppliedPosition, MachineError, SchemaVersion, SnapshotJob};
 
-mod check;
-mod held;
+mod file_handle;
+mod integrity;
 mod readers;
 
-pub use check::check;
-use held::Held;
-pub use readers::Readers;
+use file_handle::SharedFile;
+pub use integrity::check_integrity;
+pub use readers::ReaderPool;
 
 /// One schema migration step. Steps run in order, once each, in one transaction.
 /// `PRAGMA user_version` stores the number of steps that have run, and `PRAGMA application_id` the
@@ -29,28 +29,28 @@ pub enum Migration {
     /// A release that does not know this step can still use the database, and its writes are valid
     /// for releases that do: new columns have defaults, and triggers maintain derived data. The
     /// step runs only once, even if an earlier release writes in between.
-    Adds(&'static str),
+    Compatible(&'static str),
     /// Only releases that know this step can use the database. The preceding release must already
     /// know it, or an upgrade could not be rolled back.
-    Changes(&'static str),
+    Breaking(&'static str),
 }
 
 impl Migration {
     /// Returns the SQL statements of the step.
     pub fn sql(&self) -> &'static str {
         match self {
-            Self::Adds(sql) | Self::Changes(sql) => sql,
+            Self::Compatible(sql) | Self::Breaking(sql) => sql,
         }
     }
 }
 
 /// The number of prepared statements that each connection caches.
-const STATEMENT_CACHE: usize = 128;
+const STATEMENT_CACHE_SIZE: usize = 128;
 /// How long a connection waits for a lock that another one holds.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of pages after which SQLite checkpoints the WAL by itself if no explicit checkpoint
 /// occurs. This keeps the WAL below about 64 MiB.
-const WAL_PAGES: u32 = 16_384;
+const WAL_AUTOCHECKPOINT_PAGES: u32 = 16_384;
 /// The number of bytes of the database that are read through a memory map.
 const MMAP_BYTES: u64 = 128 << 20;
 /// The single-row table that holds [`AppliedPosition`].
@@ -64,7 +64,7 @@ pub struct Database {
     path: PathBuf,
     migrations: Vec<Migration>,
     /// This field is declared last, so that it is dropped after the connection.
-    file: Held,
+    file: SharedFile,
 }
 
 impl Database {
@@ -75,11 +75,11 @@ impl Database {
         if mode != "wal" {
             return Err(MachineError::Storage(format!("journal mode is {mode}, not wal")));
         }
-        prepare(&connection)?;
-        connection.pragma_update(None, "wal_autocheckpoint", WAL_PAGES)?;
+        configure_connection(&connection)?;
+        connection.pragma_update(None, "wal_autocheckpoint", WAL_AUTOCHECKPOINT_PAGES)?;
         migrate(&mut connection, migrations)?;
         let (path, migrations) = (path.to_owned(), migrations.to_vec());
-        let file = held::file(&path)?;
+        let file = file_handle::file(&path)?;
         Ok(Self { connection, path, migrations, file })
     }
 
@@ -94,12 +94,12 @@ impl Database {
     }
 
     /// Returns the applied position, or `None` if the database is new.
-    pub fn applied(&self) -> Result<Option<Applied>, MachineError> {
+    pub fn applied(&self) -> Result<Option<AppliedPosition>, MachineError> {
         let mut statement = self
             .connection
             .prepare_cached("SELECT position, opaque FROM cluster_applied WHERE one = 1")?;
         let row = statement.query_row([], |row| {
-            Ok(Applied { index: row.get::<_, i64>(0)? as u64, opaque: row.get(1)? })
+            Ok(AppliedPosition { index: row.get::<_, i64>(0)? as u64, opaque: row.get(1)? })
         });
         Ok(row.optional()?)
     }
@@ -107,7 +107,7 @@ impl Database {
     /// Stores `applied` in the transaction that holds the effects of the commands.
     pub fn set_applied(
         transaction: &Transaction<'_>,
-        applied: &Applied,
+        applied: &AppliedPosition,
     ) -> Result<(), MachineError> {
         let mut statement = transaction.prepare_cached(
             "INSERT INTO cluster_applied (one, position, opaque) VALUES (1, ?1, ?2)
@@ -130,35 +130,35 @@ impl Database {
             }
             _ => {}
         }
-        sync(&wal_of(&self.path))?;
+        sync(&wal_path(&self.path))?;
         self.file.sync_all()?;
         sync_parent(&self.path)
     }
 
     /// Returns how many migration steps this release knows, and how many a release must know to use
     /// its snapshots.
-    pub fn schema(&self) -> Schema {
-        Schema { known: self.migrations.len() as u32, needed: needed(&self.migrations) }
+    pub fn schema(&self) -> SchemaVersion {
+        SchemaVersion { known: self.migrations.len() as u32, needed: needed(&self.migrations) }
     }
 
     /// Returns a job that durably writes a snapshot of the current content to the new file `to`.
     /// The job reads through its own connection, which keeps seeing the content as of this call.
-    pub fn snapshot(&mut self, to: &Path) -> Result<CopyWork, MachineError> {
+    pub fn snapshot(&mut self, to: &Path) -> Result<SnapshotJob, MachineError> {
         if to.exists() {
             return Err(MachineError::Storage(format!("{} exists already", file_name(to))));
         }
         let (file, to) = (self.file.clone(), to.to_owned());
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-        let now = Connection::open_with_flags(&self.path, flags)?;
-        prepare(&now)?;
+        let source = Connection::open_with_flags(&self.path, flags)?;
+        configure_connection(&source)?;
         // The first read fixes the transaction's snapshot.
-        now.execute_batch("BEGIN")?;
-        schema_version(&now)?;
+        source.execute_batch("BEGIN")?;
+        schema_version(&source)?;
         Ok(Box::new(move || {
             let mut copy = Connection::open(&to)?;
-            Backup::new(&now, &mut copy)?.step(-1)?;
+            Backup::new(&source, &mut copy)?.step(-1)?;
             copy.close().map_err(|(_, error)| error)?;
-            drop((now, file));
+            drop((source, file));
             sync(&to)?;
             sync_parent(&to)
         }))
@@ -170,9 +170,10 @@ impl Database {
     /// [breaking](Migration::Breaking) step.
     pub fn install(&mut self, from: &Path) -> Result<(), MachineError> {
         let mut source = Connection::open_with_flags(from, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
-        let sound: String = source.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
-        if sound != "ok" {
-            return Err(MachineError::Corrupt(format!("copy {}: {sound}", file_name(from))));
+        let check_result: String =
+            source.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
+        if check_result != "ok" {
+            return Err(MachineError::Corrupt(format!("copy {}: {check_result}", file_name(from))));
         }
         migrate(&mut source, &self.migrations)?;
         self.connection.flush_prepared_statement_cache();
@@ -184,9 +185,9 @@ impl Database {
 }
 
 /// Applies the settings that both writer and reader connections need.
-fn prepare(connection: &Connection) -> Result<(), MachineError> {
+fn configure_connection(connection: &Connection) -> Result<(), MachineError> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
-    connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE);
+    connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE_SIZE);
     connection.pragma_update(None, "synchronous", "NORMAL")?;
     // Checkpoints run when they are due, not when the last connection closes. See `Group::stop`.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
@@ -203,7 +204,7 @@ fn schema_version(connection: &Connection) -> Result<u32, MachineError> {
 
 /// Returns the number of steps up to and including the last breaking one.
 fn needed(migrations: &[Migration]) -> u32 {
-    let last = migrations.iter().rposition(|step| matches!(step, Migration::Changes(_)));
+    let last = migrations.iter().rposition(|step| matches!(step, Migration::Breaking(_)));
     last.map_or(0, |index| index as u32 + 1)
 }
 
@@ -229,7 +230,7 @@ fn migrate(connection: &mut Connection, migrations: &[Migration]) -> Result<(), 
     Ok(())
 }
 
-fn wal_of(path: &Path) -> PathBuf {
+fn wal_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push("-wal");
     PathBuf::from(name)
@@ -251,7 +252,7 @@ fn sync(path: &Path) -> Result<(), MachineError> {
 
 fn sync_parent(path: &Path) -> Result<(), MachineError> {
     match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => Ok(fs::File::open(folder)?.sync_all()?),
+        Some(dir) if !dir.as_os_str().is_empty() => Ok(fs::File::open(dir)?.sync_all()?),
         _ => Ok(fs::File::open(".")?.sync_all()?),
     }
 }

@@ -8,12 +8,12 @@ use rustls::{
     client::danger::HandshakeSignatureValid, crypto::CryptoProvider, pki_types::CertificateDer,
 };
 
-use crate::{NodeId, authority::Problem};
+use crate::{NodeId, ca::NodeCertError};
 
 /// The ALPN protocol of links (RFC 7301).
-pub(crate) const NODE: &[u8] = b"posthouse-node/1";
+pub(crate) const ALPN_NODE: &[u8] = b"posthouse-node/1";
 /// The ALPN protocol of joining.
-pub(crate) const JOIN: &[u8] = b"posthouse-join/1";
+pub(crate) const ALPN_JOIN: &[u8] = b"posthouse-join/1";
 
 pub(crate) fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
@@ -21,59 +21,59 @@ pub(crate) fn provider() -> CryptoProvider {
 
 /// The reason why a peer's certificate is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Verdict {
+pub(crate) enum PeerVerifyError {
     #[error("{0}")]
-    Certificate(#[from] Problem),
+    Certificate(#[from] NodeCertError),
     #[error("{0} was removed from the cluster")]
     Removed(NodeId),
     #[error("{0} is not known here (yet)")]
-    Stranger(NodeId),
+    UnknownNode(NodeId),
     #[error("its key is not the one that the directory has for {0}")]
-    OtherKey(NodeId),
+    KeyMismatch(NodeId),
     #[error("it is {0}")]
-    OtherNode(NodeId),
+    UnexpectedNode(NodeId),
 }
 
-impl From<Verdict> for Error {
+impl From<PeerVerifyError> for Error {
     /// Determines the alert that the peer receives (RFC 8446 §6.2).
-    fn from(verdict: Verdict) -> Self {
+    fn from(error: PeerVerifyError) -> Self {
         use rustls::CertificateError::{
             ApplicationVerificationFailure, BadEncoding, Expired, NotValidYet, Revoked,
             UnknownIssuer,
         };
-        Self::InvalidCertificate(match verdict {
-            Verdict::Removed(_) => Revoked,
-            Verdict::Certificate(Problem::Expired { .. }) => Expired,
-            Verdict::Certificate(Problem::NotYet { .. }) => NotValidYet,
-            Verdict::Certificate(Problem::Authority) => UnknownIssuer,
-            Verdict::Certificate(Problem::Unnamed) => BadEncoding,
+        Self::InvalidCertificate(match error {
+            PeerVerifyError::Removed(_) => Revoked,
+            PeerVerifyError::Certificate(NodeCertError::Expired { .. }) => Expired,
+            PeerVerifyError::Certificate(NodeCertError::NotYetValid { .. }) => NotValidYet,
+            PeerVerifyError::Certificate(NodeCertError::UnknownIssuer) => UnknownIssuer,
+            PeerVerifyError::Certificate(NodeCertError::NoNodeId) => BadEncoding,
             _ => ApplicationVerificationFailure,
         })
     }
 }
 
 /// Verifies a handshake signature (RFC 8446 §4.4.3).
-pub(crate) fn signature(
+pub(crate) fn verify_signature(
     message: &[u8],
     certificate: &CertificateDer<'_>,
-    signature: &DigitallySignedStruct,
+    signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
     let algorithms = provider().signature_verification_algorithms;
-    rustls::crypto::verify_tls13_signature(message, certificate, signature, &algorithms)
+    rustls::crypto::verify_tls13_signature(message, certificate, signed, &algorithms)
 }
 
 /// Returns the signature schemes that nodes use.
-pub(crate) fn schemes() -> Vec<SignatureScheme> {
+pub(crate) fn signature_schemes() -> Vec<SignatureScheme> {
     vec![SignatureScheme::ED25519]
 }
 
 /// Fails, because TLS 1.2 is not supported.
-pub(crate) fn no_older_tls() -> Result<HandshakeSignatureValid, Error> {
+pub(crate) fn reject_tls12() -> Result<HandshakeSignatureValid, Error> {
     Err(Error::PeerIncompatible(rustls::PeerIncompatible::ServerDoesNotSupportTls12Or13))
 }
 
 /// Returns the alert that the peer sent, if the error is one.
-pub(crate) fn alert(error: &io::Error) -> Option<AlertDescription> {
+pub(crate) fn received_alert(error: &io::Error) -> Option<AlertDescription> {
     match error.get_ref()?.downcast_ref::<Error>()? {
         Error::AlertReceived(alert) => Some(*alert),
         _ => None,
@@ -81,8 +81,8 @@ pub(crate) fn alert(error: &io::Error) -> Option<AlertDescription> {
 }
 
 /// Describes an error for the administrator.
-pub(crate) fn explain(error: &io::Error) -> String {
-    let text = match alert(error) {
+pub(crate) fn describe_error(error: &io::Error) -> String {
+    let text = match received_alert(error) {
         Some(AlertDescription::CertificateRevoked) => "this node was removed from the cluster",
         Some(AlertDescription::CertificateExpired) => {
             "it takes this node's certificate for expired or not valid yet: the certificate must be renewed, or the clock of one of the two is wrong"

@@ -28,7 +28,7 @@ struct Shared<T> {
 /// All senders have been dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("nobody will send anything any more")]
-pub struct Closed;
+pub struct ClosedError;
 
 /// The sending half. Cheap to clone.
 pub struct Sender<T>(Arc<Shared<T>>);
@@ -91,7 +91,7 @@ impl<T> Sender<T> {
 
     /// Replaces the value, even if there are no receivers.
     pub fn send_replace(&self, value: T) -> T {
-        self.0.modify(|there| (true, std::mem::replace(there, value)))
+        self.0.modify(|current| (true, std::mem::replace(current, value)))
     }
 }
 
@@ -114,7 +114,10 @@ impl<T> Receiver<T> {
     }
 
     /// Waits until the value satisfies `wanted`. Returns immediately if it already does.
-    pub async fn wait_for(&mut self, mut wanted: impl FnMut(&T) -> bool) -> Result<(), Closed> {
+    pub async fn wait_for(
+        &mut self,
+        mut wanted: impl FnMut(&T) -> bool,
+    ) -> Result<(), ClosedError> {
         while !wanted(&self.borrow_and_update()) {
             self.changed().await?;
         }
@@ -122,7 +125,7 @@ impl<T> Receiver<T> {
     }
 
     /// Waits for an unseen value, and marks it as seen.
-    pub async fn changed(&mut self) -> Result<(), Closed> {
+    pub async fn changed(&mut self) -> Result<(), ClosedError> {
         let shared = self.shared.clone();
         loop {
             let mut changed = std::pin::pin!(shared.changed.notified());
@@ -134,7 +137,7 @@ impl<T> Receiver<T> {
                 return Ok(());
             }
             if shared.senders.load(Ordering::SeqCst) == 0 {
-                return Err(Closed);
+                return Err(ClosedError);
             }
             changed.await;
         }
@@ -228,7 +231,7 @@ impl<T: OptionalSend + OptionalSync> WatchSender<FairWatch, T> for Sender<T> {
 
 impl<T: OptionalSend + OptionalSync> WatchReceiver<FairWatch, T> for Receiver<T> {
     async fn changed(&mut self) -> Result<(), RecvError> {
-        Self::changed(self).await.map_err(|Closed| RecvError(()))
+        Self::changed(self).await.map_err(|ClosedError| RecvError(()))
     }
 
     fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {

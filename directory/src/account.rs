@@ -46,7 +46,7 @@ pub struct Domain {
 
 /// The origin of an account: local, or mapped from an external directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Origin {
+pub enum AccountOrigin {
     /// The account exists only in this cluster.
     Local,
     /// The account is mapped from a source.
@@ -62,7 +62,7 @@ pub enum Origin {
 
 /// Whether an account is enabled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum State {
+pub enum AccountState {
     #[default]
     Enabled,
     /// The account cannot log in, but mail is still delivered. The string is the reason, such as
@@ -70,13 +70,13 @@ pub enum State {
     Disabled(String),
 }
 
-impl State {
+impl AccountState {
     /// The reason for a mapped account that is disabled in its source.
-    pub const DISABLED_THERE: &str = "disabled in the directory";
+    pub const DISABLED_IN_SOURCE: &str = "disabled in the directory";
     /// The reason for a mapped account that has been removed from its source.
-    pub const GONE_THERE: &str = "no longer in the directory";
+    pub const REMOVED_FROM_SOURCE: &str = "no longer in the directory";
     /// The reason for a mapped account that the administrator has not selected, or has deselected.
-    pub const NOT_CHOSEN: &str = "not chosen from the directory";
+    pub const NOT_SELECTED: &str = "not chosen from the directory";
     /// The reason for a shared mailbox, such as `info@`. It receives mail and appears in the
     /// address book. Requires level 8.
     pub const SHARED: &str = "a shared mailbox: nobody signs on as it";
@@ -90,9 +90,14 @@ impl State {
 
     /// Returns whether the account was disabled by a local decision, rather than by its source or
     /// by one of the sync conflicts in `problems`.
-    pub fn is_decided_here(&self, problems: &[String]) -> bool {
-        let by_source =
-            [Self::DISABLED_THERE, Self::GONE_THERE, Self::NOT_CHOSEN, Self::SHARED, Self::LINKED];
+    pub fn is_disabled_locally(&self, problems: &[String]) -> bool {
+        let by_source = [
+            Self::DISABLED_IN_SOURCE,
+            Self::REMOVED_FROM_SOURCE,
+            Self::NOT_SELECTED,
+            Self::SHARED,
+            Self::LINKED,
+        ];
         match self {
             Self::Disabled(cause) => {
                 !by_source.contains(&cause.as_str()) && !problems.contains(cause)
@@ -140,7 +145,7 @@ impl std::fmt::Debug for PasswordVerifier {
 
 /// The kind of an account, with the data specific to that kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Kind {
+pub enum AccountKind {
     /// A person with a mailbox.
     User(User),
     /// A person without a mailbox who only appears in the address book.
@@ -248,13 +253,13 @@ pub struct Account {
     /// Groups have only these. Each is a local part in the account's domain or a full address in
     /// any local domain. The first one is the primary address.
     pub addresses: Vec<String>,
-    pub origin: Origin,
-    pub state: State,
+    pub origin: AccountOrigin,
+    pub state: AccountState,
     /// Whether the account is listed in the address book.
     pub published: bool,
     /// A description for administrators.
     pub description: String,
-    pub kind: Kind,
+    pub kind: AccountKind,
     pub created: Timestamp,
     /// The time of the last modification.
     pub changed: Timestamp,
@@ -263,23 +268,23 @@ pub struct Account {
 impl Account {
     /// Returns whether the account is a shared mailbox, such as `info@`.
     pub fn is_shared_mailbox(&self) -> bool {
-        matches!(&self.state, State::Disabled(cause) if cause == State::SHARED)
+        matches!(&self.state, AccountState::Disabled(cause) if cause == AccountState::SHARED)
     }
 
     /// Returns whether the account's mailbox holds the public folders of its domain.
     pub fn is_public(&self) -> bool {
-        matches!(&self.state, State::Disabled(cause) if cause == State::PUBLIC)
+        matches!(&self.state, AccountState::Disabled(cause) if cause == AccountState::PUBLIC)
     }
 
     /// Returns the display name, or the account name if the display name is empty.
-    pub fn shown_name(&self) -> &str {
+    pub fn display_name_or_login(&self) -> &str {
         if self.display_name.is_empty() { &self.name } else { &self.display_name }
     }
 
     /// Returns the user-specific data if the account is a user.
     pub fn user(&self) -> Option<&User> {
         match &self.kind {
-            Kind::User(user) => Some(user),
+            AccountKind::User(user) => Some(user),
             _ => None,
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Change, Directory, DomainId, Space};
+use crate::{Change, Directory, DocumentSpace, DomainId};
 
 /// The webmail settings of one domain, or the global ones. A field that a domain leaves unset is
 /// inherited from the global settings.
@@ -19,7 +19,7 @@ pub struct Appearance {
     /// The identifier of the logo; see [`Directory::logo`].
     pub logo: Option<String>,
     /// Links on the login page and in the menu.
-    pub links: Option<Vec<Link>>,
+    pub links: Option<Vec<BrandingLink>>,
     /// A line of text on the login page.
     pub notice: Option<String>,
     /// The host names that serve this domain's login page. They are never inherited from the global
@@ -29,7 +29,7 @@ pub struct Appearance {
     pub language: Option<String>,
     /// Whether conversation view is enabled for users who have not set a preference.
     pub conversations: Option<bool>,
-    pub allow: Allow,
+    pub allow: UserPermissions,
     /// The maximum size of a file attached in webmail.
     pub max_attachment_bytes: Option<u64>,
     /// The signature of users who have none. It can contain placeholders for directory fields.
@@ -45,7 +45,7 @@ pub struct Appearance {
 /// A link to the help desk, a legal notice or a similar page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Link {
+pub struct BrandingLink {
     pub label: String,
     pub url: String,
 }
@@ -53,7 +53,7 @@ pub struct Link {
 /// The features that users may use. A feature that is not set is allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Allow {
+pub struct UserPermissions {
     /// Filtering mail with rules.
     pub rules: Option<bool>,
     /// Forwarding mail to external servers with rules.
@@ -64,7 +64,7 @@ pub struct Allow {
     pub offline: Option<bool>,
 }
 
-impl Allow {
+impl UserPermissions {
     /// Returns whether users may filter their mail with rules.
     pub fn rules(self) -> bool {
         self.rules.unwrap_or(true)
@@ -90,47 +90,47 @@ impl Appearance {
     /// Returns the change that stores these settings for `domain`, or globally for `None`.
     pub fn set(&self, domain: Option<DomainId>) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument { space: Space::Appearance, key: key(domain), value }
+        Change::PutDocument { space: DocumentSpace::Appearance, key: key(domain), value }
     }
 
     /// Returns the change that stores the logo as text. The logo is a separate document because the
     /// main document is read on every request.
     pub fn set_logo(domain: Option<DomainId>, picture: Option<&str>) -> Change {
         let value = picture.and_then(|picture| serde_json::to_string(picture).ok());
-        Change::PutDocument { space: Space::Appearance, key: logo_key(domain), value }
+        Change::PutDocument { space: DocumentSpace::Appearance, key: logo_key(domain), value }
     }
 
     /// Returns the effective settings of `domain`. `document` looks up a document of
     /// [`DocumentSpace::Appearance`] by key.
-    pub fn of(domain: DomainId, document: impl Fn(&[u8]) -> Option<Arc<str>>) -> Self {
-        let [own, general] = [Some(domain), None].map(|whose| Self::read(document(&key(whose))));
-        own.or(general)
+    pub fn effective(domain: DomainId, document: impl Fn(&[u8]) -> Option<Arc<str>>) -> Self {
+        let [own, global] = [Some(domain), None].map(|scope| Self::parse(document(&key(scope))));
+        own.with_defaults(global)
     }
 
-    fn read(text: Option<Arc<str>>) -> Self {
+    fn parse(text: Option<Arc<str>>) -> Self {
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    fn or(self, general: Self) -> Self {
+    fn with_defaults(self, global: Self) -> Self {
         Self {
-            name: self.name.or(general.name),
-            colour: self.colour.or(general.colour),
-            logo: self.logo.or(general.logo),
-            links: self.links.or(general.links),
-            notice: self.notice.or(general.notice),
+            name: self.name.or(global.name),
+            colour: self.colour.or(global.colour),
+            logo: self.logo.or(global.logo),
+            links: self.links.or(global.links),
+            notice: self.notice.or(global.notice),
             hosts: self.hosts,
-            language: self.language.or(general.language),
-            conversations: self.conversations.or(general.conversations),
-            allow: Allow {
-                rules: self.allow.rules.or(general.allow.rules),
-                forward_outside: self.allow.forward_outside.or(general.allow.forward_outside),
-                remote_pictures: self.allow.remote_pictures.or(general.allow.remote_pictures),
-                offline: self.allow.offline.or(general.allow.offline),
+            language: self.language.or(global.language),
+            conversations: self.conversations.or(global.conversations),
+            allow: UserPermissions {
+                rules: self.allow.rules.or(global.allow.rules),
+                forward_outside: self.allow.forward_outside.or(global.allow.forward_outside),
+                remote_pictures: self.allow.remote_pictures.or(global.allow.remote_pictures),
+                offline: self.allow.offline.or(global.allow.offline),
             },
-            max_attachment_bytes: self.max_attachment_bytes.or(general.max_attachment_bytes),
-            signature: self.signature.or(general.signature),
-            session_seconds: self.session_seconds.or(general.session_seconds),
-            idle_seconds: self.idle_seconds.or(general.idle_seconds),
+            max_attachment_bytes: self.max_attachment_bytes.or(global.max_attachment_bytes),
+            signature: self.signature.or(global.signature),
+            session_seconds: self.session_seconds.or(global.session_seconds),
+            idle_seconds: self.idle_seconds.or(global.idle_seconds),
         }
     }
 }
@@ -146,31 +146,31 @@ fn logo_key(domain: Option<DomainId>) -> Vec<u8> {
 impl Directory {
     /// Returns the effective settings for the users of a domain.
     pub fn appearance(&self, domain: DomainId) -> Appearance {
-        Appearance::of(domain, |key| self.document(Space::Appearance, key))
+        Appearance::effective(domain, |key| self.document(DocumentSpace::Appearance, key))
     }
 
     /// Returns the settings configured for `domain`, or the global ones for `None`, without
     /// inheritance.
-    pub fn appearance_set(&self, domain: Option<DomainId>) -> Appearance {
-        Appearance::read(self.document(Space::Appearance, &key(domain)))
+    pub fn configured_appearance(&self, domain: Option<DomainId>) -> Appearance {
+        Appearance::parse(self.document(DocumentSpace::Appearance, &key(domain)))
     }
 
     /// Finds the first configured appearance whose JSON contains `needle` and that satisfies
     /// `predicate`. Returns its domain, or `Some(None)` for the global one.
-    pub fn appearance_with(
+    pub fn find_appearance(
         &self,
-        word: &str,
-        wanted: impl Fn(&Appearance) -> bool,
+        needle: &str,
+        predicate: impl Fn(&Appearance) -> bool,
     ) -> Option<Option<DomainId>> {
-        self.documents(Space::Appearance, &[]).into_iter().find_map(|(key, text)| {
+        self.documents(DocumentSpace::Appearance, &[]).into_iter().find_map(|(key, text)| {
             let id = Uuid::from_slice(&key).ok()?;
-            (text.contains(word) && wanted(&Appearance::read(Some(text))))
+            (text.contains(needle) && predicate(&Appearance::parse(Some(text))))
                 .then(|| (!id.is_nil()).then_some(DomainId(id)))
         })
     }
 
     /// Returns the logo configured for `domain`, or the global one for `None`.
     pub fn logo(&self, domain: Option<DomainId>) -> Option<String> {
-        serde_json::from_str(&self.document(Space::Appearance, &logo_key(domain))?).ok()
+        serde_json::from_str(&self.document(DocumentSpace::Appearance, &logo_key(domain))?).ok()
     }
 }

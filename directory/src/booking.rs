@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Space};
+use crate::{AccountId, Change, Directory, DocumentSpace};
 
 /// The policy by which a resource responds to booking requests. It is stored as a separate document
 /// so that the wire format of accounts does not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Booking {
+pub struct BookingPolicy {
     /// The number of days from now within which a booking must start. `None` selects the default.
     pub window_days: Option<u32>,
     /// The users and groups that may book the resource. `None` allows all internal users. Managers
@@ -19,21 +19,25 @@ pub struct Booking {
     pub ask_managers: bool,
 }
 
-impl Booking {
+impl BookingPolicy {
     /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument { space: Space::Booking, key: room.0.as_bytes().to_vec(), value }
+        Change::PutDocument {
+            space: DocumentSpace::Booking,
+            key: room.0.as_bytes().to_vec(),
+            value,
+        }
     }
 }
 
 impl Directory {
-    pub fn booking(&self, room: AccountId) -> Booking {
-        self.read(|index| index.booking(room))
+    pub fn booking_policy(&self, room: AccountId) -> BookingPolicy {
+        self.read(|index| index.booking_policy(room))
     }
 
     /// Returns whether `user` may book `room` without approval.
     pub fn may_book(&self, user: AccountId, room: AccountId) -> bool {
-        self.read(|index| index.may_book(&index.selves(user), room))
+        self.read(|index| index.may_book(&index.principals_of(user), room))
     }
 }

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, Domain, DomainId, Invite, InviteId, JoinInfo, Joined, Kind, Lesson,
-    MailboxMove, MoveState, NodeInfo, NodeInfoV1, NodeState, PasswordVerifier, Rights,
-    SettingChange, SourceId, SourceKind, SourceSpec, Space, State, StoreId, StoreInfo, StoreInfoV1,
-    User,
-    machine::{SIGNS_LEVEL, has_signs},
+    Account, AccountId, AccountKind, AccountState, DocumentSpace, Domain, DomainId, Invite,
+    InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState, MoveState, NodeInfo, NodeInfoV1,
+    PasswordVerifier, Rights, SettingChange, SourceId, SourceKind, SourceSpec, StoreId, StoreInfo,
+    StoreInfoV1, TrainingSample, User,
+    machine::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
     settings,
 };
 
@@ -55,7 +55,7 @@ pub enum Change {
     /// Sets a local user's password.
     SetPassword { account: AccountId, verifier: PasswordVerifier },
     /// Enables or disables an account.
-    SetState { account: AccountId, state: State },
+    SetState { account: AccountId, state: AccountState },
     /// Sets the rights assigned directly to an account. The last full administrator cannot be
     /// demoted.
     SetRights { account: AccountId, rights: Rights },
@@ -135,7 +135,7 @@ pub enum Change {
     /// Moves a node to another site.
     SetSite { node: u64, site: String },
     /// Makes a node active or draining. Use [`Change::RemoveNode`] to remove it.
-    SetNodeState { node: u64, state: NodeState },
+    SetNodeState { node: u64, state: MembershipState },
     /// Removes a node permanently, drops its replicas and gives its stores another home node.
     /// Unless forced, it is refused if a store with mailboxes has no replica on another member. If
     /// forced, those mailboxes are lost and are recreated in other stores.
@@ -164,7 +164,7 @@ pub enum Change {
     /// Creates, replaces or removes a document: at most 256 KiB of JSON, which the state machine
     /// does not interpret.
     PutDocument {
-        space: Space,
+        space: DocumentSpace,
         /// The key, at most 256 bytes. See [`DocumentSpace`] for the key formats.
         key: Vec<u8>,
         /// The JSON text. `None` removes the document.
@@ -174,7 +174,7 @@ pub enum Change {
     // Level 5.
     /// A precondition that fails the enclosing [`Change::All`] if the account has been modified or
     /// removed since it was read.
-    Unchanged {
+    IfUnchanged {
         account: AccountId,
         /// The value of [`Account::changed`] when the account was read.
         changed: Timestamp,
@@ -186,7 +186,7 @@ pub enum Change {
     // Level 6.
     /// Purges a batch of the ephemeral entries that had expired by the given time. From this level
     /// on, no other change purges entries implicitly, because the proposer's clock may be wrong.
-    ForgetExpired(Timestamp),
+    PurgeExpired(Timestamp),
 
     // Level 8.
     /// Shows an account in the address book, or hides it.
@@ -195,7 +195,7 @@ pub enum Change {
     // Level 9.
     /// Trains the Bayes filter with at most [`TrainingSample::MAX`] messages that users have
     /// classified.
-    Learn(Vec<Lesson>),
+    Train(Vec<TrainingSample>),
 }
 
 impl Change {
@@ -230,36 +230,43 @@ impl Change {
             | Self::SetStore { .. }
             | Self::RetireStore(_)
             | Self::RemoveStore(_) => 2,
-            Self::PutAccountIn { account, .. } => level_of(account).max(2),
+            Self::PutAccountIn { account, .. } => required_level(account).max(2),
             Self::PutMove(_) | Self::MoveState { .. } => 3,
             Self::PutSource(source) => match source.kind {
                 SourceKind::ActiveDirectory => 1,
                 SourceKind::OpenDirectory | SourceKind::Ldap => 4,
             },
-            Self::Set(setting) => settings::level_of(setting),
-            Self::PutAccount(account) => level_of(account),
-            Self::Sync(batch) => batch.upserts.iter().map(level_of).max().unwrap_or(1),
+            Self::Set(setting) => settings::required_level(setting),
+            Self::PutAccount(account) => required_level(account),
+            Self::Sync(batch) => batch.upserts.iter().map(required_level).max().unwrap_or(1),
             Self::PutDocument { space, .. } => space.level(),
-            Self::Unchanged { .. } | Self::EditMembers { .. } => 5,
-            Self::ForgetExpired(_) => 6,
+            Self::IfUnchanged { .. } | Self::EditMembers { .. } => 5,
+            Self::PurgeExpired(_) => 6,
             Self::SetPublished { .. } => 8,
-            Self::Learn(_) => 9,
+            Self::Train(_) => 9,
         }
     }
 }
 
 /// Returns the minimum cluster level at which `account` may be written, given its kind and
 /// contents.
-fn level_of(account: &Account) -> u32 {
+fn required_level(account: &Account) -> u32 {
     // Older releases would treat shared and linked mailboxes as disabled by a local decision.
-    if account.state != State::Enabled && account.state.is_in_use() {
+    if account.state != AccountState::Enabled && account.state.is_in_use() {
         return 8;
     }
     match &account.kind {
-        Kind::User(User { person, .. }) | Kind::Contact(person) if person.has_more() => 6,
-        Kind::Alias(_) if has_signs(account) => SIGNS_LEVEL,
-        Kind::User(_) | Kind::Contact(_) | Kind::Group(_) | Kind::Alias(_) => 1,
-        Kind::Resource(_) => 4,
+        AccountKind::User(User { person, .. }) | AccountKind::Contact(person)
+            if person.has_level_6_fields() =>
+        {
+            6
+        }
+        AccountKind::Alias(_) if is_alias_with_special_chars(account) => MIN_LEVEL_SPECIAL_CHARS,
+        AccountKind::User(_)
+        | AccountKind::Contact(_)
+        | AccountKind::Group(_)
+        | AccountKind::Alias(_) => 1,
+        AccountKind::Resource(_) => 4,
     }
 }
 
@@ -321,7 +328,7 @@ pub struct ChangeOutcome {
     /// them.
     pub collisions: Vec<Collision>,
     /// The ids assigned to the node, if the change was a join.
-    pub joined: Option<Joined>,
+    pub joined: Option<JoinedNode>,
 }
 
 /// An entry of the audit log.
@@ -337,7 +344,7 @@ pub struct AuditEntry {
 
 /// The reason why a change was refused. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum ChangeRefusal {
+pub enum ChangeRefusedError {
     /// A name or address belongs to another account.
     #[error("{address} belongs to {owner} already")]
     AddressTaken {
@@ -397,7 +404,7 @@ pub enum ChangeRefusal {
     NodeRemoved(u64),
     /// Mailboxes would be lost; the text names the stores.
     #[error("{0}")]
-    WouldLose(String),
+    WouldLoseMailboxes(String),
     /// The change would leave no active node.
     #[error("this is the last node of the cluster that is not being emptied")]
     LastNode,
@@ -413,20 +420,20 @@ pub enum ChangeRefusal {
         agreed: u32,
     },
     /// Some members do not support the level, or it is lower than the current cluster level.
-    #[error("the level cannot be set to {level}: {why}")]
-    BadLevel { level: u32, why: String },
+    #[error("the level cannot be set to {level}: {reason}")]
+    BadLevel { level: u32, reason: String },
     /// The store's current state does not allow the operation. The text gives the reason.
     #[error("{0}")]
     StoreInUse(String),
     /// The mailbox is already being moved.
     #[error("the mailbox of {0} is being moved already")]
-    MoveOpen(String),
+    MoveInProgress(String),
     /// The state transition is not valid for a mailbox move.
     #[error("a move that is {from} cannot become {to}")]
-    MoveStep { from: String, to: String },
+    InvalidMoveTransition { from: String, to: String },
     /// The account has been modified since the caller read it.
     #[error("somebody else has changed this in the meantime")]
-    ChangedMeanwhile,
+    ConcurrentModification,
 }
 
 /// The reason why a change was refused or its outcome is unknown.
@@ -434,7 +441,7 @@ pub enum ChangeRefusal {
 pub enum ChangeError {
     /// The change was refused, and nothing was changed.
     #[error(transparent)]
-    Refused(#[from] ChangeRefusal),
+    Refused(#[from] ChangeRefusedError),
     /// No response arrived in time. The change may or may not take effect, so the caller must check
     /// before it retries.
     #[error("the settings cannot be changed at the moment: {0}")]
@@ -449,13 +456,13 @@ pub enum ChangeError {
         "settings are read-only at the moment: this node reaches no majority of the cluster{0}; \
          nothing was changed"
     )]
-    NoMajority(String),
+    NoQuorum(String),
     /// The disk of this node is full. Nothing was changed, and the directory can still be read.
     #[error("storage failed: the disk is full")]
     DiskFull,
 }
 
 /// Generates an id for a new object. The proposer chooses ids, not the state machine.
-pub fn fresh_id() -> Uuid {
+pub fn new_id() -> Uuid {
     Uuid::now_v7()
 }

@@ -7,7 +7,7 @@ use crate::{AccountId, Actor, StoreId};
 
 /// The membership state of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum NodeState {
+pub enum MembershipState {
     /// The node is a full member.
     #[default]
     Active,
@@ -29,7 +29,7 @@ pub struct NodeInfo {
     /// The SHA-256 hash of the node's public key (SubjectPublicKeyInfo), or empty if it is not yet
     /// known.
     pub key: Vec<u8>,
-    pub state: NodeState,
+    pub state: MembershipState,
     /// The node's software version, for display.
     pub version: String,
     /// The highest level that the node supports, or 0 if it is not yet known.
@@ -41,7 +41,7 @@ pub struct NodeInfo {
 impl NodeInfo {
     /// Returns whether the node is active or draining.
     pub fn is_member(&self) -> bool {
-        self.state != NodeState::Removed
+        self.state != MembershipState::Removed
     }
 }
 
@@ -62,19 +62,25 @@ pub struct StoreInfo {
 
 impl StoreInfo {
     /// The number of replicas of a store unless the settings specify another.
-    pub const WANTED: u8 = 3;
-    pub const MAX_WANTED: u8 = 5;
+    pub const DEFAULT_REPLICAS: u8 = 3;
+    pub const MAX_REPLICAS: u8 = 5;
 
     /// Returns whether the store accepts new mailboxes, which requires that it is neither retired
     /// nor lost.
-    pub fn takes(&self) -> bool {
+    pub fn accepts_mailboxes(&self) -> bool {
         !self.retired && !self.replicas.is_empty()
     }
 }
 
 impl Default for StoreInfo {
     fn default() -> Self {
-        Self { id: StoreId(0), home: 0, replicas: Vec::new(), wanted: Self::WANTED, retired: false }
+        Self {
+            id: StoreId(0),
+            home: 0,
+            replicas: Vec::new(),
+            wanted: Self::DEFAULT_REPLICAS,
+            retired: false,
+        }
     }
 }
 
@@ -178,7 +184,7 @@ pub struct JoinInfo {
 
 /// The ids assigned to a node that has joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Joined {
+pub struct JoinedNode {
     pub node: u64,
     /// The store whose home is the new node.
     pub store: StoreId,
@@ -209,7 +215,7 @@ impl MoveState {
         matches!(self, Self::Done | Self::Cancelled | Self::Failed(_))
     }
 
-    pub fn word(&self) -> &'static str {
+    pub fn as_str(&self) -> &'static str {
         match self {
             Self::Queued => "queued",
             Self::Running => "running",

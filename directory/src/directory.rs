@@ -9,36 +9,38 @@ use std::{
 use bytes::Bytes;
 use posthouse_cluster::{
     Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId, OpenError, Timestamp,
-    network::Network, sqlite::Readers,
+    network::Network, sqlite::ReaderPool,
 };
 use tokio::sync::{Semaphore, broadcast};
 
 use crate::{
-    Account, AccountId, AccountView, Actor, AuditEntry, Change, ChangeError, ChangeOutcome,
-    ChangeRefusal, Collision, Domain, DomainId, FromSource, Invite, KindView, LeaverMail,
-    LeaverPolicy, Limited, MailLimits, MailboxMove, NodeInfo, PersonEntry, Proposal, Resolution,
-    Rights, SendAs, SettingType, SourceId, SourceSpec, Space, StateView, StoreId, StoreInfo,
-    Succession, Target, User, Waiting, Writers,
-    live::Live,
+    Account, AccountEntry, AccountId, AccountKindView, AccountStateView, AccountView, Actor,
+    AuditEntry, Change, ChangeError, ChangeOutcome, ChangeRefusedError, Collision, DeliveryTarget,
+    DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy, MailLimitViolations,
+    MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal, QueuedRecipientFlags, Resolution,
+    Rights, SendAs, SenderRestrictions, SettingType, SourceAttributes, SourceId, SourceSpec,
+    StoreId, StoreInfo, User,
     machine::{
-        self, DirectoryMachine, decode_answer, photographed, read_audit, read_photo, room_store,
-        store_of,
+        self, DirectoryMachine, accounts_with_photo, decode_response, read_audit, read_photo,
+        room_store, store_of,
     },
-    name, settings, submit,
+    name, settings,
+    shared_index::SharedIndex,
+    submit,
 };
 
 /// The number of database connections for reading the audit log and photos.
-const READERS: usize = 2;
+const READER_CONNECTIONS: usize = 2;
 /// The number of matches that the first pass of an address book search collects.
-const FIRST_MATCHES: usize = 1_024;
+const FIRST_PASS_MATCHES: usize = 1_024;
 /// The maximum number of accounts in one page.
-const MAX_PAGE: usize = 1_000;
+const MAX_PAGE_SIZE: usize = 1_000;
 /// The maximum number of audit entries in one response.
-const MAX_LINES: usize = 10_000;
+const MAX_AUDIT_RESULTS: usize = 10_000;
 
 /// For events with at most this many attendees, every address is resolved to find those that belong
 /// to an account.
-const FEW_GUESTS: usize = 200;
+const MAX_ATTENDEE_LOOKUPS: usize = 200;
 
 /// The options for opening the directory.
 #[derive(Clone, Debug)]
@@ -51,7 +53,7 @@ pub struct DirectoryOptions {
 
 /// A notification that is sent after a change has been applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Update {
+pub enum DirectoryUpdate {
     /// An account was created, changed or removed.
     Account(AccountId),
     /// A domain, source, node, store or setting was changed.
@@ -61,12 +63,12 @@ pub enum Update {
     /// A mailbox move was requested or changed state.
     Moves,
     /// Documents in this space changed.
-    Document(Space),
+    Document(DocumentSpace),
 }
 
 /// The filter and page of an account listing.
 #[derive(Clone, Debug, Default)]
-pub struct Listing {
+pub struct AccountFilter {
     /// Matches only accounts in this domain.
     pub domain: Option<DomainId>,
     /// Matches only accounts whose name, display name, address or telephone number contains this
@@ -75,11 +77,11 @@ pub struct Listing {
     /// Matches only this kind: `user`, `group`, `alias` or `contact`.
     pub kind: Option<&'static str>,
     /// Matches only accounts created before this time.
-    pub made_before: Option<Timestamp>,
+    pub created_before: Option<Timestamp>,
     /// Matches only accounts disabled for this reason, such as [`crate::AccountState::SHARED`] or
     /// [`crate::AccountState::PUBLIC`].
-    pub cause: Option<&'static str>,
-    pub without: HashSet<AccountId>,
+    pub disabled_reason: Option<&'static str>,
+    pub excluded: HashSet<AccountId>,
     /// The number of matches to skip.
     pub offset: usize,
     /// The page size, capped at 1,000.
@@ -106,13 +108,13 @@ pub struct Directory {
 }
 
 struct Inner {
-    live: Arc<Live>,
+    live: Arc<SharedIndex>,
     group: Group,
     network: Arc<dyn Network>,
-    readers: Readers,
+    readers: ReaderPool,
     /// Allows one audit log search at a time. A search scans up to a million entries, and one
     /// reader must stay available for photos.
-    searching: Arc<Semaphore>,
+    scan_permits: Arc<Semaphore>,
     environment: Environment,
     /// The highest level that this node supports.
     level: u32,
@@ -131,12 +133,12 @@ impl Directory {
         options: DirectoryOptions,
         others: &[NodeId],
     ) -> Result<Self, OpenError> {
-        let live = Arc::new(Live::new());
+        let live = Arc::new(SharedIndex::new());
         let folder = options.folder;
         let (shared, env) = (live.clone(), node.environment().clone());
         let opened = node.environment().blocking(move || {
             let machine = DirectoryMachine::open(&folder, shared)?;
-            let readers = Readers::open(&env, machine.path(), READERS)?;
+            let readers = ReaderPool::open(&env, machine.path(), READER_CONNECTIONS)?;
             Ok::<_, MachineError>((machine, readers))
         });
         let (machine, readers) = opened.await.map_err(OpenError::Storage)??;
@@ -151,19 +153,19 @@ impl Directory {
             GroupSpec { id: GroupId::DOMAIN, name: "domain".into(), bootstrap: options.bootstrap };
         let group = node.start_group_from(spec, Box::new(machine), others).await?;
         let (environment, network) = (node.environment().clone(), node.network().clone());
-        let searching = Arc::new(Semaphore::new(READERS - 1));
-        let inner = Inner { live, group, network, readers, searching, environment, level };
+        let scan_permits = Arc::new(Semaphore::new(READER_CONNECTIONS - 1));
+        let inner = Inner { live, group, network, readers, scan_permits, environment, level };
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    pub(crate) fn read<T>(&self, look: impl FnOnce(&crate::index::Index) -> T) -> T {
-        look(&self.inner.live.index.read())
+    pub(crate) fn read<T>(&self, f: impl FnOnce(&crate::index::Index) -> T) -> T {
+        f(&self.inner.live.index.read())
     }
 
     /// Finds an index entry and unpacks it into a full account after releasing the index lock.
-    fn copy(
+    fn load_account(
         &self,
-        find: impl FnOnce(&crate::index::Index) -> Option<&PersonEntry>,
+        find: impl FnOnce(&crate::index::Index) -> Option<&AccountEntry>,
     ) -> Option<Arc<Account>> {
         let entry = self.read(|index| find(index).cloned())?;
         entry.account().map(Arc::new)
@@ -171,37 +173,37 @@ impl Directory {
 
     /// Applies a change. Returns once a quorum has it on disk and this node's index reflects it.
     pub async fn change(&self, actor: Actor, change: Change) -> Result<(), ChangeError> {
-        self.change_outcome(actor, change).await.map(|_| ())
+        self.change_with_outcome(actor, change).await.map(|_| ())
     }
 
     /// Works like [`Directory::change`], and returns the outcome.
-    pub async fn change_outcome(
+    pub async fn change_with_outcome(
         &self,
         actor: Actor,
         change: Change,
     ) -> Result<ChangeOutcome, ChangeError> {
-        self.reach(change.level()).await?;
+        self.require_level(change.level()).await?;
         let environment = &self.inner.environment;
         let proposal =
             Proposal { id: environment.random.u128(), at: environment.clock.now(), actor, change };
         let command = postcard::to_allocvec(&proposal)
             .map(Bytes::from)
-            .map_err(|error| ChangeRefusal::Invalid(error.to_string()))?;
-        let answer = self.propose(command).await?;
-        let answer = decode_answer(&answer)
+            .map_err(|error| ChangeRefusedError::Invalid(error.to_string()))?;
+        let response = self.propose(command).await?;
+        let response = decode_response(&response)
             .map_err(|error| ChangeError::Unavailable(format!("unknown answer: {error}")))?;
-        Ok(answer?)
+        Ok(response?)
     }
 
     /// Ensures that the cluster level is at least `needed`. A single node raises the level
     /// immediately.
-    async fn reach(&self, needed: u32) -> Result<(), ChangeError> {
+    async fn require_level(&self, needed: u32) -> Result<(), ChangeError> {
         let agreed = self.level();
         if agreed >= needed {
             return Ok(());
         }
-        if !self.reaches(needed) {
-            return Err(ChangeRefusal::LevelTooLow { needed, agreed }.into());
+        if !self.supports_level(needed) {
+            return Err(ChangeRefusedError::LevelTooLow { needed, agreed }.into());
         }
         let raise = Change::SetLevel(self.inner.level);
         Box::pin(self.change(Actor::System("level of the program".into()), raise)).await
@@ -209,14 +211,14 @@ impl Directory {
 
     /// Returns whether changes that require `level` can be made: either the cluster has reached
     /// that level, or this node is the only member and supports it.
-    pub fn reaches(&self, level: u32) -> bool {
+    pub fn supports_level(&self, level: u32) -> bool {
         let alone = || self.nodes().iter().filter(|node| node.is_member()).count() < 2;
         self.level() >= level || (self.inner.level >= level && alone())
     }
 
     /// Returns the highest level that all members support, if it is above the current cluster
     /// level. The leader of the domain group proposes it with [`Change::SetLevel`].
-    pub fn level_to_agree_on(&self) -> Option<u32> {
+    pub fn pending_level(&self) -> Option<u32> {
         let nodes = self.nodes();
         let known = match nodes.iter().filter(|node| node.is_member()).count() {
             0 => return None,
@@ -237,7 +239,7 @@ impl Directory {
         if self.has_quorum() {
             return None;
         }
-        let missing = submit::missing(&self.inner.group, &*self.inner.network);
+        let missing = submit::describe_unreachable_voters(&self.inner.group, &*self.inner.network);
         Some(format!("this node reaches no majority of the cluster{missing}"))
     }
 
@@ -254,16 +256,16 @@ impl Directory {
 
     /// Resolves queued mail that was accepted for the mailbox of the user with this address.
     /// Aliases are not expanded again.
-    pub fn resolve_user(&self, address: &str, waiting: Waiting) -> Resolution {
+    pub fn resolve_user(&self, address: &str, flags: QueuedRecipientFlags) -> Resolution {
         let now = self.inner.environment.clock.now();
-        self.read(|index| index.resolve_user(address, waiting, now))
+        self.read(|index| index.resolve_user(address, flags, now))
     }
 
     /// Returns whether mail accepted for this mailbox must not be resolved again, because its owner
     /// is a leaver or forwards mail.
-    pub fn is_settled(&self, account: AccountId) -> bool {
+    pub fn is_delivery_final(&self, account: AccountId) -> bool {
         let now = self.inner.environment.clock.now();
-        self.read(|index| index.is_settled(account, now))
+        self.read(|index| index.is_delivery_final(account, now))
     }
 
     /// Returns the policy for the mail of a domain's leavers. A per-user setting overrides it.
@@ -295,53 +297,61 @@ impl Directory {
 
     /// Removes the targets that the message must not reach because the sender or the recipient is
     /// restricted to their own domain. `sender` is `None` for an unauthenticated client.
-    pub fn limit_mail(&self, sender: Option<AccountId>, targets: &mut Vec<Target>) -> Limited {
-        self.read(|index| index.limit_mail(sender, targets))
+    pub fn apply_mail_limits(
+        &self,
+        sender: Option<AccountId>,
+        targets: &mut Vec<DeliveryTarget>,
+    ) -> MailLimitViolations {
+        self.read(|index| index.apply_mail_limits(sender, targets))
     }
 
     /// Returns the mail attributes that the account's source defines.
-    pub fn from_source(&self, account: AccountId) -> FromSource {
-        self.read(|index| index.said(account).cloned()).unwrap_or_default()
+    pub fn source_attributes(&self, account: AccountId) -> SourceAttributes {
+        self.read(|index| index.source_attributes(account).cloned()).unwrap_or_default()
     }
 
     /// Returns the source attributes of all accounts that have any.
-    pub fn all_from_source(&self) -> HashMap<AccountId, FromSource> {
-        self.read(|index| index.all_said().clone())
+    pub fn all_source_attributes(&self) -> HashMap<AccountId, SourceAttributes> {
+        self.read(|index| index.all_source_attributes().clone())
     }
 
     /// Returns the addresses that mapped accounts have in addition to those from their source:
     /// former addresses and locally added ones.
-    pub fn all_kept(&self) -> HashMap<AccountId, Vec<String>> {
-        self.read(|index| index.kept.clone())
+    pub fn all_extra_addresses(&self) -> HashMap<AccountId, Vec<String>> {
+        self.read(|index| index.extra_addresses.clone())
     }
 
     /// Returns the effective restrictions on who may send to an account.
-    pub fn writers(&self, account: AccountId) -> Writers {
-        self.read(|index| index.writers(account))
+    pub fn sender_restrictions(&self, account: AccountId) -> SenderRestrictions {
+        self.read(|index| index.sender_restrictions(account))
     }
 
     /// Returns the sender restrictions set by an administrator. `None` means that those from the
     /// source apply.
-    pub fn own_writers(&self, account: AccountId) -> Option<Writers> {
-        self.read(|index| index.own_writers(account))
+    pub fn local_sender_restrictions(&self, account: AccountId) -> Option<SenderRestrictions> {
+        self.read(|index| index.local_sender_restrictions(account))
     }
 
     /// Returns the account that owns `address` if `sender` may not send to it. `sender` is `None`
     /// for an unauthenticated client. Restrictions do not apply to an account that is reached
     /// through an alias or as a nested group.
-    pub fn closed_to(&self, address: &str, sender: Option<AccountId>) -> Option<AccountId> {
-        self.read(|index| index.closed_to(address, sender))
+    pub fn restricted_recipient(
+        &self,
+        address: &str,
+        sender: Option<AccountId>,
+    ) -> Option<AccountId> {
+        self.read(|index| index.restricted_recipient(address, sender))
     }
 
     /// Returns the pending mailbox transfer of a user who is being removed.
-    pub fn succession(&self, account: AccountId) -> Option<Succession> {
-        let text = self.document(Space::Succession, account.0.as_bytes())?;
+    pub fn mailbox_transfer(&self, account: AccountId) -> Option<MailboxTransfer> {
+        let text = self.document(DocumentSpace::MailboxTransfer, account.0.as_bytes())?;
         serde_json::from_str(&text).ok()
     }
 
     /// Returns all users who are being removed, with their pending mailbox transfers.
-    pub fn successions(&self) -> Vec<(AccountId, Succession)> {
-        let all = self.documents(Space::Succession, &[]).into_iter();
+    pub fn mailbox_transfers(&self) -> Vec<(AccountId, MailboxTransfer)> {
+        let all = self.documents(DocumentSpace::MailboxTransfer, &[]).into_iter();
         let read = |(key, text): (Vec<u8>, Arc<str>)| {
             let id = AccountId(uuid::Uuid::from_slice(&key).ok()?);
             Some((id, serde_json::from_str(&text).ok()?))
@@ -351,43 +361,45 @@ impl Directory {
 
     /// Finds the user who logs in as `name`: a login name in the primary domain, an address, a UPN
     /// or `DOMAIN\name`. Wildcard aliases never match.
-    pub fn login(&self, name: &str) -> Option<Arc<Account>> {
-        self.copy(|index| index.login(name))
+    pub fn user_by_login(&self, name: &str) -> Option<Arc<Account>> {
+        self.load_account(|index| index.user_by_login(name))
     }
 
     /// Finds the user named `name` in the domain `host`, regardless of which account owns the
     /// matching address.
-    pub fn user_called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
-        let domain = self.domain_named(host)?.id;
+    pub fn user_by_name(&self, name: &str, host: &str) -> Option<Arc<Account>> {
+        let domain = self.domain_by_name(host)?.id;
         let name = name::local(name)?;
-        self.copy(|index| index.user_called(domain, &name).and_then(|user| index.entry(user.id)))
+        self.load_account(|index| {
+            index.user_by_name(domain, &name).and_then(|user| index.entry(user.id))
+        })
     }
 
     /// Finds the user who has the Kerberos principal `user@REALM`.
-    pub fn principal(&self, principal: &str) -> Option<Arc<Account>> {
-        self.copy(|index| index.principal(principal))
+    pub fn user_by_principal(&self, principal: &str) -> Option<Arc<Account>> {
+        self.load_account(|index| index.user_by_principal(principal))
     }
 
     /// Returns the accounts that have this SID. There are several if more than one source has mapped the same user.
-    pub fn with_sid(&self, sid: &crate::Sid) -> Vec<Arc<Account>> {
-        let ids = self.read(|index| index.with_sid(sid).to_vec());
+    pub fn accounts_by_sid(&self, sid: &crate::Sid) -> Vec<Arc<Account>> {
+        let ids = self.read(|index| index.accounts_by_sid(sid).to_vec());
         ids.into_iter().filter_map(|id| self.account(id)).collect()
     }
 
     pub fn account(&self, id: AccountId) -> Option<Arc<Account>> {
-        self.copy(|index| index.entry(id))
+        self.load_account(|index| index.entry(id))
     }
 
     /// Returns the index entry of an account, which includes its fully qualified addresses.
-    pub fn entry(&self, id: AccountId) -> Option<PersonEntry> {
+    pub fn entry(&self, id: AccountId) -> Option<AccountEntry> {
         self.read(|index| index.entry(id).cloned())
     }
 
     /// Returns the accounts of any kind that have exactly this name in a domain. Several aliases
     /// can share a name.
-    pub fn named(&self, domain: DomainId, name: &str) -> Vec<PersonEntry> {
+    pub fn entries_by_name(&self, domain: DomainId, name: &str) -> Vec<AccountEntry> {
         let name = name::fold(name.trim());
-        self.read(|index| index.named(domain, &name))
+        self.read(|index| index.entries_by_name(domain, &name))
     }
 
     /// Returns the account's photo as JPEG.
@@ -395,17 +407,17 @@ impl Directory {
         self.inner.readers.read(move |db| read_photo(db, id)).await
     }
 
-    pub async fn photographed(&self) -> Result<HashSet<AccountId>, MachineError> {
-        self.inner.readers.read(photographed).await
+    pub async fn accounts_with_photo(&self) -> Result<HashSet<AccountId>, MachineError> {
+        self.inner.readers.read(accounts_with_photo).await
     }
 
     /// Finds a mapped account by its key in the source.
-    pub fn mapped(&self, source: SourceId, key: &[u8]) -> Option<Arc<Account>> {
-        self.copy(|index| index.mapped(source, key))
+    pub fn mapped_account(&self, source: SourceId, key: &[u8]) -> Option<Arc<Account>> {
+        self.load_account(|index| index.mapped(source, key))
     }
 
     /// Returns all accounts that are mapped from `source`.
-    pub fn accounts_of(&self, source: SourceId) -> Vec<PersonEntry> {
+    pub fn accounts_of(&self, source: SourceId) -> Vec<AccountEntry> {
         self.read(|index| index.accounts_of(source))
     }
 
@@ -417,33 +429,33 @@ impl Directory {
 
     /// Returns the account's primary address: its first address, or `name@domain`.
     pub fn address_of(&self, account: &Account) -> Option<String> {
-        self.read(|index| index.view(account.id).map(|view| view.mail().to_owned()))
+        self.read(|index| index.view(account.id).map(|view| view.primary_address().to_owned()))
             .filter(|mail| !mail.is_empty())
     }
 
     /// Returns those `candidates` that belong to `account`, directly or through an alias, together
     /// with its primary address in lower case.
-    pub fn own_among(
+    pub fn own_addresses_among(
         &self,
         account: AccountId,
-        named: impl Iterator<Item = String>,
+        candidates: impl Iterator<Item = String>,
     ) -> Vec<String> {
-        let (shown, named) = (self.addresses_of(account), named.collect::<Vec<_>>());
-        let is_shown =
-            |address: &&String| shown.iter().any(|own| own.eq_ignore_ascii_case(address));
-        let mut own: Vec<String> = named.iter().filter(is_shown).cloned().collect();
+        let (addresses, candidates) = (self.addresses_of(account), candidates.collect::<Vec<_>>());
+        let is_listed =
+            |address: &&String| addresses.iter().any(|own| own.eq_ignore_ascii_case(address));
+        let mut own: Vec<String> = candidates.iter().filter(is_listed).cloned().collect();
         // An invitation to a whole organisation does not address anyone by a secondary name, so
         // long lists are not resolved after a direct match.
-        if own.is_empty() || named.len() <= FEW_GUESTS {
+        if own.is_empty() || candidates.len() <= MAX_ATTENDEE_LOOKUPS {
             // An alias that expands only to this account counts as its own address. A group does
             // not, even if the account may send as the group.
-            let leads_here = |address: &String| match self.holder_of(address) {
+            let belongs_to_account = |address: &String| match self.address_owner(address) {
                 Some(holder) => holder.id == account,
                 None => self.may_send_as(account, address),
             };
-            own.extend(named.into_iter().filter(leads_here));
+            own.extend(candidates.into_iter().filter(belongs_to_account));
         }
-        own.extend(shown.first().map(|one| one.to_lowercase()));
+        own.extend(addresses.first().map(|one| one.to_lowercase()));
         own.sort_unstable();
         own.dedup();
         own
@@ -460,30 +472,34 @@ impl Directory {
     /// Returns the accounts that own `address`, in any spelling, or an address of which it is a
     /// subaddress ([`crate::key::SUBADDRESS_SEPARATOR`]). Hidden and disabled accounts are
     /// included, but aliases are not.
-    pub fn with_address(&self, address: &str) -> Vec<Arc<Account>> {
+    pub fn accounts_by_address(&self, address: &str) -> Vec<Arc<Account>> {
         let found = self.read(|index| {
-            let mut all = index.bases_of(address);
+            let mut all = index.subaddress_bases(address);
             all.push(address.to_owned());
-            index.with_addresses(&all)
+            index.entries_by_addresses(&all)
         });
-        found.iter().filter_map(PersonEntry::account).map(Arc::new).collect()
+        found.iter().filter_map(AccountEntry::account).map(Arc::new).collect()
     }
 
     /// Returns the owner of `address`, or else the owner of the longest address of which it is a
     /// subaddress. A user or room takes precedence over a group with the same address.
-    pub fn holder_of(&self, address: &str) -> Option<Arc<Account>> {
+    pub fn address_owner(&self, address: &str) -> Option<Arc<Account>> {
         let found = self.read(|index| {
-            let all = std::iter::once(address.to_owned()).chain(index.bases_of(address));
-            all.map(|one| index.with_addresses(&[one])).find(|found| !found.is_empty())
+            let all = std::iter::once(address.to_owned()).chain(index.subaddress_bases(address));
+            all.map(|one| index.entries_by_addresses(&[one])).find(|found| !found.is_empty())
         })?;
-        let is_group = |entry: &&PersonEntry| matches!(entry.view().kind, KindView::Group(_));
-        found.iter().min_by_key(is_group).and_then(PersonEntry::account).map(Arc::new)
+        let is_group =
+            |entry: &&AccountEntry| matches!(entry.view().kind, AccountKindView::Group(_));
+        found.iter().min_by_key(is_group).and_then(AccountEntry::account).map(Arc::new)
     }
 
     /// Returns the addresses that a new user or contact would have, or the reason why creating it
     /// now would be refused.
-    pub fn check_new(&self, account: &Account) -> Result<Vec<String>, ChangeRefusal> {
-        self.read(|index| index.check_new(account))
+    pub fn validate_new_account(
+        &self,
+        account: &Account,
+    ) -> Result<Vec<String>, ChangeRefusedError> {
+        self.read(|index| index.validate_new_account(account))
     }
 
     /// Returns whether `address` is one of the user's own addresses, or a subaddress of one
@@ -528,44 +544,46 @@ impl Directory {
     }
 
     /// Returns one page of the matching accounts, sorted by name, and the total number of matches.
-    pub fn list(&self, listing: &Listing) -> (Vec<Arc<Account>>, usize) {
+    pub fn list(&self, filter: &AccountFilter) -> (Vec<Arc<Account>>, usize) {
         let (mut page, mut total) = (Vec::new(), 0);
-        let wanted = listing.offset..listing.offset.saturating_add(listing.limit.min(MAX_PAGE));
-        self.listed(listing, |entry| {
-            page.extend(wanted.contains(&total).then(|| entry.clone()));
+        let range = filter.offset..filter.offset.saturating_add(filter.limit.min(MAX_PAGE_SIZE));
+        self.for_each_match(filter, |entry| {
+            page.extend(range.contains(&total).then(|| entry.clone()));
             total += 1;
         });
-        (page.iter().filter_map(PersonEntry::account).map(Arc::new).collect(), total)
+        (page.iter().filter_map(AccountEntry::account).map(Arc::new).collect(), total)
     }
 
     /// Works like [`Directory::list`], but sorts by `key` first. `key` may read the directory.
     pub fn list_by<K: Ord>(
         &self,
-        listing: &Listing,
+        filter: &AccountFilter,
         key: impl Fn(&crate::AccountView<'_>) -> K,
     ) -> (Vec<Arc<Account>>, usize) {
         let mut all = Vec::new();
-        self.listed(listing, |entry| all.push(entry.clone()));
+        self.for_each_match(filter, |entry| all.push(entry.clone()));
         all.sort_by_cached_key(|entry| key(&entry.view()));
-        let page = all.iter().skip(listing.offset).take(listing.limit.min(MAX_PAGE));
-        (page.filter_map(PersonEntry::account).map(Arc::new).collect(), all.len())
+        let page = all.iter().skip(filter.offset).take(filter.limit.min(MAX_PAGE_SIZE));
+        (page.filter_map(AccountEntry::account).map(Arc::new).collect(), all.len())
     }
 
-    fn listed(&self, listing: &Listing, mut add: impl FnMut(&PersonEntry)) {
-        let fits = |entry: &&PersonEntry| {
+    fn for_each_match(&self, filter: &AccountFilter, mut add: impl FnMut(&AccountEntry)) {
+        let is_match = |entry: &&AccountEntry| {
             let account = entry.view();
-            listing.domain.is_none_or(|domain| domain == account.domain)
-                && listing.kind.is_none_or(|kind| kind == account.kind_name())
-                && listing.made_before.is_none_or(|before| account.created < before)
-                && listing.cause.is_none_or(|cause| account.state == StateView::Disabled(cause))
-                && !listing.without.contains(&account.id)
+            filter.domain.is_none_or(|domain| domain == account.domain)
+                && filter.kind.is_none_or(|kind| kind == account.kind_name())
+                && filter.created_before.is_none_or(|before| account.created < before)
+                && filter
+                    .disabled_reason
+                    .is_none_or(|cause| account.state == AccountStateView::Disabled(cause))
+                && !filter.excluded.contains(&account.id)
         };
         self.read(|index| {
-            if listing.contains.trim().is_empty() {
-                return index.in_order().filter(fits).for_each(&mut add);
+            if filter.contains.trim().is_empty() {
+                return index.sorted_entries().filter(is_match).for_each(&mut add);
             }
-            let mut found = index.containing(std::slice::from_ref(&listing.contains));
-            found.retain(fits);
+            let mut found = index.search(std::slice::from_ref(&filter.contains));
+            found.retain(is_match);
             found.sort_by_key(|entry| entry.name_and_id());
             found.into_iter().for_each(&mut add);
         });
@@ -573,17 +591,18 @@ impl Directory {
 
     /// Iterates over the users of all domains, sorted by name. Each account is unpacked lazily.
     pub fn users(&self) -> impl Iterator<Item = Account> + use<> {
-        let is_user = |entry: &&PersonEntry| entry.view().user().is_some();
-        let users: Vec<_> = self.read(|index| index.in_order().filter(is_user).cloned().collect());
+        let is_user = |entry: &&AccountEntry| entry.view().user().is_some();
+        let users: Vec<_> =
+            self.read(|index| index.sorted_entries().filter(is_user).cloned().collect());
         users.into_iter().filter_map(|entry| entry.account())
     }
 
     /// Returns an upper bound on the number of accounts that [`Directory::search_people`] examines,
     /// including hidden ones.
-    pub fn effort(&self, query: &PersonQuery) -> usize {
+    pub fn search_cost(&self, query: &PersonQuery) -> usize {
         match (query.account, query.addresses.len()) {
             (Some(_), _) => 1,
-            (None, 0) => self.read(|index| index.effort(&query.contains_any)),
+            (None, 0) => self.read(|index| index.search_cost(&query.contains_any)),
             (None, addresses) => addresses,
         }
     }
@@ -591,28 +610,28 @@ impl Directory {
     /// Calls `visit` for each candidate of an address book search until it returns false. Aliases
     /// and hidden or disabled accounts are skipped. No lock is held while `visit` runs, so it may
     /// query the directory.
-    pub fn people(
+    pub fn search_people(
         &self,
         query: &PersonQuery,
-        visit: &mut dyn FnMut(&PersonEntry, AccountView<'_>) -> bool,
+        visit: &mut dyn FnMut(&AccountEntry, AccountView<'_>) -> bool,
     ) {
-        let mut show = |entry: &PersonEntry| {
+        let mut show = |entry: &AccountEntry| {
             let account = entry.view();
-            !account.is_shown() || visit(entry, account)
+            !account.is_in_address_book() || visit(entry, account)
         };
         if let Some(id) = query.account {
             self.entry(id).iter().all(show);
             return;
         }
         if !query.addresses.is_empty() {
-            self.read(|index| index.with_addresses(&query.addresses)).iter().all(show);
+            self.read(|index| index.entries_by_addresses(&query.addresses)).iter().all(show);
             return;
         }
         // Most clients want only a few results, so the first pass avoids collecting all matches.
         let mut seen = HashSet::new();
-        for limit in [FIRST_MATCHES, usize::MAX] {
-            let (candidates, all): (Vec<PersonEntry>, bool) = self.read(|index| {
-                let (found, all) = index.some_containing(&query.contains_any, limit);
+        for limit in [FIRST_PASS_MATCHES, usize::MAX] {
+            let (candidates, all): (Vec<AccountEntry>, bool) = self.read(|index| {
+                let (found, all) = index.search_with_limit(&query.contains_any, limit);
                 (found.into_iter().cloned().collect(), all)
             });
             // The second pass skips the entries that the first pass visited.
@@ -630,7 +649,7 @@ impl Directory {
     }
 
     /// Finds a domain by its name or an alias, in any spelling.
-    pub fn domain_named(&self, name: &str) -> Option<Arc<Domain>> {
+    pub fn domain_by_name(&self, name: &str) -> Option<Arc<Domain>> {
         let name = name::domain(name)?;
         self.read(|index| index.domains())
             .into_iter()
@@ -647,7 +666,7 @@ impl Directory {
     }
 
     /// Returns whether this node is the only member of the cluster.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_single_node(&self) -> bool {
         self.read(|index| index.configuration.nodes.iter().filter(|n| n.is_member()).count() < 2)
     }
 
@@ -702,14 +721,14 @@ impl Directory {
     /// `None` for any other id.
     pub fn store_of(&self, account: AccountId) -> Option<StoreId> {
         self.read(|index| match &index.view(account)?.kind {
-            KindView::User(user) => Some(store_of(user.store)),
-            KindView::Resource(_) => {
-                let noted = index.document(Space::RoomStore, account.0.as_bytes());
+            AccountKindView::User(user) => Some(store_of(user.store)),
+            AccountKindView::Resource(_) => {
+                let noted = index.document(DocumentSpace::RoomStore, account.0.as_bytes());
                 Some(room_store(noted.as_deref(), &index.configuration.stores))
             }
             _ => None,
         })
-        .or_else(|| self.store_of_kept(account))
+        .or_else(|| self.retained_mailbox_store(account))
     }
 
     /// Returns all rooms and equipment. Each has a calendar.
@@ -719,8 +738,8 @@ impl Directory {
 
     /// Returns the number of mailboxes that the directory assigns to `store`. The store does not
     /// need to be reachable.
-    pub fn mailboxes(&self, store: StoreId) -> u64 {
-        self.read(|index| index.mailboxes.get(&store).copied().unwrap_or(0))
+    pub fn mailbox_count(&self, store: StoreId) -> u64 {
+        self.read(|index| index.mailbox_counts.get(&store).copied().unwrap_or(0))
     }
 
     /// Returns the value of an integer setting ([`crate::key`]), or its default. Returns 0 if `key`
@@ -744,7 +763,7 @@ impl Directory {
         let of_networks =
             |spec: &settings::SettingSpec| matches!(spec.kind, SettingType::Networks { .. });
         match text.contains('@') && settings::spec(key).is_some_and(of_networks) {
-            true => self.without_names(&text),
+            true => self.expand_network_groups(&text),
             false => text,
         }
     }
@@ -776,39 +795,39 @@ impl Directory {
     /// Purges all ephemeral entries that had expired by `before`. Readers already ignore expired
     /// entries according to their own clocks. The caller must derive `before` so that no single
     /// wrong clock can determine it.
-    pub async fn forget_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
-        let forget = Change::ForgetExpired(before);
-        while self.level() >= forget.level() && self.read(|index| index.has_expired(before)) {
-            self.change(Actor::System("sign-on state has expired".into()), forget.clone()).await?;
+    pub async fn purge_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
+        let purge = Change::PurgeExpired(before);
+        while self.level() >= purge.level() && self.read(|index| index.has_expired(before)) {
+            self.change(Actor::System("sign-on state has expired".into()), purge.clone()).await?;
         }
         Ok(())
     }
 
-    pub fn document(&self, space: Space, key: &[u8]) -> Option<Arc<str>> {
+    pub fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
         self.read(|index| index.document(space, key))
     }
 
     /// Returns the documents in `space` whose keys start with `prefix`, in key order.
-    pub fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
+    pub fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
         self.read(|index| index.documents(space, prefix))
     }
 
     /// Returns the audit entries that match `predicate` and have a sequence number below `before`,
     /// newest first.
-    pub async fn audit(
+    pub async fn search_audit_log(
         &self,
         before: Option<u64>,
         limit: usize,
-        wanted: impl Fn(&AuditEntry) -> bool + Send + 'static,
+        predicate: impl Fn(&AuditEntry) -> bool + Send + 'static,
     ) -> Result<Vec<AuditEntry>, ChangeError> {
-        let limit = limit.min(MAX_LINES);
-        let permit = self.inner.searching.clone().acquire_owned().await;
+        let limit = limit.min(MAX_AUDIT_RESULTS);
+        let permit = self.inner.scan_permits.clone().acquire_owned().await;
         let permit = permit.map_err(|error| ChangeError::Storage(error.to_string()))?;
         let read = self.inner.readers.read(move |db| {
             // The caller may be cancelled, but the reader stays busy until this closure returns, so
             // the closure holds the permit.
             let _permit = permit;
-            read_audit(db, before, limit, wanted)
+            read_audit(db, before, limit, predicate)
         });
         let read = read.await;
         read.map_err(|error| ChangeError::Storage(error.to_string()))
@@ -816,21 +835,21 @@ impl Directory {
 
     /// Writes the whole database to the new file `to`, including every change committed before the
     /// call. Secrets in the copy stay encrypted, but password verifiers are not encrypted.
-    pub async fn copy_to(&self, to: PathBuf) -> Result<(), ChangeError> {
+    pub async fn backup_to(&self, to: PathBuf) -> Result<(), ChangeError> {
         let barrier = self.inner.group.read_barrier().await;
         barrier.map_err(|error| ChangeError::Unavailable(error.to_string()))?;
-        let permit = self.inner.searching.clone().acquire_owned().await;
+        let permit = self.inner.scan_permits.clone().acquire_owned().await;
         let _permit = permit.map_err(|error| ChangeError::Storage(error.to_string()))?;
         let written = self.inner.readers.read(move |db| machine::write_copy(db, &to)).await;
         written.map_err(|error| ChangeError::Storage(error.to_string()))
     }
 
-    pub(crate) fn readers(&self) -> &Readers {
+    pub(crate) fn readers(&self) -> &ReaderPool {
         &self.inner.readers
     }
 
     /// Subscribes to future updates.
-    pub fn updates(&self) -> broadcast::Receiver<Update> {
+    pub fn updates(&self) -> broadcast::Receiver<DirectoryUpdate> {
         self.inner.live.updates.subscribe()
     }
 

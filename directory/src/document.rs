@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The namespace of a document. A variant's position is its tag on the wire, so new variants must
 /// be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Space {
+pub enum DocumentSpace {
     /// Credentials other than the password: app passwords, second factors, derived verifiers and
     /// certificates. Key: account id, then credential id, 16 bytes each.
     Credential,
@@ -20,7 +20,7 @@ pub enum Space {
     /// Templates for new users. Key: template id.
     Template,
     /// The cluster's machine account in an external directory. Key: source.
-    Machine,
+    MachineAccount,
     /// Rules that restrict the networks from which a service may be used. Key: rule id.
     AccessRule,
     /// The right to act as another user. Key: account.
@@ -29,19 +29,19 @@ pub enum Space {
     MailLimits,
     /// The pending mailbox transfer of a user who is being removed. Key: account. Requires
     /// [`crate::MailboxTransfer::LEVEL`].
-    Succession,
+    MailboxTransfer,
     /// A group's [`crate::SendAs`] permission. Key: account. Level 7.
     SendAs,
     /// The [`crate::SourceAttributes`] of a mapped account. Key: account. Level 8.
-    FromSource,
+    SourceAttributes,
     /// The [`crate::SenderRestrictions`] that an administrator set. Key: account. Level 8.
-    Writers,
+    SenderRestrictions,
     /// Relay hosts for outbound mail ([`crate::Relay`]). Key: sender domain, or the nil UUID for
     /// the default. Level 9.
     Relay,
     /// The server that hosts a split domain's other recipients ([`crate::Relay`]). Key: domain.
     /// Level 9.
-    Elsewhere,
+    SplitDomain,
     /// Sender allow and block lists. Key: account, domain, or the nil UUID for the global lists.
     /// Level 9.
     SenderList,
@@ -49,20 +49,20 @@ pub enum Space {
     MailRules,
     /// Sieve scripts. Key: account, domain or the nil UUID for global scripts, then script id, 16
     /// bytes each. Level 9.
-    Script,
+    SieveScript,
     /// Named network groups. Key: name. Level 9.
     Networks,
     /// Named time ranges ([`crate::TimeRange`]). Key: name. Level 9.
     Times,
     /// Servers that are polled with ETRN ([`crate::EtrnServer`]). Key: entry id. Level 9.
-    Pickup,
+    EtrnServer,
     /// Folder shares ([`crate::Share`]). Key: owner, folder id (8 bytes), then grantee. Level 10.
     Share,
     /// The store that holds a resource's calendar, unless it is the first store. Key: account.
     /// Level 10.
     RoomStore,
     /// Delegations ([`crate::Delegate`]). Key: owner, then delegate. Level 10.
-    Deputy,
+    Delegate,
     /// Subscriptions to other users' folders. Key: viewer, folder id (8 bytes), then owner.
     /// Level 10.
     Subscription,
@@ -81,10 +81,10 @@ pub enum Space {
     Appearance,
     /// Retention policies ([`crate::RetentionPolicy`]). Key: account, domain, or the nil UUID for
     /// the global policy. Level 12.
-    Keeping,
+    Retention,
     /// The mailboxes of removed users ([`crate::RetainedMailbox`]). Key: the former account id.
     /// Level 12.
-    KeptMailbox,
+    RetainedMailbox,
     /// The archive's scope, retention periods and location. Key: the nil UUID for the rules,
     /// otherwise an entry id. Level 12.
     Archive,
@@ -102,39 +102,39 @@ pub enum Space {
     NotSwitched,
 }
 
-impl Space {
+impl DocumentSpace {
     pub const ALL: &[Self] = &[
         Self::Credential,
         Self::SourceOptions,
         Self::LeaverPolicy,
         Self::Template,
-        Self::Machine,
+        Self::MachineAccount,
         Self::AccessRule,
         Self::Proxy,
         Self::MailLimits,
-        Self::Succession,
+        Self::MailboxTransfer,
         Self::SendAs,
-        Self::FromSource,
-        Self::Writers,
+        Self::SourceAttributes,
+        Self::SenderRestrictions,
         Self::Relay,
-        Self::Elsewhere,
+        Self::SplitDomain,
         Self::SenderList,
         Self::MailRules,
-        Self::Script,
+        Self::SieveScript,
         Self::Networks,
         Self::Times,
-        Self::Pickup,
+        Self::EtrnServer,
         Self::Share,
         Self::RoomStore,
-        Self::Deputy,
+        Self::Delegate,
         Self::Subscription,
         Self::Booking,
         Self::Publication,
         Self::Identity,
         Self::Preferences,
         Self::Appearance,
-        Self::Keeping,
-        Self::KeptMailbox,
+        Self::Retention,
+        Self::RetainedMailbox,
         Self::Archive,
         Self::Hold,
         Self::ArchiveRight,
@@ -150,33 +150,33 @@ impl Space {
             Self::SourceOptions => "source options",
             Self::LeaverPolicy => "leaver policy",
             Self::Template => "template",
-            Self::Machine => "machine account",
+            Self::MachineAccount => "machine account",
             Self::AccessRule => "access rule",
             Self::Proxy => "proxy right",
             Self::MailLimits => "mail limit",
-            Self::Succession => "removal",
+            Self::MailboxTransfer => "removal",
             Self::SendAs => "right to send as a group",
-            Self::FromSource => "mail rule of the directory",
-            Self::Writers => "rule who may write",
+            Self::SourceAttributes => "mail rule of the directory",
+            Self::SenderRestrictions => "rule who may write",
             Self::Relay => "relay host",
-            Self::Elsewhere => "server for other recipients",
+            Self::SplitDomain => "server for other recipients",
             Self::SenderList => "list of senders",
             Self::MailRules => "list of mail rules",
-            Self::Script => "mail script",
+            Self::SieveScript => "mail script",
             Self::Networks => "group of networks",
             Self::Times => "group of times",
-            Self::Pickup => "server where mail waits",
+            Self::EtrnServer => "server where mail waits",
             Self::Share => "shared folder",
             Self::RoomStore => "store of a room",
-            Self::Deputy => "deputy",
+            Self::Delegate => "deputy",
             Self::Subscription => "subscription",
             Self::Booking => "rule for booking",
             Self::Publication => "published calendar",
             Self::Identity => "signature",
             Self::Preferences => "preference",
             Self::Appearance => "look of the pages",
-            Self::Keeping => "rule for keeping mail",
-            Self::KeptMailbox => "kept mailbox",
+            Self::Retention => "rule for keeping mail",
+            Self::RetainedMailbox => "kept mailbox",
             Self::Archive => "rule of the archive",
             Self::Hold => "hold",
             Self::ArchiveRight => "right to search the archive",
@@ -193,33 +193,33 @@ impl Space {
             Self::SourceOptions => "source options",
             Self::LeaverPolicy => "leaver policy",
             Self::Template => "template",
-            Self::Machine => "machine account",
+            Self::MachineAccount => "machine account",
             Self::AccessRule => "access rule",
             Self::Proxy => "proxy right",
             Self::MailLimits => "mail limit",
-            Self::Succession => "removal",
+            Self::MailboxTransfer => "removal",
             Self::SendAs => "right to send as a group",
-            Self::FromSource => "mail rule of the directory",
-            Self::Writers => "rule who may write",
+            Self::SourceAttributes => "mail rule of the directory",
+            Self::SenderRestrictions => "rule who may write",
             Self::Relay => "relay host",
-            Self::Elsewhere => "server for other recipients",
+            Self::SplitDomain => "server for other recipients",
             Self::SenderList => "list of senders",
             Self::MailRules => "list of mail rules",
-            Self::Script => "mail script",
+            Self::SieveScript => "mail script",
             Self::Networks => "group of networks",
             Self::Times => "group of times",
-            Self::Pickup => "server where mail waits",
+            Self::EtrnServer => "server where mail waits",
             Self::Share => "shared folder",
             Self::RoomStore => "store of a room",
-            Self::Deputy => "deputy",
+            Self::Delegate => "deputy",
             Self::Subscription => "subscription",
             Self::Booking => "rule for booking",
             Self::Publication => "published calendar",
             Self::Identity => "signature",
             Self::Preferences => "preference",
             Self::Appearance => "look of the pages",
-            Self::Keeping => "rule for keeping mail",
-            Self::KeptMailbox => "kept mailbox",
+            Self::Retention => "rule for keeping mail",
+            Self::RetainedMailbox => "kept mailbox",
             Self::Archive => "rule of the archive",
             Self::Hold => "hold",
             Self::ArchiveRight => "right to search the archive",
@@ -233,26 +233,26 @@ impl Space {
     pub(crate) const fn level(self) -> u32 {
         match self {
             Self::MailLimits => 6,
-            Self::Succession => crate::Succession::LEVEL,
+            Self::MailboxTransfer => crate::MailboxTransfer::LEVEL,
             Self::SendAs => 7,
-            Self::FromSource | Self::Writers => 8,
+            Self::SourceAttributes | Self::SenderRestrictions => 8,
             Self::Relay
-            | Self::Elsewhere
+            | Self::SplitDomain
             | Self::SenderList
             | Self::MailRules
-            | Self::Script
+            | Self::SieveScript
             | Self::Networks
             | Self::Times
-            | Self::Pickup => crate::Relay::LEVEL,
+            | Self::EtrnServer => crate::Relay::LEVEL,
             Self::Share
             | Self::RoomStore
-            | Self::Deputy
+            | Self::Delegate
             | Self::Subscription
             | Self::Booking
             | Self::Publication => crate::Share::LEVEL,
             Self::Identity | Self::Preferences | Self::Appearance => 11,
-            Self::Keeping
-            | Self::KeptMailbox
+            Self::Retention
+            | Self::RetainedMailbox
             | Self::Archive
             | Self::Hold
             | Self::ArchiveRight
@@ -270,28 +270,28 @@ impl Space {
 
     /// Returns whether keys start with an account id, in which case the documents are removed with
     /// the account.
-    pub(crate) const fn is_of_accounts(self) -> bool {
+    pub(crate) const fn is_keyed_by_account(self) -> bool {
         matches!(
             self,
             Self::Credential
                 | Self::LeaverPolicy
                 | Self::Proxy
                 | Self::MailLimits
-                | Self::Succession
+                | Self::MailboxTransfer
                 | Self::SendAs
-                | Self::FromSource
-                | Self::Writers
+                | Self::SourceAttributes
+                | Self::SenderRestrictions
                 | Self::SenderList
-                | Self::Script
+                | Self::SieveScript
                 | Self::Share
                 | Self::RoomStore
-                | Self::Deputy
+                | Self::Delegate
                 | Self::Subscription
                 | Self::Booking
                 | Self::Publication
                 | Self::Identity
                 | Self::Preferences
-                | Self::Keeping
+                | Self::Retention
                 | Self::ArchiveRight
                 | Self::NotSwitched
         )
@@ -299,7 +299,7 @@ impl Space {
 
     /// Returns whether keys start with a source id, in which case the documents are removed with
     /// the source.
-    pub(crate) const fn is_of_sources(self) -> bool {
-        matches!(self, Self::SourceOptions | Self::Machine)
+    pub(crate) const fn is_keyed_by_source(self) -> bool {
+        matches!(self, Self::SourceOptions | Self::MachineAccount)
     }
 }

@@ -10,26 +10,26 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, DomainId, Kind, PersonView, ResourceKind, Rights, SourceId, State, StoreId,
-    leaver,
+    Account, AccountId, AccountKind, AccountState, DomainId, PersonView, ResourceKind, Rights,
+    SourceId, StoreId, leaver,
 };
 
 /// A packed account with its fully qualified addresses. It is cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
-pub struct PersonEntry(Arc<[u8]>);
+pub struct AccountEntry(Arc<[u8]>);
 
 /// The postcard-encoded part of an entry. A group's member ids follow it, 16 bytes each, so that
 /// reading the group's name does not require skipping them. It is decoded as [`AccountView`], which
 /// must have the same fields in the same order.
 #[derive(Serialize, Deserialize)]
-struct Packed {
+struct PackedAccount {
     /// The fully qualified addresses, one per line.
     addresses: String,
     account: Account,
     nickname: String,
 }
 
-impl PersonEntry {
+impl AccountEntry {
     /// Packs an account. `addresses` lists all of its addresses, with the primary address first.
     pub fn new(account: Account, addresses: &[String]) -> Self {
         Self::with_nickname(account, addresses, "")
@@ -42,11 +42,14 @@ impl PersonEntry {
         nickname: &str,
     ) -> Self {
         let members = match &mut account.kind {
-            Kind::Group(group) => std::mem::take(&mut group.members),
-            Kind::User(_) | Kind::Contact(_) | Kind::Alias(_) | Kind::Resource(_) => Vec::new(),
+            AccountKind::Group(group) => std::mem::take(&mut group.members),
+            AccountKind::User(_)
+            | AccountKind::Contact(_)
+            | AccountKind::Alias(_)
+            | AccountKind::Resource(_) => Vec::new(),
         };
         let nickname = nickname.to_owned();
-        let packed = Packed { addresses: addresses.join("\n"), account, nickname };
+        let packed = PackedAccount { addresses: addresses.join("\n"), account, nickname };
         // Serialisation fails only for sequences of unknown length, and an account has none.
         let mut bytes = postcard::to_allocvec(&packed).unwrap_or_default();
         members.iter().for_each(|member| bytes.extend_from_slice(member.0.as_bytes()));
@@ -65,29 +68,29 @@ impl PersonEntry {
 
     /// Decodes only the sort key: [`AccountView::name`] and [`AccountView::id`].
     pub(crate) fn name_and_id(&self) -> (&str, AccountId) {
-        type First<'a> = (&'a str, AccountId, DomainId, &'a str);
-        let read = postcard::take_from_bytes::<First<'_>>(&self.0);
+        type Prefix<'a> = (&'a str, AccountId, DomainId, &'a str);
+        let read = postcard::take_from_bytes::<Prefix<'_>>(&self.0);
         read.map(|((_, id, _, name), _)| (name, id)).unwrap_or_default()
     }
 
     /// Unpacks a copy of the full account. The result is never `None` for an entry packed by this
     /// module.
     pub fn account(&self) -> Option<Account> {
-        let (Packed { mut account, .. }, rest) = postcard::take_from_bytes(&self.0).ok()?;
-        if let Kind::Group(group) = &mut account.kind {
-            group.members = ids(rest).collect();
+        let (PackedAccount { mut account, .. }, rest) = postcard::take_from_bytes(&self.0).ok()?;
+        if let AccountKind::Group(group) = &mut account.kind {
+            group.members = decode_ids(rest).collect();
         }
         Some(account)
     }
 }
 
-impl std::fmt::Debug for PersonEntry {
+impl std::fmt::Debug for AccountEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.view().fmt(f)
     }
 }
 
-fn ids(bytes: &[u8]) -> impl ExactSizeIterator<Item = AccountId> + Clone {
+fn decode_ids(bytes: &[u8]) -> impl ExactSizeIterator<Item = AccountId> + Clone {
     let (ids, _) = bytes.as_chunks::<16>();
     ids.iter().map(|id| AccountId(Uuid::from_bytes(*id)))
 }
@@ -95,19 +98,19 @@ fn ids(bytes: &[u8]) -> impl ExactSizeIterator<Item = AccountId> + Clone {
 /// An [`Account`] with borrowed strings.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct AccountView<'a> {
-    spelled: &'a str,
+    qualified_addresses: &'a str,
     pub id: AccountId,
     pub domain: DomainId,
     pub name: &'a str,
     pub display_name: &'a str,
     /// [`Account::addresses`] as stored. [`AccountView::addresses`] returns them fully qualified.
     #[serde(borrow)]
-    pub(crate) given: Vec<&'a str>,
-    pub origin: OriginView<'a>,
-    pub state: StateView<'a>,
+    pub(crate) raw_addresses: Vec<&'a str>,
+    pub origin: AccountOriginView<'a>,
+    pub state: AccountStateView<'a>,
     pub published: bool,
     pub description: &'a str,
-    pub kind: KindView<'a>,
+    pub kind: AccountKindView<'a>,
     pub created: Timestamp,
     pub changed: Timestamp,
     /// An additional short name for searches. It is usually empty.
@@ -119,7 +122,7 @@ pub struct AccountView<'a> {
 
 /// A borrowed [`crate::AccountOrigin`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-pub enum OriginView<'a> {
+pub enum AccountOriginView<'a> {
     #[default]
     Local,
     Mapped {
@@ -133,32 +136,32 @@ pub enum OriginView<'a> {
 
 /// A borrowed [`crate::AccountState`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-pub enum StateView<'a> {
+pub enum AccountStateView<'a> {
     #[default]
     Enabled,
     /// The account is disabled for the given reason.
     Disabled(&'a str),
 }
 
-impl StateView<'_> {
+impl AccountStateView<'_> {
     /// See [`AccountState::is_in_use`].
     pub fn is_in_use(&self) -> bool {
-        matches!(self, Self::Enabled | Self::Disabled(State::SHARED | State::LINKED))
+        matches!(self, Self::Enabled | Self::Disabled(AccountState::SHARED | AccountState::LINKED))
     }
 }
 
-impl From<StateView<'_>> for State {
-    fn from(state: StateView<'_>) -> Self {
+impl From<AccountStateView<'_>> for AccountState {
+    fn from(state: AccountStateView<'_>) -> Self {
         match state {
-            StateView::Enabled => Self::Enabled,
-            StateView::Disabled(cause) => Self::Disabled(cause.to_owned()),
+            AccountStateView::Enabled => Self::Enabled,
+            AccountStateView::Disabled(cause) => Self::Disabled(cause.to_owned()),
         }
     }
 }
 
 /// A borrowed [`AccountKind`].
 #[derive(Clone, Debug, Deserialize)]
-pub enum KindView<'a> {
+pub enum AccountKindView<'a> {
     #[serde(borrow)]
     User(UserView<'a>),
     Contact(PersonView<'a>),
@@ -168,7 +171,7 @@ pub enum KindView<'a> {
     Resource(ResourceView<'a>),
 }
 
-impl Default for KindView<'_> {
+impl Default for AccountKindView<'_> {
     fn default() -> Self {
         Self::Alias(AliasView::default())
     }
@@ -182,7 +185,7 @@ pub struct UserView<'a> {
     pub person: PersonView<'a>,
     pub principals: Vec<&'a str>,
     pub login_names: Vec<&'a str>,
-    _password: Option<Unread>,
+    _password: Option<SkippedString>,
     pub expires: Option<Timestamp>,
     pub rights: Rights,
     pub quota_bytes: Option<u64>,
@@ -192,9 +195,9 @@ pub struct UserView<'a> {
 
 /// A string that is skipped during decoding.
 #[derive(Clone, Copy, Debug)]
-struct Unread;
+struct SkippedString;
 
-impl<'de> Deserialize<'de> for Unread {
+impl<'de> Deserialize<'de> for SkippedString {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         <&str>::deserialize(deserializer).map(|_| Self)
     }
@@ -230,29 +233,33 @@ pub struct ResourceView<'a> {
 impl<'a> AccountView<'a> {
     /// Returns all addresses, with the primary address first.
     pub fn addresses(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        self.spelled.split_terminator('\n')
+        self.qualified_addresses.split_terminator('\n')
     }
 
     /// Returns the primary address, or an empty string if the account has none.
-    pub fn mail(&self) -> &'a str {
+    pub fn primary_address(&self) -> &'a str {
         self.addresses().next().unwrap_or_default()
     }
 
     /// Returns whether the address book lists the account: it must be published, in use and not an
     /// alias. Mapped groups without an address are omitted because they exist only to grant rights.
-    pub fn is_shown(&self) -> bool {
-        let has_place = match self.kind {
-            KindView::Alias(_) => false,
-            KindView::Group(_) => self.origin == OriginView::Local || !self.spelled.is_empty(),
-            KindView::User(_) | KindView::Contact(_) | KindView::Resource(_) => true,
+    pub fn is_in_address_book(&self) -> bool {
+        let is_listable = match self.kind {
+            AccountKindView::Alias(_) => false,
+            AccountKindView::Group(_) => {
+                self.origin == AccountOriginView::Local || !self.qualified_addresses.is_empty()
+            }
+            AccountKindView::User(_)
+            | AccountKindView::Contact(_)
+            | AccountKindView::Resource(_) => true,
         };
-        self.published && self.state.is_in_use() && has_place
+        self.published && self.state.is_in_use() && is_listable
     }
 
     /// Returns the user-specific data if the account is a user.
     pub fn user(&self) -> Option<&UserView<'a>> {
         match &self.kind {
-            KindView::User(user) => Some(user),
+            AccountKindView::User(user) => Some(user),
             _ => None,
         }
     }
@@ -260,17 +267,17 @@ impl<'a> AccountView<'a> {
     /// Returns the personal details of a user or contact. They are empty for other kinds.
     pub fn person(&self) -> PersonView<'a> {
         match &self.kind {
-            KindView::User(user) => user.person,
-            KindView::Contact(person) => *person,
-            KindView::Group(_) | KindView::Alias(_) | KindView::Resource(_) => {
-                PersonView::default()
-            }
+            AccountKindView::User(user) => user.person,
+            AccountKindView::Contact(person) => *person,
+            AccountKindView::Group(_)
+            | AccountKindView::Alias(_)
+            | AccountKindView::Resource(_) => PersonView::default(),
         }
     }
 
     /// Returns the members of a group. Other kinds have none.
     pub fn members(&self) -> impl ExactSizeIterator<Item = AccountId> + use<'a> {
-        ids(self.members)
+        decode_ids(self.members)
     }
 
     /// See [`Account::has_left`].
@@ -282,20 +289,22 @@ impl<'a> AccountView<'a> {
     /// Returns the name of the kind, as used by [`crate::AccountFilter::kind`].
     pub(crate) fn kind_name(&self) -> &'static str {
         match self.kind {
-            KindView::User(_) => "user",
-            KindView::Contact(_) => "contact",
-            KindView::Group(_) => "group",
-            KindView::Alias(_) => "alias",
-            KindView::Resource(_) => "resource",
+            AccountKindView::User(_) => "user",
+            AccountKindView::Contact(_) => "contact",
+            AccountKindView::Group(_) => "group",
+            AccountKindView::Alias(_) => "alias",
+            AccountKindView::Resource(_) => "resource",
         }
     }
 
     /// Returns the rights that a user has directly or that a group grants.
     pub(crate) fn own_rights(&self) -> Rights {
         match &self.kind {
-            KindView::User(user) => user.rights,
-            KindView::Group(group) => group.rights,
-            KindView::Contact(_) | KindView::Alias(_) | KindView::Resource(_) => Rights::None,
+            AccountKindView::User(user) => user.rights,
+            AccountKindView::Group(group) => group.rights,
+            AccountKindView::Contact(_)
+            | AccountKindView::Alias(_)
+            | AccountKindView::Resource(_) => Rights::None,
         }
     }
 }
@@ -304,7 +313,7 @@ impl<'a> AccountView<'a> {
 mod tests {
     use super::*;
     use crate::{
-        AliasInfo, GroupInfo, Origin, PasswordVerifier, Person, ResourceInfo, User,
+        AccountOrigin, AliasInfo, GroupInfo, PasswordVerifier, Person, ResourceInfo, User,
         testing::{SOURCE, account, id},
     };
 
@@ -348,18 +357,25 @@ mod tests {
             managers: vec![id(8), id(9)],
         };
         let kinds = [
-            Kind::User(user()),
-            Kind::Contact(person()),
-            Kind::Group(GroupInfo { members: (1..500).map(id).collect(), rights: Rights::Full }),
-            Kind::Group(GroupInfo::default()),
-            Kind::Alias(AliasInfo { targets: vec!["anna".into(), "b@remote.test".into()] }),
-            Kind::Resource(resource),
+            AccountKind::User(user()),
+            AccountKind::Contact(person()),
+            AccountKind::Group(GroupInfo {
+                members: (1..500).map(id).collect(),
+                rights: Rights::Full,
+            }),
+            AccountKind::Group(GroupInfo::default()),
+            AccountKind::Alias(AliasInfo { targets: vec!["anna".into(), "b@remote.test".into()] }),
+            AccountKind::Resource(resource),
         ];
         let full = |(at, kind)| Account {
             display_name: "Anna Groß".into(),
             addresses: vec!["a.gross".into(), "anna@other.test".into()],
-            origin: Origin::Mapped { source: SOURCE, key: vec![0, 200, 7], dn: "CN=Anna".into() },
-            state: State::Disabled("for a test".into()),
+            origin: AccountOrigin::Mapped {
+                source: SOURCE,
+                key: vec![0, 200, 7],
+                dn: "CN=Anna".into(),
+            },
+            state: AccountState::Disabled("for a test".into()),
             published: false,
             description: "somebody".into(),
             created: Timestamp(1_700_000_000_000),
@@ -370,9 +386,9 @@ mod tests {
     }
 
     #[test]
-    fn an_account_comes_out_as_it_went_in() {
+    fn account_round_trips_through_entry() {
         for account in accounts() {
-            let entry = PersonEntry::new(account.clone(), &["a@x.test".into(), "b@x.test".into()]);
+            let entry = AccountEntry::new(account.clone(), &["a@x.test".into(), "b@x.test".into()]);
             assert_eq!(entry.account().as_ref(), Some(&account));
             assert_eq!(entry.name_and_id(), ("anna", account.id));
             assert_eq!(entry.view().addresses().collect::<Vec<_>>(), ["a@x.test", "b@x.test"]);
@@ -380,24 +396,28 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_in_place_is_what_the_account_has() {
+    fn view_matches_account() {
         for account in accounts() {
-            let entry = PersonEntry::new(account.clone(), &[]);
+            let entry = AccountEntry::new(account.clone(), &[]);
             let view = entry.view();
             assert_eq!((view.id, view.domain, view.name), (account.id, account.domain, "anna"));
-            assert_eq!((view.display_name, view.mail()), ("Anna Groß", ""));
-            assert_eq!(view.given, account.addresses);
-            let origin = OriginView::Mapped { source: SOURCE, key: &[0, 200, 7], dn: "CN=Anna" };
-            assert_eq!((view.origin, view.state), (origin, StateView::Disabled("for a test")));
+            assert_eq!((view.display_name, view.primary_address()), ("Anna Groß", ""));
+            assert_eq!(view.raw_addresses, account.addresses);
+            let origin =
+                AccountOriginView::Mapped { source: SOURCE, key: &[0, 200, 7], dn: "CN=Anna" };
+            assert_eq!(
+                (view.origin, view.state),
+                (origin, AccountStateView::Disabled("for a test"))
+            );
             assert_eq!((view.published, view.description), (false, "somebody"));
             assert_eq!((view.created, view.changed), (account.created, account.changed));
-            assert_eq!(view.kind_name(), crate::audit::kind(&account));
+            assert_eq!(view.kind_name(), crate::audit::kind_name(&account));
             assert_eq!(view.own_rights(), crate::machine::own_rights(&account));
-            assert!(!view.is_shown());
+            assert!(!view.is_in_address_book());
             let now = Timestamp(0);
             assert_eq!(view.has_left(now), account.has_left(now));
             let members = match &account.kind {
-                Kind::Group(group) => group.members.as_slice(),
+                AccountKind::Group(group) => group.members.as_slice(),
                 _ => &[],
             };
             assert_eq!(view.members().collect::<Vec<_>>(), members);
@@ -405,43 +425,43 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_has_its_own_fields() {
+    fn view_exposes_kind_specific_fields() {
         for account in accounts() {
-            let entry = PersonEntry::new(account.clone(), &[]);
+            let entry = AccountEntry::new(account.clone(), &[]);
             let view = entry.view();
             match (&account.kind, &view.kind) {
-                (Kind::User(_), KindView::User(view)) => {
+                (AccountKind::User(_), AccountKindView::User(view)) => {
                     let user = user();
                     assert_eq!(view.principals, user.principals);
                     assert_eq!(view.login_names, user.login_names);
                     assert_eq!((view.expires, view.store), (user.expires, user.store));
                     assert_eq!((view.quota_bytes, view.quota_items), (Some(1 << 40), None));
                 }
-                (Kind::Alias(alias), KindView::Alias(view)) => {
+                (AccountKind::Alias(alias), AccountKindView::Alias(view)) => {
                     assert_eq!(view.targets, alias.targets);
                 }
-                (Kind::Resource(room), KindView::Resource(view)) => {
+                (AccountKind::Resource(room), AccountKindView::Resource(view)) => {
                     assert_eq!((view.kind, view.capacity), (room.kind, room.capacity));
                     assert_eq!((view.place, &view.managers), (&*room.place, &room.managers));
                 }
-                (Kind::Contact(_), KindView::Contact(_)) | (Kind::Group(_), KindView::Group(_)) => {
-                }
+                (AccountKind::Contact(_), AccountKindView::Contact(_))
+                | (AccountKind::Group(_), AccountKindView::Group(_)) => {}
                 (account, view) => panic!("{account:?} became {view:?}"),
             }
-            if matches!(account.kind, Kind::User(_) | Kind::Contact(_)) {
-                let (of, person) = (view.person(), person());
+            if matches!(account.kind, AccountKind::User(_) | AccountKind::Contact(_)) {
+                let (actual, person) = (view.person(), person());
                 let read = [
-                    (of.given_name, person.given_name),
-                    (of.surname, person.surname),
-                    (of.title, person.title),
-                    (of.department, person.department),
-                    (of.company, person.company),
-                    (of.office, person.office),
-                    (of.phone, person.phone),
-                    (of.mobile, person.mobile),
-                    (of.fax, person.fax),
-                    (of.home_phone, person.home_phone),
-                    (of.postal_address, person.postal_address),
+                    (actual.given_name, person.given_name),
+                    (actual.surname, person.surname),
+                    (actual.title, person.title),
+                    (actual.department, person.department),
+                    (actual.company, person.company),
+                    (actual.office, person.office),
+                    (actual.phone, person.phone),
+                    (actual.mobile, person.mobile),
+                    (actual.fax, person.fax),
+                    (actual.home_phone, person.home_phone),
+                    (actual.postal_address, person.postal_address),
                 ];
                 read.iter().for_each(|(view, text)| assert_eq!(view, text));
             }

@@ -1,17 +1,17 @@
 //! The in-memory index that serves all lookups. It mirrors the database and performs no validation.
 
 mod addresses;
-mod arena;
 mod mail_limits;
 mod names;
-mod newcomer;
+mod new_account;
 mod pattern;
 mod resolver;
-mod sending;
+mod send_as;
+mod sender_restrictions;
 mod sharing;
 #[cfg(test)]
 mod tests;
-mod writers;
+mod trigram;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -23,22 +23,23 @@ use posthouse_cluster::Timestamp;
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountView, Collision, Domain, DomainId, FromSource, Invite, Kind,
-    KindView, MailboxMove, NodeInfo, Origin, OriginView, PersonEntry, Rights, Sid, SourceId,
-    SourceSpec, Space, StateView, StoreId, StoreInfo,
-    claim::{DomainNames, given_places, implied_place},
+    Account, AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin,
+    AccountOriginView, AccountStateView, AccountView, Collision, DocumentSpace, Domain, DomainId,
+    Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes, SourceId, SourceSpec, StoreId,
+    StoreInfo,
+    claim::{DomainLookup, assigned_addresses, implicit_address},
     machine::{own_rights, store_of},
     name, settings,
 };
-use addresses::spelled;
-use arena::Arena;
-use names::{ByName, Holders, Named, Names};
-use pattern::Patterns;
-use sharing::Sharing;
+use addresses::qualified_addresses;
+use names::{AccountMap, ByName, HashedNameMap, SortKey};
+use pattern::WildcardAliases;
+use sharing::SharingIndex;
+use trigram::TrigramIndex;
 
 /// The settings and the other small tables.
 #[derive(Default)]
-pub(crate) struct Configuration {
+pub(crate) struct DirectoryConfig {
     pub(crate) settings: BTreeMap<String, String>,
     pub(crate) secrets: BTreeMap<String, Arc<Vec<u8>>>,
     pub(crate) sources: Vec<Arc<SourceSpec>>,
@@ -52,7 +53,7 @@ pub(crate) struct Configuration {
     pub(crate) collisions: Vec<Collision>,
 }
 
-impl Configuration {
+impl DirectoryConfig {
     /// Returns the JSON value of a setting, or its default. Returns `None` if the setting does not
     /// exist.
     pub(crate) fn setting(&self, key: &str) -> Option<String> {
@@ -75,45 +76,45 @@ type Ephemeral = (Arc<Vec<u8>>, Timestamp);
 pub(crate) struct Index {
     domains: BTreeMap<DomainId, Arc<Domain>>,
     domain_names: HashMap<String, DomainId>,
-    entries: HashMap<AccountId, PersonEntry>,
+    entries: HashMap<AccountId, AccountEntry>,
     /// Users, contacts, groups and resources, keyed by the domain and local part of their assigned
     /// addresses.
-    mail: Names,
+    by_address: HashedNameMap,
     /// Mapped users, keyed by the implicit address formed from their name. See
     /// [`Index::recipients`].
-    called: Names,
+    by_implicit_address: HashedNameMap,
     /// Non-wildcard aliases, keyed by domain and local part.
-    aliases: Names,
+    aliases: HashedNameMap,
     /// Contact addresses and non-ASCII addresses, keyed by their search form.
-    elsewhere: Names,
-    patterns: HashMap<DomainId, Patterns>,
-    logins: Names,
-    principals: Names,
+    by_search_address: HashedNameMap,
+    patterns: HashMap<DomainId, WildcardAliases>,
+    logins: HashedNameMap,
+    principals: HashedNameMap,
     /// Accounts, keyed by [`SourceAttributes::sid`].
-    sids: Names,
+    sids: HashedNameMap,
     /// Mapped accounts, keyed by source and source key.
-    mapped: Names,
-    of_source: HashMap<SourceId, BTreeSet<AccountId>>,
-    groups_of: Holders<AccountId>,
+    mapped: HashedNameMap,
+    by_source: HashMap<SourceId, BTreeSet<AccountId>>,
+    groups_of: AccountMap<AccountId>,
     /// Users that have full rights, and groups that grant them.
-    full: BTreeSet<AccountId>,
+    full_admins: BTreeSet<AccountId>,
     by_name: BTreeSet<ByName>,
-    arena: Arena,
-    pub(crate) configuration: Configuration,
+    search_index: TrigramIndex,
+    pub(crate) configuration: DirectoryConfig,
     pub(crate) moves: BTreeMap<u128, MailboxMove>,
     /// The number of mailboxes in each store.
-    pub(crate) mailboxes: BTreeMap<StoreId, u64>,
+    pub(crate) mailbox_counts: BTreeMap<StoreId, u64>,
     ephemerals: HashMap<String, HashMap<Vec<u8>, Ephemeral>>,
-    documents: BTreeMap<Space, BTreeMap<Vec<u8>, Arc<str>>>,
+    documents: BTreeMap<DocumentSpace, BTreeMap<Vec<u8>, Arc<str>>>,
     /// The addresses of mapped accounts that do not come from their source.
-    pub(crate) kept: HashMap<AccountId, Vec<String>>,
+    pub(crate) extra_addresses: HashMap<AccountId, Vec<String>>,
     /// The parsed documents of [`DocumentSpace::SourceAttributes`].
-    from_source: HashMap<AccountId, FromSource>,
-    sharing: Sharing,
+    source_attributes: HashMap<AccountId, SourceAttributes>,
+    sharing: SharingIndex,
 }
 
-impl DomainNames for Index {
-    fn domain_named(&self, name: &str) -> Option<DomainId> {
+impl DomainLookup for Index {
+    fn domain_by_name(&self, name: &str) -> Option<DomainId> {
         self.domain_names.get(name).copied()
     }
 }
@@ -142,33 +143,37 @@ impl Index {
         }
     }
 
-    pub(crate) fn set_configuration(&mut self, configuration: Configuration) {
+    pub(crate) fn set_configuration(&mut self, configuration: DirectoryConfig) {
         self.configuration = configuration;
     }
 
     /// Adds or replaces an account.
     pub(crate) fn put_account(&mut self, account: Account) {
         let id = account.id;
-        let mut places = self.take_out(id);
-        places.extend(self.put_in(account));
-        self.spell_again(&places, id);
+        let mut local_addresses = self.unlink(id);
+        local_addresses.extend(self.insert(account));
+        self.refresh_implicit_addresses(&local_addresses, id);
     }
 
     /// Removes an account if it exists.
     pub(crate) fn remove_account(&mut self, id: AccountId) {
-        let places = self.take_out(id);
-        self.spell_again(&places, id);
+        let local_addresses = self.unlink(id);
+        self.refresh_implicit_addresses(&local_addresses, id);
     }
 
     /// Re-indexes the mapped users whose names match one of `local_addresses`, because they may
     /// have gained or lost their implicit address.
-    fn spell_again(&mut self, places: &[(DomainId, String)], but: AccountId) {
-        for (domain, local) in places {
-            let called = self.called.get((*domain, local.as_str())).to_vec();
-            for id in called.into_iter().filter(|id| *id != but) {
-                if let Some(account) = self.entries.get(&id).and_then(PersonEntry::account) {
-                    self.take_out(id);
-                    self.put_in(account);
+    fn refresh_implicit_addresses(
+        &mut self,
+        local_addresses: &[(DomainId, String)],
+        except: AccountId,
+    ) {
+        for (domain, local) in local_addresses {
+            let namesakes = self.by_implicit_address.get((*domain, local.as_str())).to_vec();
+            for id in namesakes.into_iter().filter(|id| *id != except) {
+                if let Some(account) = self.entries.get(&id).and_then(AccountEntry::account) {
+                    self.unlink(id);
+                    self.insert(account);
                 }
             }
         }
@@ -177,122 +182,126 @@ impl Index {
     /// Returns the accounts that receive mail at a local address: those to which it is assigned,
     /// and the mapped user of that name unless it is assigned to another account. A local group
     /// shares an address with the user of the same name.
-    pub(crate) fn holders(
+    pub(crate) fn recipients(
         &self,
         domain: DomainId,
         local: &str,
     ) -> impl Iterator<Item = AccountId> + use<'_> {
-        let given = self.mail.get((domain, local));
-        let called = match self.is_given(domain, local) {
+        let assigned = self.by_address.get((domain, local));
+        let implicit = match self.is_assigned(domain, local) {
             true => &[],
-            false => self.called.get((domain, local)),
+            false => self.by_implicit_address.get((domain, local)),
         };
-        given.iter().chain(called).copied()
+        assigned.iter().chain(implicit).copied()
     }
 
     /// Returns whether an address is assigned to an account that does not share it with the user of
     /// that name.
-    fn is_given(&self, domain: DomainId, local: &str) -> bool {
-        self.mail.get((domain, local)).iter().any(|id| !self.is_own_group(*id))
+    fn is_assigned(&self, domain: DomainId, local: &str) -> bool {
+        self.by_address.get((domain, local)).iter().any(|id| !self.is_local_group(*id))
     }
 
-    fn is_own_group(&self, id: AccountId) -> bool {
+    fn is_local_group(&self, id: AccountId) -> bool {
         self.view(id).is_some_and(|account| {
-            matches!(account.kind, KindView::Group(_)) && account.origin == OriginView::Local
+            matches!(account.kind, AccountKindView::Group(_))
+                && account.origin == AccountOriginView::Local
         })
     }
 
     /// Indexes an account that is not yet in the index, and returns its assigned addresses.
-    fn put_in(&mut self, account: Account) -> Vec<(DomainId, String)> {
+    fn insert(&mut self, account: Account) -> Vec<(DomainId, String)> {
         let id = account.id;
-        let addresses = spelled(&account, self);
-        for address in addresses_elsewhere(&account, addresses.iter().map(String::as_str)) {
-            self.elsewhere.add(address.as_str(), id);
+        let addresses = qualified_addresses(&account, self);
+        for address in search_addresses(&account, addresses.iter().map(String::as_str)) {
+            self.by_search_address.add(address.as_str(), id);
         }
-        let places = given_places(&account, self);
-        for (domain, local) in &places {
-            self.mail.add((*domain, local.as_str()), id);
+        let local_addresses = assigned_addresses(&account, self);
+        for (domain, local) in &local_addresses {
+            self.by_address.add((*domain, local.as_str()), id);
         }
-        if let Some((domain, local)) = implied_place(&account, &places) {
-            self.called.add((domain, local.as_str()), id);
+        if let Some((domain, local)) = implicit_address(&account, &local_addresses) {
+            self.by_implicit_address.add((domain, local.as_str()), id);
         }
         match &account.kind {
-            Kind::User(user) => {
+            AccountKind::User(user) => {
                 user.login_names.iter().for_each(|name| self.logins.add(name.as_str(), id));
                 user.principals.iter().for_each(|name| self.principals.add(name.as_str(), id));
-                *self.mailboxes.entry(store_of(user.store)).or_default() += 1;
+                *self.mailbox_counts.entry(store_of(user.store)).or_default() += 1;
             }
-            Kind::Group(group) => {
+            AccountKind::Group(group) => {
                 group.members.iter().for_each(|member| self.groups_of.add(*member, id));
             }
-            Kind::Alias(_) if name::is_wildcard(&account.name) => {
+            AccountKind::Alias(_) if name::is_wildcard(&account.name) => {
                 self.patterns.entry(account.domain).or_default().add(&account.name, id);
             }
-            Kind::Alias(_) => self.aliases.add((account.domain, account.name.as_str()), id),
-            Kind::Resource(room) => self.sharing.add_room(id, &room.managers),
-            Kind::Contact(_) => {}
+            AccountKind::Alias(_) => self.aliases.add((account.domain, account.name.as_str()), id),
+            AccountKind::Resource(room) => self.sharing.add_room(id, &room.managers),
+            AccountKind::Contact(_) => {}
         }
         if own_rights(&account) == Rights::Full {
-            self.full.insert(id);
+            self.full_admins.insert(id);
         }
-        if let Origin::Mapped { source, key, .. } = &account.origin {
+        if let AccountOrigin::Mapped { source, key, .. } = &account.origin {
             self.mapped.add((*source, key.as_slice()), id);
-            self.of_source.entry(*source).or_default().insert(id);
+            self.by_source.entry(*source).or_default().insert(id);
         }
-        let nickname = self.from_source.get(&id).map_or("", |said| said.nickname.as_str());
-        let entry = PersonEntry::with_nickname(account, &addresses, nickname);
+        let nickname =
+            self.source_attributes.get(&id).map_or("", |attributes| attributes.nickname.as_str());
+        let entry = AccountEntry::with_nickname(account, &addresses, nickname);
         let view = entry.view();
         let host = self.domain(view.domain).map_or("", |domain| domain.name.as_str());
-        let text = arena::text(&view, host);
-        self.arena.put(id, &text);
+        let text = trigram::text(&view, host);
+        self.search_index.put(id, &text);
         self.by_name.insert(ByName(entry.clone()));
         self.entries.insert(id, entry);
-        places
+        local_addresses
     }
 
     /// Removes an account from all lookup tables, and returns its assigned addresses.
-    fn take_out(&mut self, id: AccountId) -> Vec<(DomainId, String)> {
+    fn unlink(&mut self, id: AccountId) -> Vec<(DomainId, String)> {
         let Some(entry) = self.entries.remove(&id) else { return Vec::new() };
-        self.arena.remove(id);
+        self.search_index.remove(id);
         let Some(account) = &entry.account() else { return Vec::new() };
-        for address in addresses_elsewhere(account, entry.view().addresses()) {
-            self.elsewhere.remove(address.as_str(), id);
+        for address in search_addresses(account, entry.view().addresses()) {
+            self.by_search_address.remove(address.as_str(), id);
         }
-        let places = given_places(account, self);
-        for (domain, local) in &places {
-            self.mail.remove((*domain, local.as_str()), id);
+        let local_addresses = assigned_addresses(account, self);
+        for (domain, local) in &local_addresses {
+            self.by_address.remove((*domain, local.as_str()), id);
         }
-        if let Some((domain, local)) = implied_place(account, &places) {
-            self.called.remove((domain, local.as_str()), id);
+        if let Some((domain, local)) = implicit_address(account, &local_addresses) {
+            self.by_implicit_address.remove((domain, local.as_str()), id);
         }
         match &account.kind {
-            Kind::User(user) => {
+            AccountKind::User(user) => {
                 user.login_names.iter().for_each(|name| self.logins.remove(name.as_str(), id));
                 user.principals.iter().for_each(|name| self.principals.remove(name.as_str(), id));
-                let here = self.mailboxes.entry(store_of(user.store)).or_default();
-                *here = here.saturating_sub(1);
+                let count = self.mailbox_counts.entry(store_of(user.store)).or_default();
+                *count = count.saturating_sub(1);
             }
-            Kind::Group(group) => {
+            AccountKind::Group(group) => {
                 group.members.iter().for_each(|member| self.groups_of.remove(member, id));
             }
-            Kind::Alias(_) if name::is_wildcard(&account.name) => {
+            AccountKind::Alias(_) if name::is_wildcard(&account.name) => {
                 if let Some(patterns) = self.patterns.get_mut(&account.domain) {
                     patterns.remove(&account.name, id);
                 }
             }
-            Kind::Alias(_) => self.aliases.remove((account.domain, account.name.as_str()), id),
-            Kind::Resource(room) => self.sharing.remove_room(id, &room.managers),
-            Kind::Contact(_) => {}
+            AccountKind::Alias(_) => {
+                self.aliases.remove((account.domain, account.name.as_str()), id)
+            }
+            AccountKind::Resource(room) => self.sharing.remove_room(id, &room.managers),
+            AccountKind::Contact(_) => {}
         }
-        if let Origin::Mapped { source, key, .. } = &account.origin {
+        if let AccountOrigin::Mapped { source, key, .. } = &account.origin {
             self.mapped.remove((*source, key.as_slice()), id);
-            if let Some(ids) = self.of_source.get_mut(source) {
+            if let Some(ids) = self.by_source.get_mut(source) {
                 ids.remove(&id);
             }
         }
-        self.full.remove(&id);
+        self.full_admins.remove(&id);
         self.by_name.remove(&ByName(entry));
-        places
+        local_addresses
     }
 
     pub(crate) fn put_ephemeral(
@@ -334,32 +343,41 @@ impl Index {
     }
 
     /// Stores a document, or removes it if `text` is `None`.
-    pub(crate) fn put_document(&mut self, space: Space, key: Vec<u8>, text: Option<String>) {
-        if space == Space::FromSource
+    pub(crate) fn put_document(
+        &mut self,
+        space: DocumentSpace,
+        key: Vec<u8>,
+        text: Option<String>,
+    ) {
+        if space == DocumentSpace::SourceAttributes
             && let Ok(id) = Uuid::from_slice(&key)
         {
             let read = text.as_ref().and_then(|text| serde_json::from_str(text).ok());
             let id = AccountId(id);
             let before = match read {
-                Some(said) => self.from_source.insert(id, said),
-                None => self.from_source.remove(&id),
+                Some(attributes) => self.source_attributes.insert(id, attributes),
+                None => self.source_attributes.remove(&id),
             };
-            if let Some(sid) = before.as_ref().and_then(|said| said.sid.as_ref()) {
+            if let Some(sid) = before.as_ref().and_then(|attributes| attributes.sid.as_ref()) {
                 self.sids.remove(sid, id);
             }
-            if let Some(sid) = self.from_source.get(&id).and_then(|said| said.sid.as_ref()) {
+            if let Some(sid) =
+                self.source_attributes.get(&id).and_then(|attributes| attributes.sid.as_ref())
+            {
                 self.sids.add(sid, id);
             }
-            let [old, new] = [before.as_ref(), self.from_source.get(&id)]
-                .map(|said| said.map_or(&[][..], |said| &said.delegates));
-            self.sharing.set_delegates(id, old, new);
-            let nickname = |said: Option<&FromSource>| said.map(|said| said.nickname.clone());
+            let [old, new] = [before.as_ref(), self.source_attributes.get(&id)]
+                .map(|attributes| attributes.map_or(&[][..], |attributes| &attributes.delegates));
+            self.sharing.set_source_delegates(id, old, new);
+            let nickname = |attributes: Option<&SourceAttributes>| {
+                attributes.map(|attributes| attributes.nickname.clone())
+            };
             if nickname(before.as_ref()).unwrap_or_default()
-                != nickname(self.from_source.get(&id)).unwrap_or_default()
-                && let Some(account) = self.entries.get(&id).and_then(PersonEntry::account)
+                != nickname(self.source_attributes.get(&id)).unwrap_or_default()
+                && let Some(account) = self.entries.get(&id).and_then(AccountEntry::account)
             {
-                self.take_out(id);
-                self.put_in(account);
+                self.unlink(id);
+                self.insert(account);
             }
         }
         self.sharing.put_document(space, &key, text.as_deref());
@@ -371,7 +389,11 @@ impl Index {
     }
 
     /// Returns the documents in `space` whose keys start with `prefix`, in key order.
-    pub(crate) fn documents(&self, space: Space, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
+    pub(crate) fn documents(
+        &self,
+        space: DocumentSpace,
+        prefix: &[u8],
+    ) -> Vec<(Vec<u8>, Arc<str>)> {
         let Some(documents) = self.documents.get(&space) else { return Vec::new() };
         documents
             .range(prefix.to_vec()..)
@@ -380,11 +402,11 @@ impl Index {
             .collect()
     }
 
-    pub(crate) fn document(&self, space: Space, key: &[u8]) -> Option<Arc<str>> {
+    pub(crate) fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
         self.documents.get(&space)?.get(key).cloned()
     }
 
-    pub(crate) fn entry(&self, id: AccountId) -> Option<&PersonEntry> {
+    pub(crate) fn entry(&self, id: AccountId) -> Option<&AccountEntry> {
         self.entries.get(&id)
     }
 
@@ -395,15 +417,15 @@ impl Index {
 
     /// Returns a borrowed view of an account.
     pub(crate) fn view(&self, id: AccountId) -> Option<AccountView<'_>> {
-        self.entry(id).map(PersonEntry::view)
+        self.entry(id).map(AccountEntry::view)
     }
 
-    pub(crate) fn mapped(&self, source: SourceId, key: &[u8]) -> Option<&PersonEntry> {
+    pub(crate) fn mapped(&self, source: SourceId, key: &[u8]) -> Option<&AccountEntry> {
         self.entry(*self.mapped.get((source, key)).first()?)
     }
 
-    pub(crate) fn accounts_of(&self, source: SourceId) -> Vec<PersonEntry> {
-        let ids = self.of_source.get(&source).into_iter().flatten();
+    pub(crate) fn accounts_of(&self, source: SourceId) -> Vec<AccountEntry> {
+        let ids = self.by_source.get(&source).into_iter().flatten();
         ids.filter_map(|id| self.entry(*id).cloned()).collect()
     }
 
@@ -423,46 +445,51 @@ impl Index {
     }
 
     /// Finds the user who owns an address, without expanding groups, aliases or wildcards.
-    fn user_at(&self, domain: DomainId, local: &str) -> Option<AccountView<'_>> {
-        let mut accounts = self.holders(domain, local).filter_map(|id| self.view(id));
+    fn user_by_address(&self, domain: DomainId, local: &str) -> Option<AccountView<'_>> {
+        let mut accounts = self.recipients(domain, local).filter_map(|id| self.view(id));
         accounts.find(|account| account.user().is_some())
     }
 
     /// Finds the user with this name, regardless of which account owns the matching address.
-    pub(crate) fn user_called(&self, domain: DomainId, name: &str) -> Option<AccountView<'_>> {
-        let ids = self.called.get((domain, name)).iter().chain(self.mail.get((domain, name)));
+    pub(crate) fn user_by_name(&self, domain: DomainId, name: &str) -> Option<AccountView<'_>> {
+        let ids = self
+            .by_implicit_address
+            .get((domain, name))
+            .iter()
+            .chain(self.by_address.get((domain, name)));
         let mut accounts = ids.filter_map(|id| self.view(*id));
         accounts.find(|one| one.user().is_some() && one.domain == domain && one.name == name)
     }
 
     /// Finds the user who logs in with this name. Domain aliases apply only to mail, not to logins.
-    pub(crate) fn login(&self, name: &str) -> Option<&PersonEntry> {
+    pub(crate) fn user_by_login(&self, name: &str) -> Option<&AccountEntry> {
         let by_address = match name.contains('@') {
             true => name::split(name).and_then(|(local, host)| {
-                let domain = self.domain(self.domain_named(&host)?)?;
-                (domain.name == host).then(|| self.user_at(domain.id, &local)).flatten()
+                let domain = self.domain(self.domain_by_name(&host)?)?;
+                (domain.name == host).then(|| self.user_by_address(domain.id, &local)).flatten()
             }),
             // An unqualified name is matched as a user name first, and only then as an address.
             false => self.primary().and_then(|domain| {
                 let name = name::local(name)?;
-                self.user_called(domain.id, &name).or_else(|| self.user_at(domain.id, &name))
+                self.user_by_name(domain.id, &name)
+                    .or_else(|| self.user_by_address(domain.id, &name))
             }),
         };
         let by_login = || self.logins.get(name::fold(name.trim()).as_str()).first().copied();
         self.entry(by_address.map(|account| account.id).or_else(by_login)?)
     }
 
-    pub(crate) fn principal(&self, principal: &str) -> Option<&PersonEntry> {
+    pub(crate) fn user_by_principal(&self, principal: &str) -> Option<&AccountEntry> {
         self.entry(*self.principals.get(name::principal(principal)?.as_str()).first()?)
     }
 
-    pub(crate) fn with_sid(&self, sid: &Sid) -> &[AccountId] {
+    pub(crate) fn accounts_by_sid(&self, sid: &Sid) -> &[AccountId] {
         self.sids.get(sid)
     }
 
     /// Returns the enabled groups that contain the account, directly or through nesting.
     pub(crate) fn groups(&self, account: AccountId) -> BTreeSet<AccountId> {
-        self.groups_where(account, |group| group.state == StateView::Enabled)
+        self.groups_where(account, |group| group.state == AccountStateView::Enabled)
     }
 
     /// Returns all groups that contain the account, including nested and disabled ones.
@@ -473,15 +500,15 @@ impl Index {
     fn groups_where(
         &self,
         account: AccountId,
-        counts: impl Fn(&AccountView<'_>) -> bool,
+        predicate: impl Fn(&AccountView<'_>) -> bool,
     ) -> BTreeSet<AccountId> {
         let mut found = BTreeSet::new();
-        let mut open = vec![account];
-        while let Some(id) = open.pop() {
+        let mut pending = vec![account];
+        while let Some(id) = pending.pop() {
             for group in self.groups_of.get(&id) {
-                let counts = self.view(*group).is_some_and(|group| counts(&group));
-                if counts && found.insert(*group) {
-                    open.push(*group);
+                let predicate = self.view(*group).is_some_and(|group| predicate(&group));
+                if predicate && found.insert(*group) {
+                    pending.push(*group);
                 }
             }
         }
@@ -501,18 +528,19 @@ impl Index {
     pub(crate) fn administrators(&self) -> BTreeSet<AccountId> {
         let mut found = BTreeSet::new();
         let mut seen = BTreeSet::new();
-        let mut open: Vec<AccountId> = self.full.iter().copied().collect();
-        while let Some(id) = open.pop() {
-            let Some(account) = self.view(id).filter(|a| a.state == StateView::Enabled) else {
+        let mut pending: Vec<AccountId> = self.full_admins.iter().copied().collect();
+        while let Some(id) = pending.pop() {
+            let Some(account) = self.view(id).filter(|a| a.state == AccountStateView::Enabled)
+            else {
                 continue;
             };
             match &account.kind {
-                KindView::User(_) => _ = found.insert(id),
-                KindView::Group(_) if seen.insert(id) => open.extend(account.members()),
-                KindView::Group(_)
-                | KindView::Contact(_)
-                | KindView::Alias(_)
-                | KindView::Resource(_) => {}
+                AccountKindView::User(_) => _ = found.insert(id),
+                AccountKindView::Group(_) if seen.insert(id) => pending.extend(account.members()),
+                AccountKindView::Group(_)
+                | AccountKindView::Contact(_)
+                | AccountKindView::Alias(_)
+                | AccountKindView::Resource(_) => {}
             }
         }
         found
@@ -520,68 +548,68 @@ impl Index {
 
     /// Returns the entries whose name, address or telephone number contains one of `needles`, in no
     /// particular order. Returns all entries if `needles` is empty.
-    pub(crate) fn containing(&self, any: &[String]) -> Vec<&PersonEntry> {
-        self.some_containing(any, usize::MAX).0
+    pub(crate) fn search(&self, needles: &[String]) -> Vec<&AccountEntry> {
+        self.search_with_limit(needles, usize::MAX).0
     }
 
     /// Returns an upper bound on the number of entries that [`Index::search`] examines.
-    pub(crate) fn effort(&self, any: &[String]) -> usize {
-        if any.is_empty() { self.entries.len() } else { self.arena.effort(any) }
+    pub(crate) fn search_cost(&self, needles: &[String]) -> usize {
+        if needles.is_empty() { self.entries.len() } else { self.search_index.search_cost(needles) }
     }
 
     /// Works like [`Index::search`], but stops after about `limit` matches. The flag tells whether
     /// the result is complete.
-    pub(crate) fn some_containing(
+    pub(crate) fn search_with_limit(
         &self,
-        any: &[String],
+        needles: &[String],
         limit: usize,
-    ) -> (Vec<&PersonEntry>, bool) {
-        if any.is_empty() {
+    ) -> (Vec<&AccountEntry>, bool) {
+        if needles.is_empty() {
             let all = self.entries.len() <= limit;
             return (self.entries.values().take(limit).collect(), all);
         }
-        let (found, all) = self.arena.search(any, limit);
+        let (found, all) = self.search_index.search(needles, limit);
         (found.into_iter().filter_map(|id| self.entries.get(&id)).collect(), all)
     }
 
     /// Returns the entries that have one of these addresses, without duplicates.
-    pub(crate) fn with_addresses(&self, addresses: &[String]) -> Vec<PersonEntry> {
+    pub(crate) fn entries_by_addresses(&self, addresses: &[String]) -> Vec<AccountEntry> {
         let mut ids = BTreeSet::new();
         for (local, host) in addresses.iter().filter_map(|address| name::split(address)) {
-            if let Some(domain) = self.domain_named(&host) {
-                ids.extend(self.holders(domain, &local));
+            if let Some(domain) = self.domain_by_name(&host) {
+                ids.extend(self.recipients(domain, &local));
             }
-            ids.extend(self.elsewhere.get(found_by(&local, &host).as_str()));
+            ids.extend(self.by_search_address.get(search_key(&local, &host).as_str()));
         }
         ids.iter().filter_map(|id| self.entries.get(id).cloned()).collect()
     }
 
     /// Returns the entries of any kind that have exactly this name in a domain. Several aliases can
     /// share a name.
-    pub(crate) fn named(&self, domain: DomainId, name: &str) -> Vec<PersonEntry> {
-        let from: &dyn Named = &(name, AccountId::default());
-        let same = self.by_name.range::<dyn Named, _>((Bound::Included(from), Bound::Unbounded));
+    pub(crate) fn entries_by_name(&self, domain: DomainId, name: &str) -> Vec<AccountEntry> {
+        let from: &dyn SortKey = &(name, AccountId::default());
+        let same = self.by_name.range::<dyn SortKey, _>((Bound::Included(from), Bound::Unbounded));
         let same = same.map(|ByName(entry)| entry).take_while(|e| e.name_and_id().0 == name);
         same.filter(|entry| entry.view().domain == domain).cloned().collect()
     }
 
     /// Iterates over all entries in name order.
-    pub(crate) fn in_order(&self) -> impl Iterator<Item = &PersonEntry> {
+    pub(crate) fn sorted_entries(&self) -> impl Iterator<Item = &AccountEntry> {
         self.by_name.iter().map(|ByName(entry)| entry)
     }
 }
 
 /// Returns the keys under which [`Index::entries_by_addresses`] finds an account in addition to its
 /// local addresses: a contact's addresses, and addresses with accents, which a search may omit.
-fn addresses_elsewhere<'a>(
+fn search_addresses<'a>(
     account: &Account,
     addresses: impl Iterator<Item = &'a str>,
 ) -> Vec<String> {
-    let contact = matches!(account.kind, Kind::Contact(_));
+    let contact = matches!(account.kind, AccountKind::Contact(_));
     let mine = addresses.filter(|address| contact || !address.is_ascii()).filter_map(name::split);
-    mine.map(|(local, host)| found_by(&local, &host)).collect()
+    mine.map(|(local, host)| search_key(&local, &host)).collect()
 }
 
-fn found_by(local: &str, host: &str) -> String {
+fn search_key(local: &str, host: &str) -> String {
     format!("{}@{host}", name::search_form(local))
 }

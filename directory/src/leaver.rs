@@ -4,7 +4,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Account, AccountId, Change, DomainId, Space};
+use crate::{Account, AccountId, Change, DocumentSpace, DomainId};
 
 /// The action for mail addressed to a leaver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ pub struct LeaverPolicy {
 /// The transfer of a mailbox from a user who is being removed. The account stays, disabled, until
 /// the transfer is complete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Succession {
+pub struct MailboxTransfer {
     /// The transfer target.
     pub to: AccountId,
     /// The folder in the target's mailbox that receives all transferred folders.
@@ -51,14 +51,14 @@ pub struct Succession {
     pub problem: String,
 }
 
-impl Succession {
+impl MailboxTransfer {
     /// The minimum cluster level for mailbox transfers. Older releases support neither the document
     /// nor the transfer.
     pub const LEVEL: u32 = 6;
 
     /// Returns the change that records this transfer for `account`.
     pub fn set(&self, account: AccountId) -> Change {
-        let (space, key) = (Space::Succession, account.0.as_bytes().to_vec());
+        let (space, key) = (DocumentSpace::MailboxTransfer, account.0.as_bytes().to_vec());
         Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
     }
 }
@@ -66,19 +66,19 @@ impl Succession {
 impl LeaverMail {
     /// Returns the change that sets the action for one user. `None` reverts to the domain's policy.
     pub fn set(account: AccountId, mail: Option<&Self>) -> Change {
-        document(account.0, mail.and_then(|mail| serde_json::to_string(mail).ok()))
+        put_policy(account.0, mail.and_then(|mail| serde_json::to_string(mail).ok()))
     }
 }
 
 impl LeaverPolicy {
     /// Returns the change that sets a domain's policy. `None` reverts to keeping the mail.
     pub fn set(domain: DomainId, policy: Option<&Self>) -> Change {
-        document(domain.0, policy.and_then(|policy| serde_json::to_string(policy).ok()))
+        put_policy(domain.0, policy.and_then(|policy| serde_json::to_string(policy).ok()))
     }
 }
 
-fn document(id: Uuid, value: Option<String>) -> Change {
-    Change::PutDocument { space: Space::LeaverPolicy, key: id.as_bytes().to_vec(), value }
+fn put_policy(id: Uuid, value: Option<String>) -> Change {
+    Change::PutDocument { space: DocumentSpace::LeaverPolicy, key: id.as_bytes().to_vec(), value }
 }
 
 impl Account {
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_documents_read_as_they_will_always_have_to() {
+    fn stored_json_format_is_stable() {
         let forward = |copy| LeaverMail::Forward { to: "ben".into(), copy };
         for (text, mail, outside) in [
             ("{}", None, false),

@@ -8,68 +8,70 @@
 mod account;
 mod appearance;
 mod audit;
+mod bayes;
 mod booking;
 mod change;
 mod claim;
 mod cluster;
-mod deputies;
+mod delegates;
 mod directory;
 mod document;
 mod entry;
-mod from_source;
+mod etrn;
 mod index;
-mod keeping;
-mod kept;
-mod learnt;
 mod leaver;
-mod live;
 mod machine;
 mod mail_limits;
 pub mod name;
 mod networks;
 mod person;
-mod pickup;
 mod publication;
 mod relay;
 mod resolve;
-mod sending;
+mod retained_mailbox;
+mod retention;
+mod send_as;
 mod settings;
+mod shared_index;
 mod sharee;
 mod shares;
 mod sid;
+mod source_attributes;
 mod submit;
 #[cfg(test)]
 mod testing;
-mod times;
+mod time_range;
 
 pub use account::*;
-pub use appearance::{Allow, Appearance, Link};
-pub use booking::Booking;
+pub use appearance::{Appearance, BrandingLink, UserPermissions};
+pub use bayes::{BayesTable, TrainingSample};
+pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
-pub use deputies::Deputy;
-pub use directory::{Directory, DirectoryOptions, Listing, PersonQuery, Update};
-pub use document::Space;
+pub use delegates::Delegate;
+pub use directory::{AccountFilter, Directory, DirectoryOptions, DirectoryUpdate, PersonQuery};
+pub use document::DocumentSpace;
 pub use entry::{
-    AccountView, AliasView, GroupView, KindView, OriginView, PersonEntry, ResourceView, StateView,
-    UserView,
+    AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
+    GroupView, ResourceView, UserView,
 };
-pub use from_source::{Forward, ForwardTo, FromSource, Writers};
-pub use keeping::{Keeping, KeepingFor};
-pub use kept::KeptMailbox;
-pub use learnt::{Learnt, Lesson};
-pub use leaver::{LeaverMail, LeaverPolicy, Succession};
-pub use machine::{Beginning, COPY, agreed_level, begin, proposed_at};
-pub use mail_limits::{Limited, MailLimits};
-pub use networks::{NetworkGroup, network_names};
+pub use etrn::EtrnServer;
+pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
+pub use machine::{
+    BACKUP_FILE, RestoredCluster, init_cluster_from_backup, proposed_at, read_cluster_level,
+};
+pub use mail_limits::{MailLimitViolations, MailLimits};
+pub use networks::{NetworkGroup, network_group_names};
 pub use person::{Person, PersonView};
-pub use pickup::Pickup;
 pub use publication::Publication;
 pub use relay::{Relay, RelayDkim, RelayTls};
-pub use resolve::{Resolution, ResolveStep, Target, Waiting};
-pub use sending::SendAs;
+pub use resolve::{DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep};
+pub use retained_mailbox::RetainedMailbox;
+pub use retention::{RetentionPolicy, RetentionScope};
+pub use send_as::SendAs;
 pub use settings::*;
-pub use sharee::{NoSharee, Sight};
-pub use shares::{Access, Opened, Share};
+pub use sharee::{ShareeError, ShareeScope};
+pub use shares::{MailboxAccess, Share, ShareAccess};
 pub use sid::Sid;
-pub use times::{LocalTime, TimeRange, Times};
+pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
+pub use time_range::{LocalTime, TimeRange, TimeSchedule};

@@ -3,76 +3,78 @@
 
 mod accounts;
 mod administrators;
-mod check;
+mod backup;
+mod bayes;
 mod config;
-mod copy;
+mod context;
 mod documents;
 mod domains;
 mod ephemerals;
-mod facts;
 mod invites;
-mod kept;
-mod learning;
 mod load;
 mod mailboxes;
+mod metadata;
 mod moves;
 mod nodes;
+mod retained_mailboxes;
 mod rows;
 mod schema;
-mod step;
 mod stores;
 mod sync;
 #[cfg(test)]
 mod tests;
+mod validate;
 
 use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    Applied, Command, CopyWork, LEVEL, MachineError, Schema, StateMachine, Timestamp,
-    sqlite::Database,
+    AppliedPosition, Command, LEVEL, MachineError, SchemaVersion, SnapshotJob, StateMachine,
+    Timestamp, sqlite::Database,
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
-pub(crate) use accounts::{SIGNS_LEVEL, has_signs};
-pub(crate) use check::check as check_account;
-pub(crate) use copy::write as write_copy;
-pub use copy::{Beginning, COPY, begin};
-pub(crate) use learning::read_learnt;
+pub(crate) use accounts::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars};
+pub(crate) use backup::write_backup as write_copy;
+pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup};
+pub(crate) use bayes::read_bayes_table;
 pub(crate) use mailboxes::{room_store, store_of};
 pub(crate) use rows::own_rights;
+pub(crate) use validate::validate_account as check_account;
 
-use crate::{AuditEntry, Change, ChangeOutcome, ChangeRefusal, Proposal, live::Live};
-use ephemerals::MAX_FORGOTTEN;
-use step::{Effect, Res, Step, Stop};
+use crate::{
+    AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal, shared_index::SharedIndex,
+};
+use context::{CommandContext, CommandEffect, CommandError, CommandResult};
+use ephemerals::PURGE_BATCH_SIZE;
 
 /// The number of responses that are cached to deduplicate retried proposals.
-const MAX_DONE: i64 = 65_536;
+const MAX_CACHED_RESPONSES: i64 = 65_536;
 /// The number of audit entries that are retained.
-const MAX_AUDIT: i64 = 1_000_000;
+const MAX_AUDIT_ENTRIES: i64 = 1_000_000;
 /// The maximum nesting depth of [`Change::All`].
 pub(crate) const MAX_NESTING: usize = 4;
 /// The name of the database file, also within a snapshot.
-const FILE: &str = "directory.sqlite";
+const DATABASE_FILE: &str = "directory.sqlite";
 
 /// The response to a proposal.
-pub(crate) type Answer = Result<ChangeOutcome, ChangeRefusal>;
+pub(crate) type ProposalResult = Result<ChangeOutcome, ChangeRefusedError>;
 
 /// The state machine of the domain group.
 pub(crate) struct DirectoryMachine {
     db: Database,
-    live: Arc<Live>,
+    shared: Arc<SharedIndex>,
 }
 
 impl DirectoryMachine {
     /// Opens or creates the database in `folder` and builds the index.
-    pub(crate) fn open(folder: &Path, live: Arc<Live>) -> Result<Self, MachineError> {
+    pub(crate) fn open(folder: &Path, shared: Arc<SharedIndex>) -> Result<Self, MachineError> {
         std::fs::create_dir_all(folder)?;
-        let mut db = Database::open(&folder.join(FILE), schema::MIGRATIONS)?;
+        let mut db = Database::open(&folder.join(DATABASE_FILE), schema::MIGRATIONS)?;
         check_level(db.connection())?;
-        mailboxes::fill(db.connection())?;
-        *live.index.write() = load::index(db.connection())?;
-        Ok(Self { db, live })
+        mailboxes::backfill(db.connection())?;
+        *shared.index.write() = load::build_index(db.connection())?;
+        Ok(Self { db, shared })
     }
 
     /// Returns the path of the database file, for read-only connections.
@@ -82,37 +84,41 @@ impl DirectoryMachine {
 }
 
 impl StateMachine for DirectoryMachine {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.db.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
-        let mut answers = Vec::with_capacity(batch.len());
-        let mut effect = Effect::default();
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
+        let mut responses = Vec::with_capacity(batch.len());
+        let mut effect = CommandEffect::default();
         let mut transaction = self.db.connection().transaction()?;
         for command in batch {
             let mut savepoint = transaction.savepoint()?;
-            let mut own = Effect::default();
-            match answer(&savepoint, command, &mut own) {
+            let mut own = CommandEffect::default();
+            match apply_command(&savepoint, command, &mut own) {
                 Ok(bytes) => {
                     savepoint.commit()?;
                     effect.merge(own);
-                    answers.push(bytes);
+                    responses.push(bytes);
                 }
-                Err(Stop::Refused(refusal)) => {
+                Err(CommandError::Refused(refusal)) => {
                     savepoint.rollback()?;
-                    answers.push(encode_answer(&Err(refusal))?);
+                    responses.push(encode_response(&Err(refusal))?);
                 }
-                Err(Stop::Broken(error)) => return Err(error),
+                Err(CommandError::Fatal(error)) => return Err(error),
             }
         }
         Database::set_applied(&transaction, applied)?;
         transaction.commit()?;
-        load::follow(self.db.connection(), &self.live, &effect)?;
-        Ok(answers)
+        load::update_index(self.db.connection(), &self.shared, &effect)?;
+        Ok(responses)
     }
 
-    fn schema(&self) -> Schema {
+    fn schema(&self) -> SchemaVersion {
         self.db.schema()
     }
 
@@ -120,19 +126,19 @@ impl StateMachine for DirectoryMachine {
         self.db.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
-        self.db.snapshot(&into.join(FILE))
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
+        self.db.snapshot(&into.join(DATABASE_FILE))
     }
 
     fn install(&mut self, from: &Path) -> Result<(), MachineError> {
-        self.db.install(&from.join(FILE))?;
+        self.db.install(&from.join(DATABASE_FILE))?;
         check_level(self.db.connection())?;
-        mailboxes::fill(self.db.connection())?;
-        *self.live.index.write() = load::index(self.db.connection())?;
-        self.live.tell(crate::Update::Configuration);
-        self.live.tell(crate::Update::Moves);
-        for space in crate::Space::ALL {
-            self.live.tell(crate::Update::Document(*space));
+        mailboxes::backfill(self.db.connection())?;
+        *self.shared.index.write() = load::build_index(self.db.connection())?;
+        self.shared.notify(crate::DirectoryUpdate::Configuration);
+        self.shared.notify(crate::DirectoryUpdate::Moves);
+        for space in crate::DocumentSpace::ALL {
+            self.shared.notify(crate::DirectoryUpdate::Document(*space));
         }
         Ok(())
     }
@@ -145,15 +151,15 @@ pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
 }
 
 /// Reads the cluster level from the database in `folder`, which may be in use.
-pub fn agreed_level(folder: &Path) -> Result<u32, MachineError> {
+pub fn read_cluster_level(folder: &Path) -> Result<u32, MachineError> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    facts::level(&Connection::open_with_flags(folder.join(FILE), flags)?)
+    metadata::level(&Connection::open_with_flags(folder.join(DATABASE_FILE), flags)?)
 }
 
 /// Fails if the cluster level is higher than this release supports, so that it never encounters
 /// unknown commands.
 fn check_level(db: &Connection) -> Result<(), MachineError> {
-    match facts::level(db)? {
+    match metadata::level(db)? {
         agreed if agreed > LEVEL => Err(MachineError::Corrupt(format!(
             "the cluster has agreed on level {agreed}, this program knows level {LEVEL}: start a newer one"
         ))),
@@ -161,16 +167,16 @@ fn check_level(db: &Connection) -> Result<(), MachineError> {
     }
 }
 
-fn encode_answer(answer: &Answer) -> Result<Bytes, MachineError> {
-    postcard::to_allocvec(answer)
+fn encode_response(response: &ProposalResult) -> Result<Bytes, MachineError> {
+    postcard::to_allocvec(response)
         .map(Bytes::from)
         .map_err(|e| MachineError::Corrupt(format!("answer cannot be written: {e}")))
 }
 
 /// Decodes the response to a proposal, in the current format or in that of level 1.
-pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Answer, postcard::Error> {
+pub(crate) fn decode_response(bytes: &[u8]) -> Result<ProposalResult, postcard::Error> {
     postcard::from_bytes(bytes).or_else(|error| {
-        let old: Result<Vec<crate::Collision>, ChangeRefusal> =
+        let old: Result<Vec<crate::Collision>, ChangeRefusedError> =
             postcard::from_bytes(bytes).map_err(|_| error)?;
         Ok(old.map(|collisions| ChangeOutcome { collisions, joined: None }))
     })
@@ -178,60 +184,66 @@ pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Answer, postcard::Error> {
 
 /// Executes one command, or returns the cached response if it has already been executed. Refusals
 /// are not cached, because they change nothing and a retry may find a different state.
-fn answer(db: &Connection, command: &Command, effect: &mut Effect) -> Res<Bytes> {
+fn apply_command(
+    db: &Connection,
+    command: &Command,
+    effect: &mut CommandEffect,
+) -> CommandResult<Bytes> {
     let Ok(proposal) = postcard::from_bytes::<Proposal>(&command.data) else {
         let text = "the command cannot be read; it comes from another version";
-        return Err(ChangeRefusal::Invalid(text.into()).into());
+        return Err(ChangeRefusedError::Invalid(text.into()).into());
     };
     let id = proposal.id.to_be_bytes();
     let sql = "select answer from done where id = ?";
-    let known: Option<Vec<u8>> =
+    let cached: Option<Vec<u8>> =
         db.prepare_cached(sql)?.query_row([id.as_slice()], |row| row.get(0)).optional()?;
-    if let Some(known) = known {
-        return Ok(known.into());
+    if let Some(cached) = cached {
+        return Ok(cached.into());
     }
     let (actor, at) = (&proposal.actor, proposal.at);
-    let mut step = Step { db, proposal: proposal.id, at, actor, effect };
-    step.carry_out(proposal.change)?;
-    let collisions = std::mem::take(&mut step.effect.collisions);
-    let joined = step.effect.joined.take();
-    let bytes = encode_answer(&Ok(ChangeOutcome { collisions, joined }))?;
+    let mut context = CommandContext { db, proposal: proposal.id, at, actor, effect };
+    context.execute(proposal.change)?;
+    let collisions = std::mem::take(&mut context.effect.collisions);
+    let joined = context.effect.joined.take();
+    let bytes = encode_response(&Ok(ChangeOutcome { collisions, joined }))?;
     let sql = "insert into done (id, answer) values (?, ?)";
     db.prepare_cached(sql)?.execute(params![id.as_slice(), bytes.as_ref()])?;
     db.prepare_cached("delete from done where sequence <= ?")?
-        .execute([db.last_insert_rowid() - MAX_DONE])?;
+        .execute([db.last_insert_rowid() - MAX_CACHED_RESPONSES])?;
     Ok(bytes)
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Validates and applies one proposal, and writes its audit entries.
-    fn carry_out(&mut self, change: Change) -> Res<()> {
-        let weighty = concerns_administrators(&change);
-        let by_source = is_by_source(&change);
-        let had = weighty && administrators::any(self.db)?;
-        self.change(change, 0)?;
-        if self.effect.freed {
+    fn execute(&mut self, change: Change) -> CommandResult<()> {
+        let affects_admins = affects_administrators(&change);
+        let from_sync = is_source_sync(&change);
+        let had_admin = affects_admins && administrators::has_full_administrator(self.db)?;
+        self.apply_change(change, 0)?;
+        if self.effect.claims_released {
             // The collisions of other accounts appear in the audit log and the collision list, but
             // not in this response.
             let own = std::mem::take(&mut self.effect.collisions);
-            self.mend()?;
+            self.retry_degraded()?;
             self.effect.collisions = own;
         }
-        if had && !administrators::any(self.db)? {
-            if !by_source {
-                return Err(ChangeRefusal::LastAdministrator.into());
+        if had_admin && !administrators::has_full_administrator(self.db)? {
+            if !from_sync {
+                return Err(ChangeRefusedError::LastAdministrator.into());
             }
-            self.say("no full administrator is left who may sign on");
+            self.audit("no full administrator is left who may sign on");
         }
         self.write_audit()
     }
 
-    fn change(&mut self, change: Change, depth: usize) -> Res<()> {
+    fn apply_change(&mut self, change: Change, depth: usize) -> CommandResult<()> {
         match change {
             Change::All(_) if depth >= MAX_NESTING => {
-                Err(ChangeRefusal::Invalid("changes are nested too deeply".into()).into())
+                Err(ChangeRefusedError::Invalid("changes are nested too deeply".into()).into())
             }
-            Change::All(changes) => changes.into_iter().try_for_each(|c| self.change(c, depth + 1)),
+            Change::All(changes) => {
+                changes.into_iter().try_for_each(|c| self.apply_change(c, depth + 1))
+            }
             Change::PutDomain(domain) => self.put_domain(domain),
             Change::RemoveDomain(id) => self.remove_domain(id),
             Change::PutAccount(account) => self.put_account(*account, None),
@@ -240,7 +252,7 @@ impl Step<'_> {
             Change::SetPassword { account, verifier } => self.set_password(account, verifier),
             Change::SetState { account, state } => self.set_state(account, state),
             Change::SetRights { account, rights } => self.set_rights(account, rights),
-            Change::Set(setting) => self.set(setting),
+            Change::Set(setting) => self.set_setting(setting),
             Change::PutSource(source) => self.put_source(*source),
             Change::RemoveSource(id) => self.remove_source(id),
             Change::Sync(batch) => self.sync(*batch),
@@ -254,21 +266,21 @@ impl Step<'_> {
                 self.put_ephemeral(space, key, value, expires.0, only_new)
             }
             Change::PutDocument { space, key, value } => self.put_document(space, key, value),
-            Change::Unchanged { account, changed } => self.unchanged(account, changed),
+            Change::IfUnchanged { account, changed } => self.check_unchanged(account, changed),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
             Change::SetPublished { account, published } => self.set_published(account, published),
-            Change::ForgetExpired(before) => self.forget_expired(before, MAX_FORGOTTEN),
-            Change::Learn(lessons) => self.learn(lessons),
+            Change::PurgeExpired(before) => self.purge_expired(before, PURGE_BATCH_SIZE),
+            Change::Train(samples) => self.train(samples),
             Change::Audit(text) => {
-                self.say(text);
+                self.audit(text);
                 Ok(())
             }
-            other => self.change_cluster(other),
+            other => self.apply_cluster_change(other),
         }
     }
 
     /// Applies a change to nodes, stores or mailbox moves.
-    fn change_cluster(&mut self, change: Change) -> Res<()> {
+    fn apply_cluster_change(&mut self, change: Change) -> CommandResult<()> {
         match change {
             Change::PutNode(node) => self.put_node(node),
             Change::PutStore(store) => self.put_store(store),
@@ -285,15 +297,15 @@ impl Step<'_> {
             Change::SetStore { account, store } => self.set_store(account, store),
             Change::RetireStore(id) => self.retire_store(id),
             Change::RemoveStore(id) => self.remove_store(id),
-            Change::PutMove(wish) => self.put_move(wish),
+            Change::PutMove(request) => self.put_move(request),
             Change::MoveState { id, state } => self.move_state(id, state),
-            _ => Err(ChangeRefusal::Invalid("the change is not known".into()).into()),
+            _ => Err(ChangeRefusedError::Invalid("the change is not known".into()).into()),
         }
     }
 
-    fn write_audit(&mut self) -> Res<()> {
-        for text in std::mem::take(&mut self.effect.lines) {
-            let text: String = text.chars().flat_map(escaped).take(2_000).collect();
+    fn write_audit(&mut self) -> CommandResult<()> {
+        for text in std::mem::take(&mut self.effect.audit_entries) {
+            let text: String = text.chars().flat_map(escape_control).take(2_000).collect();
             tracing::info!(target: "config", actor = ?self.actor, "{text}");
             let entry = AuditEntry { sequence: 0, at: self.at, actor: self.actor.clone(), text };
             self.db
@@ -301,30 +313,30 @@ impl Step<'_> {
                 .execute([schema::encode(&entry)?])?;
             self.db
                 .prepare_cached("delete from audit where sequence <= ?")?
-                .execute([self.db.last_insert_rowid() - MAX_AUDIT])?;
+                .execute([self.db.last_insert_rowid() - MAX_AUDIT_ENTRIES])?;
         }
         Ok(())
     }
 }
 
 /// Escapes control characters, so that untrusted input cannot forge log lines.
-fn escaped(c: char) -> impl Iterator<Item = char> {
+fn escape_control(c: char) -> impl Iterator<Item = char> {
     let plain = (!c.is_control()).then_some(c);
     plain.into_iter().chain(c.is_control().then(|| c.escape_default()).into_iter().flatten())
 }
 
 /// Returns whether the change contains a source sync, which must not be refused.
-fn is_by_source(change: &Change) -> bool {
+fn is_source_sync(change: &Change) -> bool {
     match change {
-        Change::All(changes) => changes.iter().any(is_by_source),
+        Change::All(changes) => changes.iter().any(is_source_sync),
         other => matches!(other, Change::Sync(_)),
     }
 }
 
 /// Returns whether the change could remove the rights of the last administrator.
-fn concerns_administrators(change: &Change) -> bool {
+fn affects_administrators(change: &Change) -> bool {
     match change {
-        Change::All(changes) => changes.iter().any(concerns_administrators),
+        Change::All(changes) => changes.iter().any(affects_administrators),
         Change::PutAccount(_)
         | Change::PutAccountIn { .. }
         | Change::RemoveAccount(_)
@@ -343,11 +355,11 @@ fn concerns_administrators(change: &Change) -> bool {
         | Change::PutStoreV1(_)
         | Change::PutSecret { .. }
         | Change::PutEphemeral { .. }
-        | Change::ForgetExpired(_)
+        | Change::PurgeExpired(_)
         | Change::PutDocument { .. }
         | Change::SetPublished { .. }
-        | Change::Learn(_)
-        | Change::Unchanged { .. }
+        | Change::Train(_)
+        | Change::IfUnchanged { .. }
         | Change::Audit(_)
         | Change::PutNode(_)
         | Change::PutStore(_)
@@ -372,30 +384,30 @@ pub(crate) fn read_audit(
     db: &Connection,
     before: Option<u64>,
     limit: usize,
-    wanted: impl Fn(&AuditEntry) -> bool,
+    predicate: impl Fn(&AuditEntry) -> bool,
 ) -> Result<Vec<AuditEntry>, MachineError> {
     let before = before.and_then(|b| i64::try_from(b).ok()).unwrap_or(i64::MAX);
     let sql = "select sequence, data from audit where sequence < ? order by sequence desc";
     let mut statement = db.prepare_cached(sql)?;
     let mut found = statement.query(params![before])?;
-    let mut lines = Vec::new();
-    while lines.len() < limit
+    let mut entries = Vec::new();
+    while entries.len() < limit
         && let Some(row) = found.next()?
     {
         let data = row.get_ref(1)?.as_blob().unwrap_or_default();
         let mut entry: AuditEntry = schema::decode("audit", data)?;
         entry.sequence = row.get::<_, i64>(0)?.unsigned_abs();
-        if wanted(&entry) {
-            lines.push(entry);
+        if predicate(&entry) {
+            entries.push(entry);
         }
     }
-    Ok(lines)
+    Ok(entries)
 }
 
-pub(crate) fn photographed(
+pub(crate) fn accounts_with_photo(
     db: &Connection,
 ) -> Result<std::collections::HashSet<crate::AccountId>, MachineError> {
-    Ok(rows::ids(db, "select account from photo", [])?.into_iter().collect())
+    Ok(rows::query_ids(db, "select account from photo", [])?.into_iter().collect())
 }
 
 /// Reads the photo of an account.

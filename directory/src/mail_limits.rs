@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Space};
+use crate::{AccountId, Change, DocumentSpace};
 
 /// The limits of a user, or those that a group imposes on its members. They are stored as a
 /// separate document so that the wire format of accounts does not change.
@@ -20,20 +20,24 @@ impl MailLimits {
     /// Returns the change that sets the limits of a user or group. Requires level 6.
     pub fn set(&self, account: AccountId) -> Change {
         let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument { space: Space::MailLimits, key: account.0.as_bytes().to_vec(), value }
+        Change::PutDocument {
+            space: DocumentSpace::MailLimits,
+            key: account.0.as_bytes().to_vec(),
+            value,
+        }
     }
 }
 
 /// Indicates whose limits blocked delivery to a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Limited {
+pub struct MailLimitViolations {
     /// The sender's limits blocked a target.
     pub sender: bool,
     /// A recipient's limits blocked the message.
     pub recipient: bool,
 }
 
-impl Limited {
+impl MailLimitViolations {
     /// Returns whether any target was blocked.
     pub const fn any(self) -> bool {
         self.sender || self.recipient

@@ -6,15 +6,15 @@
 use unicode_normalization::{UnicodeNormalization, char::canonical_combining_class};
 
 /// The maximum length of a local part, in bytes (RFC 5321 §4.5.3.1.1).
-pub const MAX_LOCAL: usize = 64;
+pub const MAX_LOCAL_PART_LEN: usize = 64;
 /// The maximum length of an external local part in bytes, which is the most that fits in a path
 /// (RFC 5321 §4.5.3.1.3). Senders that encode a message identifier in the address use long local
 /// parts.
-const MAX_FOREIGN: usize = 254;
+const MAX_EXTERNAL_LOCAL_PART_LEN: usize = 254;
 /// The maximum length of a domain, in bytes (RFC 5321 §4.5.3.1.2; 253 without the final dot).
-pub const MAX_DOMAIN: usize = 253;
+pub const MAX_DOMAIN_LEN: usize = 253;
 /// The maximum length of a group or contact name, in bytes.
-const MAX_TITLE: usize = 256;
+const MAX_GROUP_NAME_LEN: usize = 256;
 
 /// Folds text for comparison, removing differences in case and Unicode compatibility forms.
 pub fn fold(text: &str) -> String {
@@ -28,7 +28,7 @@ pub fn fold(text: &str) -> String {
 /// accents, as Active Directory does (MS-ADTS §3.1.1.2.2.4).
 pub fn search_form(text: &str) -> String {
     if text.is_ascii() {
-        return spaced(text);
+        return fold_whitespace(text);
     }
     let mut plain = String::with_capacity(text.len());
     for c in text.nfkd().flat_map(char::to_lowercase).filter(|c| !is_accent(*c)) {
@@ -44,7 +44,7 @@ pub fn search_form(text: &str) -> String {
             c => plain.push(c),
         }
     }
-    spaced(&plain)
+    fold_whitespace(&plain)
 }
 
 /// Returns whether `c` is a mark that users commonly omit: an accent, or a Hebrew or Arabic vowel
@@ -54,7 +54,7 @@ fn is_accent(c: char) -> bool {
 }
 
 /// Folds text and collapses each run of whitespace into one space.
-pub fn spaced(text: &str) -> String {
+pub fn fold_whitespace(text: &str) -> String {
     let folded = fold(text);
     let mut words = folded.split_whitespace();
     let mut out = words.next().unwrap_or_default().to_owned();
@@ -74,50 +74,55 @@ pub fn telephone_form(text: &str) -> String {
 /// Returns a domain name in lower-case A-labels, or `None` if it is invalid.
 pub fn domain(text: &str) -> Option<String> {
     let name = idna::domain_to_ascii(text.trim()).ok()?;
-    let good_label = |label: &str| {
+    let is_valid_label = |label: &str| {
         !label.is_empty()
             && label.len() <= 63
             && !label.starts_with('-')
             && !label.ends_with('-')
             && label.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
     };
-    (name.len() <= MAX_DOMAIN && name.split('.').all(good_label)).then_some(name)
+    (name.len() <= MAX_DOMAIN_LEN && name.split('.').all(is_valid_label)).then_some(name)
 }
 
 /// Returns a folded login name or local part of a local domain, or `None` if it is invalid.
 pub fn local(text: &str) -> Option<String> {
-    pattern(text).filter(|name| !is_wildcard(name) && !has_signs(name))
+    pattern(text).filter(|name| !is_wildcard(name) && !has_special_chars(name))
 }
 
 /// Normalises an alias name. It works like [`local`], but also allows `?`, `*` and the characters
 /// of [`has_special_chars`].
 pub fn pattern(text: &str) -> Option<String> {
     let name = fold(text.trim());
-    let good = |b: u8| {
+    let is_valid = |b: u8| {
         b.is_ascii_lowercase()
             || b.is_ascii_digit()
             || matches!(b, b'.' | b'-' | b'_' | b'?' | b'*')
-            || SIGNS.contains(&b)
+            || ALIAS_SPECIAL_CHARS.contains(&b)
     };
     let dots = name.starts_with('.') || name.ends_with('.') || name.contains("..");
-    (!name.is_empty() && name.len() <= MAX_LOCAL && !dots && name.bytes().all(good)).then_some(name)
+    (!name.is_empty() && name.len() <= MAX_LOCAL_PART_LEN && !dots && name.bytes().all(is_valid))
+        .then_some(name)
 }
 
 /// The characters that are allowed in alias names but not in user names.
-const SIGNS: &[u8] = b"+=&'";
+const ALIAS_SPECIAL_CHARS: &[u8] = b"+=&'";
 
 /// Returns whether a name contains characters that only aliases may have. Such aliases require
 /// level 7.
-pub fn has_signs(name: &str) -> bool {
-    name.bytes().any(|b| SIGNS.contains(&b))
+pub fn has_special_chars(name: &str) -> bool {
+    name.bytes().any(|b| ALIAS_SPECIAL_CHARS.contains(&b))
 }
 
 /// Returns the prefixes of a local part that precede a separator, longest first: `a-b` and `a` for
 /// `a-b-c`.
-pub(crate) fn bases<'a>(local: &'a str, sign: &str) -> impl Iterator<Item = &'a str> {
-    let ends = (!sign.is_empty()).then(|| local.rmatch_indices(sign)).into_iter().flatten();
+pub(crate) fn subaddress_bases<'a>(
+    local: &'a str,
+    separator: &str,
+) -> impl Iterator<Item = &'a str> {
+    let ends =
+        (!separator.is_empty()).then(|| local.rmatch_indices(separator)).into_iter().flatten();
     let bases = ends.filter_map(|(end, _)| local.get(..end));
-    bases.filter(|base| !base.is_empty() && base.len() <= MAX_LOCAL)
+    bases.filter(|base| !base.is_empty() && base.len() <= MAX_LOCAL_PART_LEN)
 }
 
 /// Returns whether `local` is a role address, which reaches the administrators in every domain
@@ -129,10 +134,11 @@ pub fn is_role(local: &str) -> bool {
 
 /// Normalises the name of a group or contact, which is not an address. It must be printable text
 /// without `@`, `~`, backslashes or double quotes.
-pub fn title(text: &str) -> Option<String> {
+pub fn group_name(text: &str) -> Option<String> {
     let name = fold(text.trim());
-    let good = |c: char| !c.is_control() && !matches!(c, '@' | '~' | '\\' | '"');
-    (!name.is_empty() && name.len() <= MAX_TITLE && name.chars().all(good)).then_some(name)
+    let is_valid = |c: char| !c.is_control() && !matches!(c, '@' | '~' | '\\' | '"');
+    (!name.is_empty() && name.len() <= MAX_GROUP_NAME_LEN && name.chars().all(is_valid))
+        .then_some(name)
 }
 
 /// Returns whether an alias name contains wildcards.
@@ -146,18 +152,20 @@ pub fn split(address: &str) -> Option<(String, String)> {
     let (local, host) = address.trim().rsplit_once('@')?;
     let local = local.strip_prefix('"').and_then(|l| l.strip_suffix('"')).unwrap_or(local);
     let local = fold(local);
-    let good = |c: char| !c.is_control() && c != ' ';
-    let fits = !local.is_empty() && local.len() <= MAX_FOREIGN && local.chars().all(good);
-    Some((fits.then_some(local)?, domain(host)?))
+    let is_valid = |c: char| !c.is_control() && c != ' ';
+    let valid = !local.is_empty()
+        && local.len() <= MAX_EXTERNAL_LOCAL_PART_LEN
+        && local.chars().all(is_valid);
+    Some((valid.then_some(local)?, domain(host)?))
 }
 
 /// Normalises a Kerberos principal for comparison, with the name in lower case and the realm in
 /// upper case.
 pub fn principal(text: &str) -> Option<String> {
     let (name, realm) = text.trim().rsplit_once('@')?;
-    let good =
+    let is_valid =
         |part: &str| !part.is_empty() && part.len() <= 256 && !part.chars().any(char::is_control);
-    (good(name) && good(realm)).then(|| format!("{}@{}", fold(name), realm.to_uppercase()))
+    (is_valid(name) && is_valid(realm)).then(|| format!("{}@{}", fold(name), realm.to_uppercase()))
 }
 
 /// Returns whether `name` matches `pattern`, in which `*` matches any sequence and `?` exactly one
@@ -187,7 +195,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// Returns the sort key of a text, which ignores case and accents.
-pub fn in_alphabet(text: &str) -> String {
+pub fn sort_key(text: &str) -> String {
     let plain = text.nfd().filter(|one| !unicode_normalization::char::is_combining_mark(*one));
     plain.flat_map(char::to_lowercase).collect()
 }
@@ -197,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_folded_and_only_allowed_characters_pass() {
+    fn names_are_folded_and_validated() {
         for (text, want) in [
             ("anna", Some("anna")),
             (" Anna.B-c_9 ", Some("anna.b-c_9")),
@@ -223,8 +231,8 @@ mod tests {
     }
 
     #[test]
-    fn bases_of_an_address_come_from_the_longest_to_the_shortest() {
-        for (name, sign, want) in [
+    fn subaddress_bases_are_ordered_longest_first() {
+        for (name, separator, want) in [
             ("anna+shop", "+", &["anna"][..]),
             ("anna+", "+", &["anna"]),
             ("a-b-c", "-", &["a-b", "a"]),
@@ -233,12 +241,16 @@ mod tests {
             ("anna+shop", "", &[]),
             ("anna+shop", "-", &[]),
         ] {
-            assert_eq!(bases(name, sign).collect::<Vec<_>>(), want, "{name} {sign}");
+            assert_eq!(
+                subaddress_bases(name, separator).collect::<Vec<_>>(),
+                want,
+                "{name} {separator}"
+            );
         }
     }
 
     #[test]
-    fn people_are_found_without_accents() {
+    fn search_form_ignores_accents() {
         for (text, want) in [
             ("Müller", "muller"),
             ("MU\u{308}LLER", "muller"),
@@ -255,7 +267,7 @@ mod tests {
             assert_eq!(search_form(text), want, "{text}");
             assert_eq!(search_form(want), want, "{text}");
         }
-        assert_eq!(spaced(" Müller  &  Co "), "müller & co");
+        assert_eq!(fold_whitespace(" Müller  &  Co "), "müller & co");
     }
 
     #[test]
@@ -277,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_taken_apart() {
+    fn addresses_are_split() {
         for (text, want) in [
             ("Anna@Example.test", Some(("anna", "example.test"))),
             ("\"anna\"@example.test", Some(("anna", "example.test"))),
@@ -315,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn principals_fold_the_name_and_raise_the_realm() {
+    fn principal_name_is_folded_and_realm_is_upper_case() {
         assert_eq!(principal("Anna@ad.test").as_deref(), Some("anna@AD.TEST"));
         assert_eq!(principal("anna"), None);
     }

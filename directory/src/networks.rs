@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Change, Directory, SettingType, Space, networks, settings};
+use crate::{Change, Directory, DocumentSpace, SettingType, parse_networks, settings};
 
 /// The maximum nesting depth to which groups are expanded.
 const MAX_DEPTH: usize = 5;
@@ -19,19 +19,19 @@ pub struct NetworkGroup {
 }
 
 impl NetworkGroup {
-    const MAX_NAME: usize = 64;
+    const MAX_NAME_LEN: usize = 64;
 
     /// Returns whether `name` is a valid group name, which consists of letters, digits, `-`, `_`
     /// and `.`.
-    pub fn is_name(name: &str) -> bool {
+    pub fn is_valid_name(name: &str) -> bool {
         let plain = |c: char| c.is_alphanumeric() || "-_.".contains(c);
-        (1..=Self::MAX_NAME).contains(&name.len()) && name.chars().all(plain)
+        (1..=Self::MAX_NAME_LEN).contains(&name.len()) && name.chars().all(plain)
     }
 
     /// Returns the change that creates, replaces or removes the named group.
     pub fn set(name: &str, group: Option<&Self>) -> Change {
         let value = group.and_then(|group| serde_json::to_string(group).ok());
-        Change::PutDocument { space: Space::Networks, key: key(name), value }
+        Change::PutDocument { space: DocumentSpace::Networks, key: key(name), value }
     }
 }
 
@@ -41,33 +41,33 @@ fn key(name: &str) -> Vec<u8> {
 
 /// Validates a network list and returns the group names in it. The error identifies the entry that
 /// is neither a group name nor a network.
-pub fn network_names(list: &str) -> Result<Vec<&str>, String> {
+pub fn network_group_names(list: &str) -> Result<Vec<&str>, String> {
     let parts = || list.split(',').map(str::trim).filter(|part| !part.is_empty());
     let names: Vec<&str> = parts().filter_map(|part| part.strip_prefix('@')).collect();
-    if let Some(bad) = names.iter().find(|name| !NetworkGroup::is_name(name)) {
+    if let Some(bad) = names.iter().find(|name| !NetworkGroup::is_valid_name(name)) {
         return Err(format!("{bad:?} cannot be the name of a group"));
     }
     let rest: Vec<&str> = parts().filter(|part| !part.starts_with('@')).collect();
-    networks(&rest.join(","))?;
+    parse_networks(&rest.join(","))?;
     Ok(names)
 }
 
 /// Collects the network lists in a document, at any depth.
-fn lists_of(document: &Value) -> Vec<&str> {
+fn network_lists(document: &Value) -> Vec<&str> {
     let Value::Object(fields) = document else { return Vec::new() };
     let lists = fields.iter().flat_map(|(name, value)| match value {
         Value::String(list) if name == "networks" => vec![list.as_str()],
         Value::Array(parts) if name == "networks" => {
             parts.iter().filter_map(Value::as_str).collect()
         }
-        inner => lists_of(inner),
+        inner => network_lists(inner),
     });
     lists.collect()
 }
 
 impl Directory {
     pub fn network_group(&self, name: &str) -> Option<NetworkGroup> {
-        let text = self.document(Space::Networks, &key(name))?;
+        let text = self.document(DocumentSpace::Networks, &key(name))?;
         serde_json::from_str(&text).ok()
     }
 
@@ -76,12 +76,12 @@ impl Directory {
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             Some((String::from_utf8(key).ok()?, serde_json::from_str(&text).ok()?))
         };
-        self.documents(Space::Networks, &[]).into_iter().filter_map(read).collect()
+        self.documents(DocumentSpace::Networks, &[]).into_iter().filter_map(read).collect()
     }
 
     /// Replaces the group names in a network list with the groups' contents. An unknown group is
     /// treated as empty.
-    pub fn without_names(&self, list: &str) -> String {
+    pub fn expand_network_groups(&self, list: &str) -> String {
         self.expand(list, 0)
     }
 
@@ -102,32 +102,35 @@ impl Directory {
     }
 
     /// Returns the first name in a list that does not refer to an existing group.
-    pub fn unknown_networks(&self, list: &str) -> Option<String> {
-        let names = network_names(list).unwrap_or_default();
+    pub fn find_unknown_network_group(&self, list: &str) -> Option<String> {
+        let names = network_group_names(list).unwrap_or_default();
         let unknown = names.into_iter().find(|name| self.network_group(name).is_none());
         unknown.map(str::to_owned)
     }
 
     /// Returns the settings, rules and groups that refer to this group. The group cannot be removed
     /// while there are any.
-    pub fn uses_of_networks(&self, name: &str) -> Vec<String> {
-        let names = |list: &str| {
-            network_names(list).is_ok_and(|all| all.iter().any(|one| key(one) == key(name)))
+    pub fn network_group_references(&self, name: &str) -> Vec<String> {
+        let references_group = |list: &str| {
+            network_group_names(list).is_ok_and(|all| all.iter().any(|one| key(one) == key(name)))
         };
-        let of_networks =
+        let network_settings =
             settings::SETTINGS.iter().filter(|s| matches!(s.kind, SettingType::Networks { .. }));
-        let settings = of_networks.filter(|spec| {
+        let settings = network_settings.filter(|spec| {
             let text =
                 self.setting(spec.name).and_then(|json| serde_json::from_str::<String>(&json).ok());
-            text.is_some_and(|text| names(&text))
+            text.is_some_and(|text| references_group(&text))
         });
         let settings = settings.map(|spec| spec.name.to_owned());
-        let groups = self.network_groups().into_iter().filter(|(_, group)| names(&group.networks));
+        let groups = self
+            .network_groups()
+            .into_iter()
+            .filter(|(_, group)| references_group(&group.networks));
         let groups = groups.map(|(name, _)| format!("@{name}"));
-        let rules = [Space::AccessRule, Space::Proxy].into_iter().filter(|space| {
+        let rules = [DocumentSpace::AccessRule, DocumentSpace::Proxy].into_iter().filter(|space| {
             let texts = self.documents(*space, &[]).into_iter().map(|(_, text)| text);
             let mut lists = texts.filter_map(|text| serde_json::from_str(&text).ok());
-            lists.any(|document| lists_of(&document).into_iter().any(&names))
+            lists.any(|document| network_lists(&document).into_iter().any(&references_group))
         });
         settings
             .chain(groups)

@@ -32,14 +32,14 @@ impl Person {
     pub const MAX_PHOTO: usize = 100 * 1024;
 
     /// Returns whether any field is set that releases before level 6 cannot decode.
-    pub(crate) fn has_more(&self) -> bool {
+    pub(crate) fn has_level_6_fields(&self) -> bool {
         !(self.fax.is_empty() && self.home_phone.is_empty())
     }
 }
 
 /// A borrowed [`Person`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(from = "Written<'a>")]
+#[serde(from = "EncodedPerson<'a>")]
 #[expect(missing_docs, reason = "the same fields as those of Person")]
 pub struct PersonView<'a> {
     pub given_name: &'a str,
@@ -58,7 +58,7 @@ pub struct PersonView<'a> {
 /// The encoding in rows and commands. Its fields are positional, so none can be added; newer fields
 /// are in [`PersonExtension`].
 #[derive(Serialize, Deserialize)]
-struct Written<'a> {
+struct EncodedPerson<'a> {
     given_name: &'a str,
     surname: &'a str,
     title: &'a str,
@@ -69,49 +69,49 @@ struct Written<'a> {
     mobile: &'a str,
     postal_address: &'a str,
     #[serde(borrow)]
-    rest: Rest<'a>,
+    extension: PersonExtension<'a>,
 }
 
 /// The last field, which releases before level 6 decode as an optional photo. The first two
 /// variants are wire-compatible with that `Option`, and are used whenever no newer field is set.
 #[derive(Serialize, Deserialize)]
-enum Rest<'a> {
+enum PersonExtension<'a> {
     /// No photo.
-    Nothing,
+    Empty,
     Photo(&'a [u8]),
-    More {
+    Extended {
         photo: Option<&'a [u8]>,
         fax: &'a str,
         home_phone: &'a str,
     },
 }
 
-impl<'a> Rest<'a> {
+impl<'a> PersonExtension<'a> {
     /// Returns the photo, the fax number and the home telephone number.
     fn parts(self) -> (Option<&'a [u8]>, &'a str, &'a str) {
         match self {
-            Self::Nothing => (None, "", ""),
+            Self::Empty => (None, "", ""),
             Self::Photo(photo) => (Some(photo), "", ""),
-            Self::More { photo, fax, home_phone } => (photo, fax, home_phone),
+            Self::Extended { photo, fax, home_phone } => (photo, fax, home_phone),
         }
     }
 }
 
-impl<'a> From<Written<'a>> for PersonView<'a> {
-    fn from(written: Written<'a>) -> Self {
-        let (_, fax, home_phone) = written.rest.parts();
+impl<'a> From<EncodedPerson<'a>> for PersonView<'a> {
+    fn from(encoded: EncodedPerson<'a>) -> Self {
+        let (_, fax, home_phone) = encoded.extension.parts();
         Self {
-            given_name: written.given_name,
-            surname: written.surname,
-            title: written.title,
-            department: written.department,
-            company: written.company,
-            office: written.office,
-            phone: written.phone,
-            mobile: written.mobile,
+            given_name: encoded.given_name,
+            surname: encoded.surname,
+            title: encoded.title,
+            department: encoded.department,
+            company: encoded.company,
+            office: encoded.office,
+            phone: encoded.phone,
+            mobile: encoded.mobile,
             fax,
             home_phone,
-            postal_address: written.postal_address,
+            postal_address: encoded.postal_address,
         }
     }
 }
@@ -119,14 +119,14 @@ impl<'a> From<Written<'a>> for PersonView<'a> {
 impl Serialize for Person {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let photo = self.photo.as_deref();
-        let rest = match photo {
-            _ if self.has_more() => {
-                Rest::More { photo, fax: &self.fax, home_phone: &self.home_phone }
+        let extension = match photo {
+            _ if self.has_level_6_fields() => {
+                PersonExtension::Extended { photo, fax: &self.fax, home_phone: &self.home_phone }
             }
-            Some(photo) => Rest::Photo(photo),
-            None => Rest::Nothing,
+            Some(photo) => PersonExtension::Photo(photo),
+            None => PersonExtension::Empty,
         };
-        let written = Written {
+        let encoded = EncodedPerson {
             given_name: &self.given_name,
             surname: &self.surname,
             title: &self.title,
@@ -136,28 +136,28 @@ impl Serialize for Person {
             phone: &self.phone,
             mobile: &self.mobile,
             postal_address: &self.postal_address,
-            rest,
+            extension,
         };
-        written.serialize(serializer)
+        encoded.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Person {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let written = Written::deserialize(deserializer)?;
-        let (photo, fax, home_phone) = written.rest.parts();
+        let encoded = EncodedPerson::deserialize(deserializer)?;
+        let (photo, fax, home_phone) = encoded.extension.parts();
         Ok(Self {
-            given_name: written.given_name.to_owned(),
-            surname: written.surname.to_owned(),
-            title: written.title.to_owned(),
-            department: written.department.to_owned(),
-            company: written.company.to_owned(),
-            office: written.office.to_owned(),
-            phone: written.phone.to_owned(),
-            mobile: written.mobile.to_owned(),
+            given_name: encoded.given_name.to_owned(),
+            surname: encoded.surname.to_owned(),
+            title: encoded.title.to_owned(),
+            department: encoded.department.to_owned(),
+            company: encoded.company.to_owned(),
+            office: encoded.office.to_owned(),
+            phone: encoded.phone.to_owned(),
+            mobile: encoded.mobile.to_owned(),
             fax: fax.to_owned(),
             home_phone: home_phone.to_owned(),
-            postal_address: written.postal_address.to_owned(),
+            postal_address: encoded.postal_address.to_owned(),
             photo: photo.map(<[u8]>::to_vec),
         })
     }
@@ -169,15 +169,15 @@ mod tests {
 
     /// The encoding of releases before level 6.
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    struct Before {
+    struct LegacyPerson {
         texts: [String; 9],
         photo: Option<Vec<u8>>,
     }
 
-    fn person(photo: Option<Vec<u8>>) -> (Person, Before) {
+    fn person(photo: Option<Vec<u8>>) -> (Person, LegacyPerson) {
         let texts = ["Anna", "Groß", "Dr.", "Sales", "Example", "12", "+49 30 1", "0170", "Berlin"];
         let texts = texts.map(str::to_owned);
-        let [given_name, surname, title, department, company, office, phone, mobile, place] =
+        let [given_name, surname, title, department, company, office, phone, mobile, address] =
             texts.clone();
         let person = Person {
             given_name,
@@ -188,26 +188,26 @@ mod tests {
             office,
             phone,
             mobile,
-            postal_address: place,
+            postal_address: address,
             photo: photo.clone(),
             ..Person::default()
         };
-        (person, Before { texts, photo })
+        (person, LegacyPerson { texts, photo })
     }
 
     #[test]
-    fn who_has_no_further_numbers_is_written_as_before_level_6() {
+    fn person_without_extra_numbers_uses_legacy_encoding() {
         for photo in [None, Some(Vec::new()), Some(vec![0xff, 0xd8, 200])] {
-            let (person, before) = person(photo);
+            let (person, legacy) = person(photo);
             let bytes = postcard::to_allocvec(&person).unwrap();
-            assert_eq!(postcard::from_bytes::<Before>(&bytes).unwrap(), before);
-            assert_eq!(bytes, postcard::to_allocvec(&before).unwrap());
+            assert_eq!(postcard::from_bytes::<LegacyPerson>(&bytes).unwrap(), legacy);
+            assert_eq!(bytes, postcard::to_allocvec(&legacy).unwrap());
             assert_eq!(postcard::from_bytes::<Person>(&bytes).unwrap(), person);
         }
     }
 
     #[test]
-    fn further_numbers_come_out_as_they_went_in() {
+    fn extra_numbers_round_trip() {
         for (fax, home_phone) in [("+49 30 2", ""), ("", "+49 30 3"), ("+49 30 2", "+49 30 3")] {
             for photo in [None, Some(vec![0xff, 0xd8])] {
                 let (person, _) = person(photo);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Space, shares::prefix};
+use crate::{AccountId, Change, Directory, DocumentSpace, shares::key_prefix};
 
 /// A published calendar.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,11 @@ impl Publication {
     /// [`crate::Share::LEVEL`].
     pub fn set(owner: AccountId, folder: u64, publication: Option<&Self>) -> Change {
         let value = publication.and_then(|one| serde_json::to_string(one).ok());
-        Change::PutDocument { space: Space::Publication, key: prefix(owner, folder), value }
+        Change::PutDocument {
+            space: DocumentSpace::Publication,
+            key: key_prefix(owner, folder),
+            value,
+        }
     }
 
     /// Returns the URL path, which is valid on every node.
@@ -36,6 +40,9 @@ impl Publication {
 impl Directory {
     /// Returns the publication of a calendar, or `None` if it is not published.
     pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
-        serde_json::from_str(&self.document(Space::Publication, &prefix(owner, folder))?).ok()
+        serde_json::from_str(
+            &self.document(DocumentSpace::Publication, &key_prefix(owner, folder))?,
+        )
+        .ok()
     }
 }

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, DomainId, Space};
+use crate::{AccountId, Change, Directory, DocumentSpace, DomainId};
 
 /// The TLS mode of the connection to a relay host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,23 +61,24 @@ impl Relay {
     /// host for `None`. A `relay` of `None` removes it.
     pub fn set(domain: Option<DomainId>, relay: Option<&Self>) -> Change {
         let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
-        Change::PutDocument { space: Space::Relay, key: key(domain), value }
+        Change::PutDocument { space: DocumentSpace::Relay, key: key(domain), value }
     }
 }
 
 impl Relay {
     /// Returns the change that sets the server for a split domain's non-local recipients. With
     /// `None`, such recipients are unknown.
-    pub fn set_elsewhere(domain: DomainId, relay: Option<&Self>) -> Change {
+    pub fn set_split_domain_host(domain: DomainId, relay: Option<&Self>) -> Change {
         let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
-        Change::PutDocument { space: Space::Elsewhere, key: key(Some(domain)), value }
+        Change::PutDocument { space: DocumentSpace::SplitDomain, key: key(Some(domain)), value }
     }
 
     /// Returns the change that switches a user's mail to local delivery, or back to the other
     /// server of the split domain.
-    pub fn set_switched(user: AccountId, is_here: bool) -> Change {
-        let (key, value) = (user.0.as_bytes().to_vec(), (!is_here).then(|| "true".to_owned()));
-        Change::PutDocument { space: Space::NotSwitched, key, value }
+    pub fn set_switched(user: AccountId, deliver_locally: bool) -> Change {
+        let (key, value) =
+            (user.0.as_bytes().to_vec(), (!deliver_locally).then(|| "true".to_owned()));
+        Change::PutDocument { space: DocumentSpace::NotSwitched, key, value }
     }
 }
 
@@ -88,32 +89,32 @@ fn key(domain: Option<DomainId>) -> Vec<u8> {
 impl Directory {
     /// Returns the relay host configured for `domain`, or the default relay host for `None`,
     /// without fallback.
-    pub fn relay_set(&self, domain: Option<DomainId>) -> Option<Relay> {
-        let text = self.document(Space::Relay, &key(domain))?;
+    pub fn configured_relay(&self, domain: Option<DomainId>) -> Option<Relay> {
+        let text = self.document(DocumentSpace::Relay, &key(domain))?;
         serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
     }
 
     /// Returns the server that hosts a split domain's non-local recipients.
-    pub fn elsewhere(&self, domain: DomainId) -> Option<Relay> {
-        let text = self.document(Space::Elsewhere, &key(Some(domain)))?;
+    pub fn split_domain_host(&self, domain: DomainId) -> Option<Relay> {
+        let text = self.document(DocumentSpace::SplitDomain, &key(Some(domain)))?;
         serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
     }
 
     /// Returns the address at which the other server of a split domain still receives the user's
     /// mail, or `None` if the mail is delivered locally.
-    pub fn not_switched(&self, user: AccountId) -> Option<String> {
-        self.document(Space::NotSwitched, user.0.as_bytes())?;
-        let is_shared = |address: &String| {
-            let domain = address.rsplit_once('@').and_then(|(_, host)| self.domain_named(host));
-            domain.is_some_and(|domain| self.elsewhere(domain.id).is_some())
+    pub fn old_server_address(&self, user: AccountId) -> Option<String> {
+        self.document(DocumentSpace::NotSwitched, user.0.as_bytes())?;
+        let is_split_domain = |address: &String| {
+            let domain = address.rsplit_once('@').and_then(|(_, host)| self.domain_by_name(host));
+            domain.is_some_and(|domain| self.split_domain_host(domain.id).is_some())
         };
-        self.addresses_of(user).into_iter().find(is_shared)
+        self.addresses_of(user).into_iter().find(is_split_domain)
     }
 
     /// Returns the relay host for mail from this envelope sender.
     pub fn relay_for(&self, sender: &str) -> Option<Relay> {
-        let domain = sender.rsplit_once('@').and_then(|(_, host)| self.domain_named(host));
-        let own = domain.and_then(|domain| self.relay_set(Some(domain.id)));
-        own.or_else(|| self.relay_set(None))
+        let domain = sender.rsplit_once('@').and_then(|(_, host)| self.domain_by_name(host));
+        let own = domain.and_then(|domain| self.configured_relay(Some(domain.id)));
+        own.or_else(|| self.configured_relay(None))
     }
 }

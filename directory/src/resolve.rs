@@ -6,7 +6,7 @@ use crate::AccountId;
 
 /// A final destination of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Target {
+pub enum DeliveryTarget {
     /// The mailbox of a local user.
     Mailbox(AccountId),
     /// An address on another server.
@@ -15,11 +15,11 @@ pub enum Target {
 
 /// Describes how a queued message was addressed when it was accepted for a user's mailbox.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Waiting {
+pub struct QueuedRecipientFlags {
     /// Whether the leaver policy and forwards were already applied on acceptance.
-    pub settled: bool,
+    pub policy_applied: bool,
     /// Whether the local part is the user's id, because the user had no address.
-    pub named: bool,
+    pub by_id: bool,
 }
 
 /// One step in the trace of a resolution.
@@ -38,7 +38,7 @@ pub struct Resolution {
     /// Whether the address is in a local domain.
     pub local_domain: bool,
     /// The delivery targets. If there are none and `local_domain` is set, the recipient is unknown.
-    pub targets: Vec<Target>,
+    pub targets: Vec<DeliveryTarget>,
     /// The trace of the resolution.
     pub steps: Vec<ResolveStep>,
     /// Whether the address reaches a leaver whose mail is rejected. If `targets` is empty, this is

@@ -80,7 +80,7 @@ pub struct SourceSpec {
 
 impl SourceSpec {
     /// The default of [`SourceSpec::removal_threshold_percent`].
-    pub const REMOVAL_THRESHOLD: u8 = 10;
+    pub const DEFAULT_REMOVAL_THRESHOLD: u8 = 10;
     /// The context under which the vault of the `auth` crate encrypts [`SourceSpec::bind_secret`].
     pub const SECRET_CONTEXT: &'static str = "source.bind_secret";
 
@@ -135,7 +135,7 @@ pub enum SettingType {
 
 /// Parses a comma-separated list of host names and converts them to lower case. The error
 /// identifies the invalid entry.
-pub fn hosts(list: &str) -> Result<Vec<String>, String> {
+pub fn parse_hosts(list: &str) -> Result<Vec<String>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts
         .map(|part| {
@@ -146,7 +146,7 @@ pub fn hosts(list: &str) -> Result<Vec<String>, String> {
 }
 
 /// Parses a comma-separated list of networks and addresses. The error identifies the invalid entry.
-pub fn networks(list: &str) -> Result<Vec<IpNet>, String> {
+pub fn parse_networks(list: &str) -> Result<Vec<IpNet>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts
         .map(|part| {
@@ -159,7 +159,7 @@ pub fn networks(list: &str) -> Result<Vec<IpNet>, String> {
 
 /// Parses a list such as `192.0.2.7=branch.example, 2001:db8::7=branch.example`. The error
 /// identifies the invalid entry.
-pub fn domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, String> {
+pub fn parse_domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, String> {
     let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
     let read = |part: &str| {
         let (address, domain) = part.split_once('=')?;
@@ -214,12 +214,12 @@ pub fn spec(name: &str) -> Option<&'static SettingSpec> {
 }
 
 /// Returns the minimum cluster level at which the setting may have this value.
-pub(crate) fn level_of(change: &SettingChange) -> u32 {
+pub(crate) fn required_level(change: &SettingChange) -> u32 {
     let Some(spec) = spec(&change.name) else { return 1 };
-    let names = change.value.as_ref().is_some_and(|value| value.contains('@'));
+    let has_groups = change.value.as_ref().is_some_and(|value| value.contains('@'));
     match spec.kind {
         // Releases before level 9 do not support network groups.
-        SettingType::Networks { .. } if names => spec.level.max(9),
+        SettingType::Networks { .. } if has_groups => spec.level.max(9),
         _ => spec.level,
     }
 }
@@ -233,7 +233,7 @@ pub fn settings_markdown() -> String {
             SettingType::Bool => "true or false".to_owned(),
             SettingType::Integer { min, max } => format!("{min} to {max}"),
             SettingType::Text { max } => format!("text, {max} bytes"),
-            SettingType::Choice { of } => choices(of, "`"),
+            SettingType::Choice { of } => format_choices(of, "`"),
             SettingType::Hosts { max } => format!("host names, {max} bytes"),
             SettingType::DomainAddresses { max } => format!("`address=domain`, {max} bytes"),
             SettingType::Networks { max } => format!("networks, {max} bytes"),
@@ -245,7 +245,7 @@ pub fn settings_markdown() -> String {
 }
 
 /// Formats the allowed values of a [`SettingType::Choice`].
-fn choices(of: &[&str], quote: &str) -> String {
+fn format_choices(of: &[&str], quote: &str) -> String {
     let named = |value: &&str| match value.is_empty() {
         true => "nothing".to_owned(),
         false => format!("{quote}{value}{quote}"),
@@ -257,22 +257,22 @@ fn choices(of: &[&str], quote: &str) -> String {
 impl SettingSpec {
     /// Validates a value against the type and bounds, and returns its normal form. The error
     /// describes the expected value.
-    pub fn check(&self, value: &str) -> Result<String, String> {
-        let wrong = |wants: String| format!("{} wants {wants}", self.name);
+    pub fn validate(&self, value: &str) -> Result<String, String> {
+        let error = |expected: String| format!("{} wants {expected}", self.name);
         match self.kind {
             SettingType::Bool => serde_json::from_str::<bool>(value)
                 .map(|value| value.to_string())
-                .map_err(|_| wrong("true or false".into())),
+                .map_err(|_| error("true or false".into())),
             SettingType::Integer { min, max } => serde_json::from_str::<u64>(value)
                 .ok()
                 .filter(|value| (min..=max).contains(value))
                 .map(|value| value.to_string())
-                .ok_or_else(|| wrong(format!("a whole number from {min} to {max}"))),
+                .ok_or_else(|| error(format!("a whole number from {min} to {max}"))),
             SettingType::Choice { of } => serde_json::from_str::<String>(value)
                 .ok()
                 .filter(|text| of.contains(&text.as_str()))
                 .map(|text| serde_json::Value::String(text).to_string())
-                .ok_or_else(|| wrong(format!("one of these: {}", choices(of, "\"")))),
+                .ok_or_else(|| error(format!("one of these: {}", format_choices(of, "\"")))),
             SettingType::Text { max }
             | SettingType::Hosts { max }
             | SettingType::DomainAddresses { max }
@@ -280,18 +280,18 @@ impl SettingSpec {
                 let text = serde_json::from_str::<String>(value)
                     .ok()
                     .filter(|text| text.len() <= max)
-                    .ok_or_else(|| wrong(format!("a text of at most {max} bytes, in quotes")))?;
+                    .ok_or_else(|| error(format!("a text of at most {max} bytes, in quotes")))?;
                 match self.kind {
                     SettingType::Hosts { .. } => {
-                        hosts(&text).map_err(|what| wrong(format!("host names; {what}")))?;
+                        parse_hosts(&text).map_err(|what| error(format!("host names; {what}")))?;
                     }
                     SettingType::DomainAddresses { .. } => {
-                        let read = domain_addresses(&text);
-                        read.map_err(|what| wrong(format!("addresses with domains; {what}")))?;
+                        let read = parse_domain_addresses(&text);
+                        read.map_err(|what| error(format!("addresses with domains; {what}")))?;
                     }
                     SettingType::Networks { .. } => {
-                        let read = crate::network_names(&text);
-                        read.map_err(|what| wrong(format!("networks; {what}")))?;
+                        let read = crate::network_group_names(&text);
+                        read.map_err(|what| error(format!("networks; {what}")))?;
                     }
                     _ => {}
                 }
@@ -302,7 +302,7 @@ impl SettingSpec {
 }
 
 /// The possible actions for a message with a restricted attachment.
-const FILES: &[&str] = &["refuse", "junk", "mark"];
+const ATTACHMENT_ACTIONS: &[&str] = &["refuse", "junk", "mark"];
 
 const fn integer(min: u64, max: u64) -> SettingType {
     SettingType::Integer { min, max }
@@ -322,57 +322,57 @@ settings! {
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
     /// `domain` follows the domain's policy, `junk` at most delivers the message to Junk, and
     /// `nothing` only counts the failure.
-    FILTER_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
+    FILTER_DMARC_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
     /// Spam score at or above which external mail is delivered to Junk. 0 disables this action.
-    FILTER_JUNK = "filter.junk_points", integer(0, 100), "6", since 9;
+    FILTER_JUNK_SCORE = "filter.junk_points", integer(0, 100), "6", since 9;
     /// Spam score at or above which external mail is rejected. 0 disables this action.
-    FILTER_REFUSE = "filter.refuse_points", integer(0, 100), "0", since 9;
+    FILTER_REJECT_SCORE = "filter.refuse_points", integer(0, 100), "0", since 9;
     /// Comma-separated DNS block lists (DNSBLs) of IP addresses, such as `zen.spamhaus.org`. By
     /// adding a list, you accept its terms of use. If the list requires an access key, the key is
     /// part of the name. If empty, no list is queried.
-    FILTER_ADDRESS_LISTS = "filter.address_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
+    FILTER_DNSBLS = "filter.address_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
     /// DNS block lists of the domains that links in spam point to (URIBLs), in the same format as
     /// `filter.address_lists`.
-    FILTER_LINK_LISTS = "filter.link_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
+    FILTER_URIBLS = "filter.link_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
     /// Comma-separated spam trap addresses that nobody uses. Anyone who sends to them is treated as
     /// a spammer, and other mail is compared with those messages.
-    FILTER_TRAPS = "filter.traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
+    FILTER_SPAM_TRAPS = "filter.traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
     /// An external spam filter that also scores external mail: `rspamd://host:11333` or
     /// `spamd://host:783`. If empty, none is used.
-    FILTER_RATER = "filter.rater", SettingType::Text { max: 512 }, "\"\"", since 9;
+    FILTER_EXTERNAL_SCORER = "filter.rater", SettingType::Text { max: 512 }, "\"\"", since 9;
     /// Comma-separated virus scanners: `clamd://host:3310`, `icap://host:1344/service` or
     /// `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
     /// scanned.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"", since 9;
     /// Minutes that mail waits for an unresponsive virus scanner. After this timeout, the mail is
     /// delivered and marked as not scanned. With 0, mail waits until a scanner responds.
-    FILTER_SCANNER_PATIENCE = "filter.scanner_patience_minutes", integer(0, 10_080), "30", since 9;
+    FILTER_SCANNER_TIMEOUT = "filter.scanner_patience_minutes", integer(0, 10_080), "30", since 9;
     /// Action for mail with an executable or script attached, including inside archives.
-    FILES_PROGRAMS = "attachments.programs", SettingType::Choice { of: FILES }, "\"refuse\"", since 9;
+    ATTACHMENTS_EXECUTABLES = "attachments.programs", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"refuse\"", since 9;
     /// Action for mail with Office files that contain macros.
-    FILES_MACROS = "attachments.macros", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
+    ATTACHMENTS_MACROS = "attachments.macros", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with password-protected archives or documents.
-    FILES_ENCRYPTED = "attachments.encrypted", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
+    ATTACHMENTS_ENCRYPTED = "attachments.encrypted", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with attachments that cannot be inspected because they are damaged, use an
     /// unknown archive format or exceed a limit.
-    FILES_UNCHECKED = "attachments.unchecked", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
+    ATTACHMENTS_UNCHECKED = "attachments.unchecked", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with HTML attachments, which are often used for phishing.
-    FILES_PAGES = "attachments.pages", SettingType::Choice { of: FILES }, "\"junk\"", since 9;
+    ATTACHMENTS_HTML = "attachments.pages", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Whether mail from your own users is also rejected if it has an executable or script
     /// attached.
-    FILES_SENT = "attachments.check_sent", SettingType::Bool, "true", since 9;
+    ATTACHMENTS_CHECK_SENT = "attachments.check_sent", SettingType::Bool, "true", since 9;
     /// Comma-separated addresses and domains that are exempt from attachment rules. The exemption
     /// covers mail that is verified as coming from them, and mail sent to the local addresses in
     /// the list, including groups.
-    FILES_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
+    ATTACHMENTS_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
     /// Comma-separated networks of devices and applications that may send external mail without
     /// signing in, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
     /// Maximum number of external recipients per user per hour. 0 means unlimited. This limits the
     /// damage from a compromised account.
-    OUTSIDE_HOURLY = "smtp.outside_recipients_hourly", integer(0, 1_000_000), "500", since 9;
+    EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly", integer(0, 1_000_000), "500", since 9;
     /// Maximum number of external recipients per user per day. 0 means unlimited.
-    OUTSIDE_DAILY = "smtp.outside_recipients_daily", integer(0, 10_000_000), "2000", since 9;
+    EXTERNAL_RECIPIENTS_DAILY = "smtp.outside_recipients_daily", integer(0, 10_000_000), "2000", since 9;
     /// The MTA-STS policy mode for your servers: `testing` asks senders to report TLS failures,
     /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
     /// policy.
@@ -382,7 +382,7 @@ settings! {
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;
     /// Separator for subaddresses (plus addressing). With `+`, mail for `anna+shop` reaches `anna`,
     /// unless an account has exactly that address. This also applies to groups, aliases and rooms.
-    SUBADDRESS_SIGN = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;
+    SUBADDRESS_SEPARATOR = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;
     /// Maximum number of concurrent connections to one service, per IP address and per user.
     /// Connections that have signed in do not count towards the limit of the IP address.
     SESSIONS_PER_ADDRESS = "sessions.per_address", integer(1, 100_000), "200";
@@ -425,7 +425,7 @@ settings! {
     /// CA certificates, in PEM format, that are trusted to issue client certificates that identify
     /// a user by UPN or address. If empty, only certificates that are registered for a user are
     /// accepted.
-    CLIENT_AUTHORITIES = "auth.certificates.authorities", SettingType::Text { max: 65536 }, "\"\"", since 5;
+    CLIENT_CAS = "auth.certificates.authorities", SettingType::Text { max: 65536 }, "\"\"", since 5;
     /// Comma-separated IP addresses of the nodes, each with its domain, such as
     /// `192.0.2.7=branch.example`. Users of that domain who connect to the address can sign in
     /// without the domain name.
@@ -462,7 +462,7 @@ settings! {
     ACME_CONTACT = "tls.acme.contact", SettingType::Text { max: 254 }, "\"\"", since 7;
     /// CA certificates, in PEM format, that are trusted for the ACME directory URL. If empty, the
     /// system's trust store is used.
-    ACME_AUTHORITIES = "tls.acme.authorities", SettingType::Text { max: 65536 }, "\"\"", since 7;
+    ACME_CAS = "tls.acme.authorities", SettingType::Text { max: 65536 }, "\"\"", since 7;
     /// Allow computers outside the office network to obtain Kerberos tickets over HTTPS (MS-KKDCP,
     /// path /KdcProxy).
     KDC_PROXY = "http.kdc_proxy", SettingType::Bool, "false", since 5;
@@ -491,7 +491,7 @@ settings! {
     WEB_SAME_NETWORK = "http.same_network", SettingType::Bool, "false", since 11;
     /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
     /// remote images are never shown.
-    WEB_REMOTE_PICTURES = "http.remote_pictures", SettingType::Bool, "true", since 11;
+    WEB_REMOTE_IMAGES = "http.remote_pictures", SettingType::Bool, "true", since 11;
     /// Maximum number of entries that one address book search returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one address book search, in seconds.
@@ -521,7 +521,7 @@ settings! {
     /// Hours after which the sender is notified that a message is delayed.
     QUEUE_DELAY_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
     /// Hours after which an undeliverable message is bounced.
-    QUEUE_GIVE_UP_HOURS = "queue.give_up_hours", integer(1, 720), "120";
+    QUEUE_LIFETIME_HOURS = "queue.give_up_hours", integer(1, 720), "120";
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
     /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";
@@ -551,7 +551,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_guide_has_the_table_of_settings_as_it_is() {
+    fn settings_table_in_guide_is_up_to_date() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide/settings.md");
         let page = std::fs::read_to_string(path).unwrap();
         let start = page.find("| setting |").unwrap();
@@ -564,9 +564,9 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_networks_is_checked_when_it_is_set() {
+    fn network_lists_are_validated() {
         let spec = spec(key::NTLM_NETWORKS).unwrap();
-        for (value, good) in [
+        for (value, valid) in [
             (r#""""#, true),
             (r#""10.0.0.0/8""#, true),
             (r#""10.0.0.0/8, 192.0.2.7 ,2001:db8::/32""#, true),
@@ -577,20 +577,20 @@ mod tests {
             (r#""@two words""#, false),
             ("true", false),
         ] {
-            assert_eq!(spec.check(value).is_ok(), good, "{value}");
+            assert_eq!(spec.validate(value).is_ok(), valid, "{value}");
         }
-        assert_eq!(networks("10.1.2.3/8,::1").unwrap().len(), 2);
+        assert_eq!(parse_networks("10.1.2.3/8,::1").unwrap().len(), 2);
         assert_eq!(
-            hosts(" Mail.Example.com,mx.example.com, ").unwrap(),
+            parse_hosts(" Mail.Example.com,mx.example.com, ").unwrap(),
             ["mail.example.com", "mx.example.com"]
         );
-        assert!(hosts("mail.example.com, two words").is_err());
+        assert!(parse_hosts("mail.example.com, two words").is_err());
     }
 
     #[test]
-    fn an_address_belongs_to_one_domain_by_its_name() {
+    fn domain_address_lists_are_validated() {
         let spec = spec(key::DOMAIN_ADDRESSES).unwrap();
-        for (value, good) in [
+        for (value, valid) in [
             ("", true),
             ("192.0.2.7=Branch.test, 2001:db8::7 = branch.test,", true),
             ("192.0.2.7", false),
@@ -599,20 +599,20 @@ mod tests {
             ("192.0.2.7=two words", false),
         ] {
             let json = serde_json::Value::String(value.to_owned()).to_string();
-            assert_eq!(spec.check(&json).is_ok(), good, "{value}");
+            assert_eq!(spec.validate(&json).is_ok(), valid, "{value}");
         }
         let address = IpAddr::from([192, 0, 2, 7]);
-        let read = domain_addresses("::ffff:192.0.2.7=Branch.test").unwrap();
+        let read = parse_domain_addresses("::ffff:192.0.2.7=Branch.test").unwrap();
         assert_eq!(read, [(address, "branch.test".to_owned())]);
     }
 
     #[test]
-    fn controllers_that_dns_names_lie_in_the_domain_of_the_directory() {
+    fn discovered_controllers_must_be_in_directory_domain() {
         let spec = |domain: &str| SourceSpec {
-            id: SourceId(crate::fresh_id()),
+            id: SourceId(crate::new_id()),
             name: String::new(),
             kind: SourceKind::ActiveDirectory,
-            domain: crate::DomainId(crate::fresh_id()),
+            domain: crate::DomainId(crate::new_id()),
             directory_domain: domain.to_owned(),
             controllers: Vec::new(),
             tls: SourceTls::Ldaps,

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Account, AccountId, Change, Directory, DomainId, Space};
+use crate::{Account, AccountId, Change, Directory, DocumentSpace, DomainId};
 
 /// The access that a share grants to another user's folder, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Access {
+pub enum ShareAccess {
     /// Free/busy access to a calendar. It grants nothing on other folder types.
     Busy,
     /// Read access. Private events appear only as busy time.
@@ -30,8 +30,8 @@ pub struct Share {
     /// The folder's id in the store, or [`Share::ALL`].
     pub folder: u64,
     /// A user, a group, [`Share::domain`] or [`Share::EVERYBODY`].
-    pub who: AccountId,
-    pub access: Access,
+    pub grantee: AccountId,
+    pub access: ShareAccess,
 }
 
 impl Share {
@@ -50,35 +50,49 @@ impl Share {
     }
 
     /// Returns the change that grants access to a folder, or revokes it for `None`.
-    pub fn set(owner: AccountId, folder: u64, who: AccountId, access: Option<Access>) -> Change {
+    pub fn set(
+        owner: AccountId,
+        folder: u64,
+        grantee: AccountId,
+        access: Option<ShareAccess>,
+    ) -> Change {
         let value = access.and_then(|access| serde_json::to_string(&access).ok());
-        Change::PutDocument { space: Space::Share, key: key(owner, folder, who), value }
+        Change::PutDocument { space: DocumentSpace::Share, key: key(owner, folder, grantee), value }
     }
 
     /// Returns the change that sets whether `viewer` subscribes to a shared folder. With `None`,
     /// the folder is subscribed unless it belongs to a room.
-    pub fn subscribe(viewer: AccountId, owner: AccountId, folder: u64, is: Option<bool>) -> Change {
-        let value = is.map(|is| is.to_string());
-        Change::PutDocument { space: Space::Subscription, key: key(viewer, folder, owner), value }
+    pub fn subscribe(
+        viewer: AccountId,
+        owner: AccountId,
+        folder: u64,
+        subscribed: Option<bool>,
+    ) -> Change {
+        let value = subscribed.map(|subscribed| subscribed.to_string());
+        Change::PutDocument {
+            space: DocumentSpace::Subscription,
+            key: key(viewer, folder, owner),
+            value,
+        }
     }
 
-    pub(crate) fn read(key: &[u8], text: &str) -> Option<Self> {
-        let (owner, folder, who) = read_key(key)?;
-        Some(Self { owner, folder, who, access: serde_json::from_str(text).ok()? })
+    pub(crate) fn from_document(key: &[u8], text: &str) -> Option<Self> {
+        let (owner, folder, grantee) = parse_key(key)?;
+        Some(Self { owner, folder, grantee, access: serde_json::from_str(text).ok()? })
     }
 }
 
 /// Returns the key prefix for a folder. The documents are removed together with the account
 /// `first`.
-pub(crate) fn prefix(first: AccountId, folder: u64) -> Vec<u8> {
+pub(crate) fn key_prefix(first: AccountId, folder: u64) -> Vec<u8> {
     [first.0.as_bytes().as_slice(), &folder.to_be_bytes()].concat()
 }
 
 fn key(first: AccountId, folder: u64, second: AccountId) -> Vec<u8> {
-    [&prefix(first, folder), second.0.as_bytes().as_slice()].concat()
+    [&key_prefix(first, folder), second.0.as_bytes().as_slice()].concat()
 }
 
-pub(crate) fn read_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
+pub(crate) fn parse_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
     let (first, rest) = key.split_first_chunk::<16>()?;
     let (folder, second) = rest.split_first_chunk::<8>()?;
     let (first, second) = (Uuid::from_bytes(*first), Uuid::from_slice(second).ok()?);
@@ -88,16 +102,16 @@ pub(crate) fn read_key(key: &[u8]) -> Option<(AccountId, u64, AccountId)> {
 /// A user's access to another mailbox: through shares, as a member of a shared mailbox, or as a
 /// manager or booker of a room.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Opened {
+pub struct MailboxAccess {
     pub owner: AccountId,
-    pub(crate) folders: BTreeMap<u64, Access>,
+    pub(crate) folders: BTreeMap<u64, ShareAccess>,
     pub(crate) unsubscribed: BTreeSet<u64>,
 }
 
-impl Opened {
+impl MailboxAccess {
     /// Returns the strongest access to a folder. For [`Share::ALL`], it returns the access that
     /// applies to all folders.
-    pub fn access(&self, folder: u64) -> Option<Access> {
+    pub fn access(&self, folder: u64) -> Option<ShareAccess> {
         self.folders.get(&folder).max(self.folders.get(&Share::ALL)).copied()
     }
 
@@ -106,11 +120,11 @@ impl Opened {
     }
 
     /// Returns whether the folder is shared individually rather than through [`Share::ALL`].
-    pub fn names(&self, folder: u64) -> bool {
+    pub fn has_explicit_share(&self, folder: u64) -> bool {
         self.folders.contains_key(&folder)
     }
 
-    pub(crate) fn grant(&mut self, folder: u64, access: Access) {
+    pub(crate) fn grant(&mut self, folder: u64, access: ShareAccess) {
         let known = self.folders.entry(folder).or_insert(access);
         *known = access.max(*known);
     }
@@ -118,12 +132,12 @@ impl Opened {
 
 impl Directory {
     fn shares(&self, prefix: &[u8]) -> Vec<Share> {
-        let all = self.documents(Space::Share, prefix);
-        all.iter().filter_map(|(key, text)| Share::read(key, text)).collect()
+        let all = self.documents(DocumentSpace::Share, prefix);
+        all.iter().filter_map(|(key, text)| Share::from_document(key, text)).collect()
     }
 
-    pub fn share(&self, owner: AccountId, folder: u64) -> Vec<Share> {
-        self.shares(&prefix(owner, folder))
+    pub fn folder_shares(&self, owner: AccountId, folder: u64) -> Vec<Share> {
+        self.shares(&key_prefix(owner, folder))
     }
 
     /// Returns all shares that `owner` has granted.
@@ -132,24 +146,26 @@ impl Directory {
     }
 
     /// Returns the other mailboxes to which `user` has any access, sorted by id.
-    pub fn shared_with(&self, user: AccountId) -> Vec<Opened> {
-        self.read(|index| index.opened(user, None))
+    pub fn shared_with(&self, user: AccountId) -> Vec<MailboxAccess> {
+        self.read(|index| index.accessible_mailboxes(user, None))
     }
 
     /// Returns the access that `user` has to the mailbox of `owner`.
-    pub fn opened(&self, user: AccountId, owner: AccountId) -> Option<Opened> {
-        self.read(|index| index.opened(user, Some(owner))).pop()
+    pub fn mailbox_access(&self, user: AccountId, owner: AccountId) -> Option<MailboxAccess> {
+        self.read(|index| index.accessible_mailboxes(user, Some(owner))).pop()
     }
 
     /// Returns the changes that give a new folder the shares of its parent (RFC 4314 §4). A
     /// top-level public folder is readable by its domain.
-    pub fn first_shares(&self, owner: &Account, parent: Option<u64>, folder: u64) -> Vec<Change> {
-        let set = |who, access| Share::set(owner.id, folder, who, Some(access));
+    pub fn initial_shares(&self, owner: &Account, parent: Option<u64>, folder: u64) -> Vec<Change> {
+        let set = |grantee, access| Share::set(owner.id, folder, grantee, Some(access));
         match parent {
-            Some(parent) => {
-                self.share(owner.id, parent).iter().map(|one| set(one.who, one.access)).collect()
-            }
-            None if owner.is_public() => vec![set(Share::domain(owner.domain), Access::Read)],
+            Some(parent) => self
+                .folder_shares(owner.id, parent)
+                .iter()
+                .map(|one| set(one.grantee, one.access))
+                .collect(),
+            None if owner.is_public() => vec![set(Share::domain(owner.domain), ShareAccess::Read)],
             None => Vec::new(),
         }
     }
@@ -157,8 +173,8 @@ impl Directory {
     /// Returns the changes that remove the shares and the publication of a folder that is being
     /// deleted.
     pub fn unshare(&self, owner: AccountId, folder: u64) -> Vec<Change> {
-        let shares = self.share(owner, folder).into_iter();
-        let shares = shares.map(|share| Share::set(owner, folder, share.who, None));
+        let shares = self.folder_shares(owner, folder).into_iter();
+        let shares = shares.map(|share| Share::set(owner, folder, share.grantee, None));
         let published =
             self.publication(owner, folder).map(|_| crate::Publication::set(owner, folder, None));
         shares.chain(published).collect()

@@ -44,8 +44,8 @@ impl fmt::Display for Sid {
 mod tests {
     use super::*;
     use crate::{
-        Change, FromSource,
-        testing::{Lab, id, user},
+        Change, SourceAttributes,
+        testing::{TestDirectory, id, user},
     };
 
     const ADMINISTRATORS: &[u8] = b"\x01\x02\0\0\0\0\0\x05\x20\0\0\0\x20\x02\0\0";
@@ -65,17 +65,20 @@ mod tests {
 
     #[test]
     fn the_index_follows_the_sid_of_an_account() {
-        let mut lab = Lab::new();
-        lab.ok(Change::SetLevel(8));
-        lab.put(user(10, "anna", &[]));
+        let mut fixture = TestDirectory::new();
+        fixture.ok(Change::SetLevel(8));
+        fixture.put(user(10, "anna", &[]));
         let [old, new] = ["S-1-5-21-1-1104", "S-1-5-21-2-1104"].map(|text| Sid(text.into()));
-        let set = |sid: &Sid| FromSource { sid: Some(sid.clone()), ..FromSource::default() };
-        let found = |lab: &Lab, sid| lab.live.index.read().with_sid(sid).to_vec();
-        lab.ok(set(&old).set(id(10)));
-        assert_eq!(found(&lab, &old), [id(10)]);
-        lab.ok(set(&new).set(id(10)));
-        assert_eq!((found(&lab, &old), found(&lab, &new)), (vec![], vec![id(10)]));
-        lab.ok(Change::RemoveAccount(id(10)));
-        assert!(found(&lab, &new).is_empty());
+        let set =
+            |sid: &Sid| SourceAttributes { sid: Some(sid.clone()), ..SourceAttributes::default() };
+        let found = |fixture: &TestDirectory, sid| {
+            fixture.shared.index.read().accounts_by_sid(sid).to_vec()
+        };
+        fixture.ok(set(&old).set(id(10)));
+        assert_eq!(found(&fixture, &old), [id(10)]);
+        fixture.ok(set(&new).set(id(10)));
+        assert_eq!((found(&fixture, &old), found(&fixture, &new)), (vec![], vec![id(10)]));
+        fixture.ok(Change::RemoveAccount(id(10)));
+        assert!(found(&fixture, &new).is_empty());
     }
 }

@@ -5,12 +5,12 @@ use std::{pin::pin, time::Duration};
 use bytes::Bytes;
 use posthouse_cluster::{Group, NodeId, ProposeError, env::Clock, network::Network};
 
-use crate::{ChangeError, ChangeRefusal};
+use crate::{ChangeError, ChangeRefusedError};
 
 /// How long a change waits for a quorum. An election takes less time than this.
-const PATIENCE: Duration = Duration::from_secs(3);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval between quorum checks.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Submits a command from any node. The command's id makes retries idempotent.
 ///
@@ -23,15 +23,15 @@ pub(crate) async fn submit(
     network: &dyn Network,
     command: Bytes,
 ) -> Result<Bytes, ChangeError> {
-    if !regained(group, clock).await {
-        return Err(ChangeError::NoMajority(missing(group, network)));
+    if !wait_for_quorum(group, clock).await {
+        return Err(ChangeError::NoQuorum(describe_unreachable_voters(group, network)));
     }
     tokio::select! {
         biased;
-        answer = pin!(group.submit(command)) => answer.map_err(|error| match error {
+        response = pin!(group.submit(command)) => response.map_err(|error| match error {
             ProposeError::TooLarge(size) => {
                 let text = format!("the change of {size} bytes is too large");
-                ChangeRefusal::Invalid(text).into()
+                ChangeRefusedError::Invalid(text).into()
             }
             ProposeError::Storage(text) => ChangeError::Storage(text),
             ProposeError::DiskFull => ChangeError::DiskFull,
@@ -39,32 +39,32 @@ pub(crate) async fn submit(
                 ChangeError::Unavailable(error.to_string())
             }
         }),
-        () = lost(group, clock) => Err(ChangeError::Unavailable(format!(
+        () = wait_for_quorum_loss(group, clock) => Err(ChangeError::Unavailable(format!(
             "this node has lost the majority of the cluster meanwhile{}; look later whether it was done",
-            missing(group, network)
+            describe_unreachable_voters(group, network)
         ))),
     }
 }
 
 /// Returns whether a quorum exists or appears within [`QUORUM_TIMEOUT`].
-async fn regained(group: &Group, clock: &dyn Clock) -> bool {
-    let end = clock.monotonic() + PATIENCE;
+async fn wait_for_quorum(group: &Group, clock: &dyn Clock) -> bool {
+    let deadline = clock.monotonic() + QUORUM_TIMEOUT;
     loop {
         if group.status().quorum {
             return true;
         }
-        if clock.monotonic() >= end {
+        if clock.monotonic() >= deadline {
             return false;
         }
-        clock.sleep(LOOK).await;
+        clock.sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns once the quorum has been missing for [`QUORUM_TIMEOUT`].
-async fn lost(group: &Group, clock: &dyn Clock) {
+async fn wait_for_quorum_loss(group: &Group, clock: &dyn Clock) {
     loop {
-        clock.sleep(PATIENCE).await;
-        if !regained(group, clock).await {
+        clock.sleep(QUORUM_TIMEOUT).await;
+        if !wait_for_quorum(group, clock).await {
             return;
         }
     }
@@ -72,15 +72,15 @@ async fn lost(group: &Group, clock: &dyn Clock) {
 
 /// Describes the unreachable voters for [`ChangeError::NoQuorum`]. Returns an empty string if none
 /// is known.
-pub(crate) fn missing(group: &Group, network: &dyn Network) -> String {
+pub(crate) fn describe_unreachable_voters(group: &Group, network: &dyn Network) -> String {
     let members = group.members();
-    let silent: Vec<NodeId> = network
+    let unreachable: Vec<NodeId> = network
         .peers()
         .into_iter()
         .filter(|peer| !peer.reachable && members.voters.contains(&peer.node))
         .map(|peer| peer.node)
         .collect();
-    match silent.as_slice() {
+    match unreachable.as_slice() {
         [] => String::new(),
         [one] => format!(" ({one} does not answer)"),
         many => {

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use posthouse_cluster::{Applied, Command, StateMachine, Timestamp};
+use posthouse_cluster::{AppliedPosition, Command, StateMachine, Timestamp};
 use tempfile::TempDir;
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, Actor, AliasInfo, Change, ChangeOutcome, ChangeRefusal, Domain, DomainId,
-    GroupInfo, Kind, Origin, Proposal, Rights, SourceId, SourceKind, SourceSpec, SourceTls, State,
-    Target, User,
-    live::Live,
-    machine::{DirectoryMachine, decode_answer},
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
+    ChangeOutcome, ChangeRefusedError, DeliveryTarget, Domain, DomainId, GroupInfo, Proposal,
+    Rights, SourceId, SourceKind, SourceSpec, SourceTls, User,
+    machine::{DirectoryMachine, decode_response},
+    shared_index::SharedIndex,
 };
 
 pub(crate) const DOMAIN: DomainId = DomainId(Uuid::from_u128(1));
@@ -27,30 +27,30 @@ pub(crate) fn id(number: u128) -> AccountId {
 pub(crate) const NOW: Timestamp = Timestamp(1_000_000_000);
 
 /// A state machine in its own temporary folder.
-pub(crate) struct Lab {
+pub(crate) struct TestDirectory {
     pub(crate) folder: TempDir,
-    pub(crate) live: Arc<Live>,
+    pub(crate) shared: Arc<SharedIndex>,
     pub(crate) machine: DirectoryMachine,
     pub(crate) index: u64,
     pub(crate) log: Vec<Bytes>,
 }
 
-impl Lab {
+impl TestDirectory {
     /// Creates an empty directory.
     pub(crate) fn empty() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let live = Arc::new(Live::new());
-        let machine = DirectoryMachine::open(folder.path(), live.clone()).unwrap();
-        Self { folder, live, machine, index: 0, log: Vec::new() }
+        let shared = Arc::new(SharedIndex::new());
+        let machine = DirectoryMachine::open(folder.path(), shared.clone()).unwrap();
+        Self { folder, shared, machine, index: 0, log: Vec::new() }
     }
 
     /// Creates a directory with the primary domain `example.test`, its alias `example.org`, and the
     /// domain `other.test`.
     pub(crate) fn new() -> Self {
-        let mut lab = Self::empty();
-        lab.ok(Change::PutDomain(domain(DOMAIN, "example.test", &["example.org"])));
-        lab.ok(Change::PutDomain(domain(OTHER, "other.test", &[])));
-        lab
+        let mut fixture = Self::empty();
+        fixture.ok(Change::PutDomain(domain(DOMAIN, "example.test", &["example.org"])));
+        fixture.ok(Change::PutDomain(domain(OTHER, "other.test", &[])));
+        fixture
     }
 
     pub(crate) fn command(&self, id: u128, at: u64, change: Change) -> Bytes {
@@ -59,16 +59,16 @@ impl Lab {
         postcard::to_allocvec(&proposal).unwrap().into()
     }
 
-    pub(crate) fn apply(&mut self, data: Bytes) -> Result<ChangeOutcome, ChangeRefusal> {
+    pub(crate) fn apply(&mut self, data: Bytes) -> Result<ChangeOutcome, ChangeRefusedError> {
         self.index += 1;
         self.log.push(data.clone());
-        let applied = Applied { index: self.index, opaque: vec![7] };
+        let applied = AppliedPosition { index: self.index, opaque: vec![7] };
         let command = Command { index: self.index, data };
-        let answers = self.machine.apply(&[command], &applied).unwrap();
-        decode_answer(&answers[0]).unwrap()
+        let responses = self.machine.apply(&[command], &applied).unwrap();
+        decode_response(&responses[0]).unwrap()
     }
 
-    pub(crate) fn run(&mut self, change: Change) -> Result<ChangeOutcome, ChangeRefusal> {
+    pub(crate) fn run(&mut self, change: Change) -> Result<ChangeOutcome, ChangeRefusedError> {
         let number = u128::from(self.index) + 1;
         let command = self.command(number, 1_000 * (self.index + 1), change);
         self.apply(command)
@@ -85,19 +85,19 @@ impl Lab {
     }
 
     pub(crate) fn account(&self, id: AccountId) -> Account {
-        self.live.index.read().entry(id).unwrap().account().unwrap()
+        self.shared.index.read().entry(id).unwrap().account().unwrap()
     }
 
     /// Returns the sorted mailbox names and remote addresses to which `address` resolves.
     pub(crate) fn targets(&self, address: &str) -> Vec<String> {
-        let index = self.live.index.read();
+        let index = self.shared.index.read();
         let mut names: Vec<String> = index
             .resolve(address, NOW)
             .targets
             .into_iter()
             .map(|target| match target {
-                Target::Mailbox(id) => index.view(id).unwrap().name.to_owned(),
-                Target::Remote(address) => address,
+                DeliveryTarget::Mailbox(id) => index.view(id).unwrap().name.to_owned(),
+                DeliveryTarget::Remote(address) => address,
             })
             .collect();
         names.sort();
@@ -115,15 +115,15 @@ pub(crate) fn domain(id: DomainId, name: &str, aliases: &[&str]) -> Domain {
     }
 }
 
-pub(crate) fn account(number: u128, name: &str, kind: Kind) -> Account {
+pub(crate) fn account(number: u128, name: &str, kind: AccountKind) -> Account {
     Account {
         id: id(number),
         domain: DOMAIN,
         name: name.into(),
         display_name: String::new(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
         kind,
@@ -133,32 +133,32 @@ pub(crate) fn account(number: u128, name: &str, kind: Kind) -> Account {
 }
 
 pub(crate) fn user(number: u128, name: &str, addresses: &[&str]) -> Account {
-    let mut account = account(number, name, Kind::User(User::default()));
+    let mut account = account(number, name, AccountKind::User(User::default()));
     account.addresses = addresses.iter().map(|a| (*a).into()).collect();
     account
 }
 
 pub(crate) fn admin(number: u128, name: &str) -> Account {
-    account(number, name, Kind::User(User { rights: Rights::Full, ..User::default() }))
+    account(number, name, AccountKind::User(User { rights: Rights::Full, ..User::default() }))
 }
 
 pub(crate) fn group(number: u128, name: &str, addresses: &[&str], members: &[u128]) -> Account {
     let members = members.iter().map(|m| id(*m)).collect();
     let mut account =
-        account(number, name, Kind::Group(GroupInfo { members, rights: Rights::None }));
+        account(number, name, AccountKind::Group(GroupInfo { members, rights: Rights::None }));
     account.addresses = addresses.iter().map(|a| (*a).into()).collect();
     account
 }
 
 pub(crate) fn alias(number: u128, name: &str, targets: &[&str]) -> Account {
     let targets = targets.iter().map(|t| (*t).into()).collect();
-    account(number, name, Kind::Alias(AliasInfo { targets }))
+    account(number, name, AccountKind::Alias(AliasInfo { targets }))
 }
 
 /// Marks an account as mapped from the test source.
 pub(crate) fn mapped(mut account: Account, key: u8) -> Account {
     let dn = format!("cn={}", account.name);
-    account.origin = Origin::Mapped { source: SOURCE, key: vec![key], dn };
+    account.origin = AccountOrigin::Mapped { source: SOURCE, key: vec![key], dn };
     account
 }
 

@@ -14,9 +14,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use posthouse_auth::{PemPair, Presented, ServerTls, key_kind};
+use posthouse_auth::{CertificateInfo, PemPair, ServerTls, key_type};
 use posthouse_datadir::{
-    tls::{CA, CA_KEY, CUSTOM, OWN, OWN_RSA, SHARED, SHARED_SECOND},
+    tls::{CA, CA_KEY, CUSTOM, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
 use rcgen::{
@@ -26,34 +26,40 @@ use rcgen::{
 use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
 
-const CA_YEARS: i64 = 10;
+const CA_VALIDITY_YEARS: i64 = 10;
 /// Clients reject server certificates with a longer validity period.
-const LEAF_DAYS: i64 = 397;
+const LEAF_VALIDITY_DAYS: i64 = 397;
 /// A certificate is renewed when fewer days remain, which is before any expiry warning is sent.
-const RENEW_DAYS: i64 = 40;
+const RENEW_BEFORE_DAYS: i64 = 40;
 
 /// Loads or issues the certificates of a node that clients reach as `host`. The host name is empty
 /// before set-up.
 pub(crate) fn prepare(folder: &Path, host: &str) -> Result<ServerTls> {
-    let (first, others) = current(folder, host, &[])?;
-    let others: Vec<PemPair<'_>> = others.iter().map(Pair::as_pem).collect();
-    ServerTls::with(first.as_pem(), &others).context("the node's certificate cannot be used")
+    let (first, others) = load_or_issue(folder, host, &[])?;
+    let others: Vec<PemPair<'_>> = others.iter().map(CertifiedKeyPem::as_pem).collect();
+    ServerTls::with_certificates(first.as_pem(), &others)
+        .context("the node's certificate cannot be used")
 }
 
 /// Reloads the certificate files. If they are unusable, the current certificates remain in use.
 /// `extra_names` are additional names for certificates issued by the built-in CA.
-pub(crate) fn reload(folder: &Path, host: &str, more: &[String], tls: &ServerTls) -> Result<()> {
-    let (first, others) = current(folder, host, more)?;
-    let others: Vec<PemPair<'_>> = others.iter().map(Pair::as_pem).collect();
+pub(crate) fn reload(
+    folder: &Path,
+    host: &str,
+    extra_names: &[String],
+    tls: &ServerTls,
+) -> Result<()> {
+    let (first, others) = load_or_issue(folder, host, extra_names)?;
+    let others: Vec<PemPair<'_>> = others.iter().map(CertifiedKeyPem::as_pem).collect();
     tls.replace_with(first.as_pem(), &others)
         .context("the new certificate cannot be used; the present one stays")
 }
 
 /// Generates the RSA key for certificates of the built-in CA, which can take several seconds.
 /// Returns false if the key already exists.
-pub(crate) fn make_rsa(folder: &Path) -> Result<bool> {
-    let path = folder.join(OWN_RSA.1);
-    if fs::read(&path).is_ok_and(|key| key_kind(&key).ok() == Some("RSA")) {
+pub(crate) fn ensure_rsa_key(folder: &Path) -> Result<bool> {
+    let path = folder.join(NODE_CERT_RSA.1);
+    if fs::read(&path).is_ok_and(|key| key_type(&key).ok() == Some("RSA")) {
         return Ok(false);
     }
     // ring cannot generate RSA keys.
@@ -61,32 +67,32 @@ pub(crate) fn make_rsa(folder: &Path) -> Result<bool> {
         .args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
         .stdin(Stdio::null())
         .output();
-    let made =
+    let output =
         openssl.context("openssl is missing: old clients that know only RSA cannot connect")?;
-    let key = Zeroizing::new(made.stdout);
-    let kind = key_kind(&key).ok().filter(|_| made.status.success());
+    let key = Zeroizing::new(output.stdout);
+    let kind = key_type(&key).ok().filter(|_| output.status.success());
     ensure!(
         kind == Some("RSA"),
         "openssl makes no RSA key: {}",
-        String::from_utf8_lossy(&made.stderr).trim()
+        String::from_utf8_lossy(&output.stderr).trim()
     );
     write_file(&path, &key, true)?;
     Ok(true)
 }
 
 /// Returns the latest modification time of the custom certificate files, for change detection.
-pub(crate) fn custom_changed(folder: &Path) -> Option<SystemTime> {
+pub(crate) fn custom_files_modified(folder: &Path) -> Option<SystemTime> {
     let at = |name: &str| fs::metadata(folder.join(name)).and_then(|m| m.modified()).ok();
     at(CUSTOM.0).max(at(CUSTOM.1))
 }
 
 /// A certificate chain and its private key, in PEM format.
-struct Pair {
+struct CertifiedKeyPem {
     chain: Vec<u8>,
     key: Vec<u8>,
 }
 
-impl Pair {
+impl CertifiedKeyPem {
     fn read(folder: &Path, (chain, key): (&str, &str)) -> Result<Self> {
         Ok(Self { chain: fs::read(folder.join(chain))?, key: fs::read(folder.join(key))? })
     }
@@ -98,28 +104,39 @@ impl Pair {
 
 /// Returns the primary certificate and the alternatives: the configured certificates, plus one from
 /// the built-in CA for each missing key type. Only an unusable primary certificate is an error.
-fn current(folder: &Path, host: &str, more: &[String]) -> Result<(Pair, Vec<Pair>)> {
-    let there = |(cert, key): (&str, &str)| folder.join(cert).exists() && folder.join(key).exists();
-    let given: &[(&str, &str)] = match () {
-        () if there(CUSTOM) => &[CUSTOM],
-        () if there(SHARED) && there(SHARED_SECOND) => &[SHARED, SHARED_SECOND],
-        () if there(SHARED) => &[SHARED],
+fn load_or_issue(
+    folder: &Path,
+    host: &str,
+    extra_names: &[String],
+) -> Result<(CertifiedKeyPem, Vec<CertifiedKeyPem>)> {
+    let exists =
+        |(cert, key): (&str, &str)| folder.join(cert).exists() && folder.join(key).exists();
+    let configured: &[(&str, &str)] = match () {
+        () if exists(CUSTOM) => &[CUSTOM],
+        () if exists(SHARED) && exists(SHARED_SECOND) => &[SHARED, SHARED_SECOND],
+        () if exists(SHARED) => &[SHARED],
         () => &[],
     };
-    let mut pairs: Vec<Pair> = Vec::new();
-    for files in given {
-        add(&mut pairs, *files, Pair::read(folder, *files))?;
+    let mut pairs: Vec<CertifiedKeyPem> = Vec::new();
+    for files in configured {
+        add_if_usable(&mut pairs, *files, CertifiedKeyPem::read(folder, *files))?;
     }
-    let kinds: Vec<_> = pairs.iter().filter_map(|pair| key_kind(&pair.key).ok()).collect();
-    for (files, kind) in [(OWN, "ECDSA"), (OWN_RSA, "RSA")] {
-        if kinds.contains(&kind) || (files == OWN_RSA && !folder.join(OWN_RSA.1).exists()) {
+    let kinds: Vec<_> = pairs.iter().filter_map(|pair| key_type(&pair.key).ok()).collect();
+    for (files, kind) in [(NODE_CERT, "ECDSA"), (NODE_CERT_RSA, "RSA")] {
+        if kinds.contains(&kind)
+            || (files == NODE_CERT_RSA && !folder.join(NODE_CERT_RSA.1).exists())
+        {
             continue;
         }
-        let made = match usable(&folder.join(files.0), host, more) {
+        let issued = match is_up_to_date(&folder.join(files.0), host, extra_names) {
             true => Ok(()),
-            false => issue(folder, files, host, more),
+            false => issue(folder, files, host, extra_names),
         };
-        add(&mut pairs, files, made.and_then(|()| Pair::read(folder, files)))?;
+        add_if_usable(
+            &mut pairs,
+            files,
+            issued.and_then(|()| CertifiedKeyPem::read(folder, files)),
+        )?;
     }
     let first = pairs.remove(0);
     Ok((first, pairs))
@@ -127,12 +144,16 @@ fn current(folder: &Path, host: &str, more: &[String]) -> Result<(Pair, Vec<Pair
 
 /// Adds a certificate if it is usable. An unusable certificate is an error only if `pairs` is still
 /// empty.
-fn add(pairs: &mut Vec<Pair>, (name, _): (&str, &str), found: Result<Pair>) -> Result<()> {
-    let found = found.and_then(|pair| {
+fn add_if_usable(
+    pairs: &mut Vec<CertifiedKeyPem>,
+    (name, _): (&str, &str),
+    loaded: Result<CertifiedKeyPem>,
+) -> Result<()> {
+    let loaded = loaded.and_then(|pair| {
         ServerTls::new(&pair.chain, &pair.key)?;
         Ok(pair)
     });
-    match found.with_context(|| format!("{name} cannot be used")) {
+    match loaded.with_context(|| format!("{name} cannot be used")) {
         Ok(pair) => pairs.push(pair),
         Err(error) if pairs.is_empty() => return Err(error),
         Err(error) => {
@@ -143,18 +164,20 @@ fn add(pairs: &mut Vec<Pair>, (name, _): (&str, &str), found: Result<Pair>) -> R
 }
 
 /// Returns whether the certificate at `path` exists, covers all names and is not due for renewal.
-fn usable(path: &Path, host: &str, more: &[String]) -> bool {
-    let Ok(found) = fs::read(path).map(|pem| Presented::read(&pem)) else { return false };
+fn is_up_to_date(path: &Path, host: &str, extra_names: &[String]) -> bool {
+    let Ok(found) = fs::read(path).map(|pem| CertificateInfo::from_pem(&pem)) else { return false };
     let Ok(found) = found else { return false };
     let now = OffsetDateTime::now_utc().unix_timestamp();
-    let lasts = found.valid.1 - now > RENEW_DAYS * 86_400;
-    lasts && (host.is_empty() || found.is_for(host)) && more.iter().all(|name| found.is_for(name))
+    let is_valid_long_enough = found.validity.1 - now > RENEW_BEFORE_DAYS * 86_400;
+    is_valid_long_enough
+        && (host.is_empty() || found.matches_host(host))
+        && extra_names.iter().all(|name| found.matches_host(name))
 }
 
-fn issue(folder: &Path, files: (&str, &str), host: &str, more: &[String]) -> Result<()> {
-    let issuer = authority(folder)?;
+fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String]) -> Result<()> {
+    let issuer = load_or_create_ca(folder)?;
     let own = Some(host.to_owned()).filter(|host| !host.is_empty());
-    let mut names: Vec<String> = own.into_iter().chain(more.iter().cloned()).collect();
+    let mut names: Vec<String> = own.into_iter().chain(extra_names.iter().cloned()).collect();
     names.push("localhost".to_owned());
     names.dedup();
     let mut params = CertificateParams::new(names)?;
@@ -166,20 +189,20 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, more: &[String]) -> Res
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let now = OffsetDateTime::now_utc();
     params.not_before = now - Duration::days(1);
-    params.not_after = now + Duration::days(LEAF_DAYS);
+    params.not_after = now + Duration::days(LEAF_VALIDITY_DAYS);
     let key = match files {
         // The RSA key is reused because generating one is slow.
-        OWN_RSA => KeyPair::from_pem(&fs::read_to_string(folder.join(OWN_RSA.1))?)?,
+        NODE_CERT_RSA => KeyPair::from_pem(&fs::read_to_string(folder.join(NODE_CERT_RSA.1))?)?,
         _ => KeyPair::generate()?,
     };
     let certificate = params.signed_by(&key, &issuer)?;
-    if files != OWN_RSA {
+    if files != NODE_CERT_RSA {
         write_file(&folder.join(files.1), key.serialize_pem().as_bytes(), true)?;
     }
     write_file(&folder.join(files.0), certificate.pem().as_bytes(), false)
 }
 
-fn authority(folder: &Path) -> Result<Issuer<'static, KeyPair>> {
+fn load_or_create_ca(folder: &Path) -> Result<Issuer<'static, KeyPair>> {
     let (cert, key) = (folder.join(CA), folder.join(CA_KEY));
     if !(cert.exists() && key.exists()) {
         let fresh = KeyPair::generate()?;
@@ -189,10 +212,10 @@ fn authority(folder: &Path) -> Result<Issuer<'static, KeyPair>> {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let now = OffsetDateTime::now_utc();
         params.not_before = now - Duration::days(1);
-        params.not_after = now + Duration::days(CA_YEARS * 365);
-        let made = params.self_signed(&fresh)?;
+        params.not_after = now + Duration::days(CA_VALIDITY_YEARS * 365);
+        let created = params.self_signed(&fresh)?;
         write_file(&key, fresh.serialize_pem().as_bytes(), true)?;
-        write_file(&cert, made.pem().as_bytes(), false)?;
+        write_file(&cert, created.pem().as_bytes(), false)?;
     }
     let key = KeyPair::from_pem(&fs::read_to_string(key)?).context("the CA's key is damaged")?;
     Issuer::from_ca_cert_pem(&fs::read_to_string(cert)?, key).context("the CA is damaged")
@@ -203,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_kept_until_the_host_changes() {
+    fn certificate_is_reused_until_host_name_changes() {
         let folder = tempfile::tempdir().unwrap();
         let first = prepare(folder.path(), "mail.example.test").unwrap().end_point();
         assert_eq!(prepare(folder.path(), "mail.example.test").unwrap().end_point(), first);
@@ -211,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn custom_files_are_used_and_broken_ones_leave_the_present_certificate() {
+    fn reload_uses_custom_files_and_ignores_invalid_ones() {
         let folder = tempfile::tempdir().unwrap();
         let tls = prepare(folder.path(), "mail.example.test").unwrap();
         let first = tls.end_point();
@@ -221,88 +244,90 @@ mod tests {
         assert!(reload(folder.path(), "mail.example.test", &[], &tls).is_err());
         assert_eq!(tls.end_point(), first);
         let key = KeyPair::generate().unwrap();
-        let made = CertificateParams::new(vec!["mail.example.test".into()]).unwrap();
-        let made = made.self_signed(&key).unwrap();
-        fs::write(folder.path().join(CUSTOM.0), made.pem()).unwrap();
+        let created = CertificateParams::new(vec!["mail.example.test".into()]).unwrap();
+        let created = created.self_signed(&key).unwrap();
+        fs::write(folder.path().join(CUSTOM.0), created.pem()).unwrap();
         fs::write(folder.path().join(CUSTOM.1), key.serialize_pem()).unwrap();
         reload(folder.path(), "mail.example.test", &[], &tls).unwrap();
         assert_ne!(tls.end_point(), first);
     }
 
     #[test]
-    fn further_names_are_put_into_the_certificate_once() {
+    fn extra_names_reissue_certificate_only_once() {
         let folder = tempfile::tempdir().unwrap();
         let tls = prepare(folder.path(), "n1.example.test").unwrap();
-        let more = ["mail.example.test".to_owned()];
-        reload(folder.path(), "n1.example.test", &more, &tls).unwrap();
+        let extra_names = ["mail.example.test".to_owned()];
+        reload(folder.path(), "n1.example.test", &extra_names, &tls).unwrap();
         let first = tls.end_point();
-        let made =
-            Presented::read(&fs::read(posthouse_datadir::tls::in_use(folder.path()).0).unwrap())
-                .unwrap();
-        assert_eq!(made.names, ["n1.example.test", "mail.example.test", "localhost"]);
-        reload(folder.path(), "n1.example.test", &more, &tls).unwrap();
+        let created = CertificateInfo::from_pem(
+            &fs::read(posthouse_datadir::tls::active_certificate(folder.path()).0).unwrap(),
+        )
+        .unwrap();
+        assert_eq!(created.names, ["n1.example.test", "mail.example.test", "localhost"]);
+        reload(folder.path(), "n1.example.test", &extra_names, &tls).unwrap();
         assert_eq!(tls.end_point(), first);
         assert_eq!(prepare(folder.path(), "n1.example.test").unwrap().end_point(), first);
     }
 
     #[test]
-    fn there_is_a_certificate_of_each_kind_whatever_is_given() {
+    fn rsa_and_ecdsa_certificates_are_always_available() {
         let folder = tempfile::tempdir().unwrap();
         let host = "mail.example.test";
         let tls = prepare(folder.path(), host).unwrap();
-        assert_eq!(tls.kinds(), ["ECDSA"]);
-        assert!(make_rsa(folder.path()).unwrap());
-        assert!(!make_rsa(folder.path()).unwrap());
+        assert_eq!(tls.key_types(), ["ECDSA"]);
+        assert!(ensure_rsa_key(folder.path()).unwrap());
+        assert!(!ensure_rsa_key(folder.path()).unwrap());
         reload(folder.path(), host, &[], &tls).unwrap();
-        assert_eq!(tls.kinds(), ["ECDSA", "RSA"]);
+        assert_eq!(tls.key_types(), ["ECDSA", "RSA"]);
         let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
-        let own = read(OWN_RSA.0);
-        assert!(Presented::read(&own).unwrap().is_for(host));
+        let own = read(NODE_CERT_RSA.0);
+        assert!(CertificateInfo::from_pem(&own).unwrap().matches_host(host));
         // A new host name yields a new certificate for the same key.
         reload(folder.path(), "mx.example.test", &[], &tls).unwrap();
-        assert_ne!(read(OWN_RSA.0), own);
+        assert_ne!(read(NODE_CERT_RSA.0), own);
 
-        let give = |files: (&str, &str), key: &KeyPair| {
-            let made = CertificateParams::new(vec![host.into()]).unwrap().self_signed(key).unwrap();
+        let install = |files: (&str, &str), key: &KeyPair| {
+            let created =
+                CertificateParams::new(vec![host.into()]).unwrap().self_signed(key).unwrap();
             fs::write(folder.path().join(files.1), key.serialize_pem()).unwrap();
-            fs::write(folder.path().join(files.0), made.pem()).unwrap();
+            fs::write(folder.path().join(files.0), created.pem()).unwrap();
         };
-        let rsa = KeyPair::from_pem(std::str::from_utf8(&read(OWN_RSA.1)).unwrap()).unwrap();
+        let rsa = KeyPair::from_pem(std::str::from_utf8(&read(NODE_CERT_RSA.1)).unwrap()).unwrap();
         let ecdsa = KeyPair::generate().unwrap();
         for (first, second, kinds) in [
             (&rsa, None, ["RSA", "ECDSA"]),
             (&ecdsa, None, ["ECDSA", "RSA"]),
             (&rsa, Some(&ecdsa), ["RSA", "ECDSA"]),
         ] {
-            give(SHARED, first);
+            install(SHARED, first);
             if let Some(second) = second {
-                give(SHARED_SECOND, second);
+                install(SHARED_SECOND, second);
             }
             reload(folder.path(), host, &[], &tls).unwrap();
-            assert_eq!(tls.kinds(), kinds);
+            assert_eq!(tls.key_types(), kinds);
         }
     }
 
     #[test]
-    fn a_second_certificate_that_cannot_be_had_keeps_no_node_from_serving() {
+    fn unusable_secondary_certificate_does_not_prevent_startup() {
         let folder = tempfile::tempdir().unwrap();
         let (folder, host) = (folder.path(), "mail.example.test");
-        fs::write(folder.join(OWN_RSA.1), "damaged").unwrap();
-        assert_eq!(prepare(folder, host).unwrap().kinds(), ["ECDSA"]);
-        assert!(make_rsa(folder).unwrap());
+        fs::write(folder.join(NODE_CERT_RSA.1), "damaged").unwrap();
+        assert_eq!(prepare(folder, host).unwrap().key_types(), ["ECDSA"]);
+        assert!(ensure_rsa_key(folder).unwrap());
         let tls = prepare(folder, host).unwrap();
-        assert_eq!(tls.kinds(), ["ECDSA", "RSA"]);
+        assert_eq!(tls.key_types(), ["ECDSA", "RSA"]);
 
         // A custom certificate is configured and the node cannot write its own, as in a read-only
         // directory.
-        for (from, to) in [(OWN_RSA.0, CUSTOM.0), (OWN_RSA.1, CUSTOM.1)] {
+        for (from, to) in [(NODE_CERT_RSA.0, CUSTOM.0), (NODE_CERT_RSA.1, CUSTOM.1)] {
             fs::rename(folder.join(from), folder.join(to)).unwrap();
         }
-        for name in [OWN.0, OWN.1] {
+        for name in [NODE_CERT.0, NODE_CERT.1] {
             fs::remove_file(folder.join(name)).unwrap();
             fs::create_dir(folder.join(name)).unwrap();
         }
-        assert_eq!(prepare(folder, host).unwrap().kinds(), ["RSA"]);
+        assert_eq!(prepare(folder, host).unwrap().key_types(), ["RSA"]);
     }
 
     #[test]

@@ -17,39 +17,39 @@ macro_rules! say {
 mod accounts;
 mod appearance;
 mod archive;
-mod auth;
+mod authentication;
 mod backup;
-mod bin;
+mod backup_target;
 mod calendars;
 mod certificate;
 mod cluster;
-mod cluster_screen;
+mod cluster_operation;
+mod cluster_status;
 mod contacts;
+mod credentials;
 mod directory;
 mod export;
-mod imports;
-mod keeping;
-mod kept;
 mod leavers;
 mod mail;
 mod manual;
 mod migration;
 mod named;
-mod order;
 mod output;
-mod place;
 pub(crate) mod ports;
 mod recover;
+mod recoverable_items;
 mod relay;
-mod removal;
 mod resources;
+mod retained_mailboxes;
+mod retention;
 mod selfcheck;
 pub(crate) mod setup;
 mod sharing;
-mod sign_on;
 mod stores;
 mod system;
-pub(crate) use system::utc;
+mod user_import;
+mod user_removal;
+pub(crate) use system::format_utc;
 mod updates;
 
 use std::path::{Path, PathBuf};
@@ -57,7 +57,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
-use posthouse_datadir::{Profile, client::Client, notice::SetupNotice};
+use posthouse_datadir::{PortProfile, client::AdminClient, notice::SetupNotice};
 
 use self::updates::UpdateCommand;
 use crate::logging;
@@ -125,16 +125,16 @@ enum Command {
     User(accounts::UserCommand),
     /// Open, transfer or erase the retained mailboxes of removed users.
     #[command(subcommand)]
-    Kept(kept::KeptCommand),
+    Kept(retained_mailboxes::RetainedMailboxCommand),
     /// Manage retention: how long deleted items are recoverable, and when old mail is deleted.
     #[command(subcommand)]
-    Keeping(keeping::KeepingCommand),
+    Keeping(retention::RetentionCommand),
     /// Export a mailbox or a domain as mbox or Maildir, with .ics and .vcf files.
     #[command(subcommand)]
     Export(export::ExportCommand),
     /// Manage templates for new users.
     #[command(subcommand)]
-    Template(imports::TemplateCommand),
+    Template(user_import::TemplateCommand),
     /// Manage groups.
     #[command(subcommand)]
     Group(accounts::GroupCommand),
@@ -149,18 +149,19 @@ enum Command {
     Calendar(calendars::CalendarCommand),
     /// List and recover the deleted items of a mailbox, and see who deleted them.
     #[command(subcommand)]
-    Bin(bin::BinCommand),
+    Bin(recoverable_items::RecoverableItemsCommand),
     /// Share mail folders, calendars and address books with other users.
     #[command(subcommand)]
     Folder(sharing::FolderCommand),
     /// Manage delegates of users and members of shared mailboxes.
     #[command(subcommand)]
-    Deputy(sharing::DeputyCommand),
+    #[command(name = "deputy")]
+    Delegate(sharing::DelegateCommand),
     /// Manage shared mailboxes, such as info@, whose members read and answer the mail.
     #[command(subcommand)]
     SharedMailbox(sharing::SharedMailboxCommand),
     /// Manage the public mail folders, calendars and address books of a domain.
-    PublicFolder(sharing::PublicArguments),
+    PublicFolder(sharing::PublicFolderArguments),
     /// Manage rooms and equipment.
     #[command(subcommand)]
     Resource(resources::ResourceCommand),
@@ -205,13 +206,13 @@ enum Command {
     Migration(migration::MigrationCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
-    Pickup(named::PickupCommand),
+    Pickup(named::EtrnCommand),
     /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
-    Network(named::NamedCommand),
+    Network(named::NamedListCommand),
     /// Manage named time ranges, which restrict tasks to certain hours.
     #[command(subcommand)]
-    Time(named::NamedCommand),
+    Time(named::NamedListCommand),
     /// Manage the relay host (smart host) for outbound mail.
     #[command(subcommand)]
     Relay(relay::RelayCommand),
@@ -256,7 +257,7 @@ pub(crate) struct RunArguments {
     /// Port profile for services that `node.toml` does not configure: well-known ports,
     /// unprivileged ports on 127.0.0.1, or any free ports.
     #[arg(long, value_enum)]
-    pub(crate) listen: Option<Profile>,
+    pub(crate) listen: Option<PortProfile>,
     /// Set up a new node from this answers file (TOML). Defaults to the systemd credential
     /// `answers`, if it exists.
     #[arg(long)]
@@ -267,15 +268,15 @@ pub(crate) struct RunArguments {
     pub(crate) max_level: Option<u32>,
     /// Log format.
     #[arg(long, value_enum, default_value_t)]
-    pub(crate) log_format: logging::Format,
+    pub(crate) log_format: logging::LogFormat,
     /// Log filter, such as `info,mail=debug`.
     #[arg(long, env = "POSTHOUSE_LOG")]
     pub(crate) log_filter: Option<String>,
 }
 
 /// The API client and the output format for commands that talk to a running node.
-pub(crate) struct Session {
-    client: Client,
+pub(crate) struct CliSession {
+    client: AdminClient,
     json: bool,
 }
 
@@ -284,7 +285,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
     let Arguments { data, json, command } = arguments;
     match command {
         Command::Run(run) => {
-            logging::start(run.log_format, run.log_filter.as_deref())?;
+            logging::init(run.log_format, run.log_filter.as_deref())?;
             return crate::run::run(&data, &run).await;
         }
         Command::Setup(setup) => return setup::setup(&data, setup).await,
@@ -293,8 +294,8 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Ports(ports) => return ports::command(&data, &ports),
         Command::Backup(command) => return backup::backup(&data, command, json).await,
         Command::Status => {
-            if let Some(notice) = SetupNotice::of(&data) {
-                return setup::tell_where(&notice, json);
+            if let Some(notice) = SetupNotice::for_data_directory(&data) {
+                return setup::print_setup_urls(&notice, json);
             }
         }
         Command::Update(UpdateCommand::Machine(update)) => {
@@ -310,23 +311,23 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Manual(folder) => return manual::manual(&folder),
         _ => {}
     }
-    let session = Session { client: Client::of(&data)?, json };
+    let session = CliSession { client: AdminClient::new(&data)?, json };
     match command {
         Command::Status => system::status(&session).await,
         Command::Check => selfcheck::check(&session, &data).await,
         Command::Domain(command) => accounts::domain(&session, command).await,
         Command::User(command) => accounts::user(&session, command).await,
-        Command::Kept(command) => kept::kept(&session, command).await,
-        Command::Keeping(command) => keeping::keeping(&session, command).await,
+        Command::Kept(command) => retained_mailboxes::run(&session, command).await,
+        Command::Keeping(command) => retention::run_command(&session, command).await,
         Command::Export(command) => export::export(&session, command).await,
-        Command::Template(command) => imports::template(&session, command).await,
+        Command::Template(command) => user_import::template(&session, command).await,
         Command::Group(command) => accounts::group(&session, command).await,
         Command::Alias(command) => accounts::alias(&session, command).await,
         Command::Contact(command) => contacts::contact(&session, command).await,
         Command::Calendar(command) => calendars::calendar(&session, command).await,
-        Command::Bin(command) => bin::bin(&session, command).await,
+        Command::Bin(command) => recoverable_items::run(&session, command).await,
         Command::Folder(command) => sharing::folder(&session, command).await,
-        Command::Deputy(command) => sharing::deputy(&session, command).await,
+        Command::Delegate(command) => sharing::delegate(&session, command).await,
         Command::SharedMailbox(command) => sharing::shared_mailbox(&session, command).await,
         Command::PublicFolder(command) => sharing::public_folder(&session, command).await,
         Command::Resource(command) => resources::resource(&session, command).await,
@@ -342,7 +343,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Rules(command) => mail::rules(&session, command).await,
         Command::Script(command) => mail::script(&session, command).await,
         Command::Migration(command) => migration::migration(&session, command).await,
-        Command::Pickup(command) => named::pickup(&session, command).await,
+        Command::Pickup(command) => named::etrn(&session, command).await,
         Command::Network(command) => named::network(&session, command).await,
         Command::Time(command) => named::time(&session, command).await,
         Command::Appearance(command) => appearance::appearance(&session, command).await,

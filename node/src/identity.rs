@@ -7,21 +7,21 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result, bail};
 use posthouse_cluster::{
     Environment, NodeId,
-    authority::{Authority, NodeKey, VALIDITY},
+    ca::{CertificateAuthority, NodeKey, VALIDITY},
     link::Peer,
 };
 use posthouse_datadir::write_file;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-const KEY: &str = "node.key";
-const TRUST: &str = "trust.json";
+const KEY_FILE: &str = "node.key";
+const TRUST_FILE: &str = "trust.json";
 /// The file that holds the CA of a new cluster until the CA is stored, encrypted, in the directory.
-const AUTHORITY: &str = "authority.new";
+const PENDING_CA_FILE: &str = "authority.new";
 
 /// The certificates and peers of a node. This contains no secrets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Trust {
+pub(crate) struct TrustStore {
     /// This node's certificate (DER).
     pub(crate) certificate: Vec<u8>,
     /// The trusted CA certificates (DER). There are two during a CA rotation.
@@ -35,14 +35,14 @@ pub(crate) struct Trust {
 
 /// The key and certificates of this node.
 #[derive(Clone, Debug)]
-pub(crate) struct Identity {
+pub(crate) struct NodeIdentity {
     pub(crate) key: NodeKey,
-    pub(crate) trust: Trust,
+    pub(crate) trust: TrustStore,
 }
 
 /// Loads the node key from `folder`, or generates one if there is none.
 pub(crate) fn key(folder: &Path) -> Result<NodeKey> {
-    let path = folder.join(KEY);
+    let path = folder.join(KEY_FILE);
     match fs::read(&path) {
         Ok(bytes) => NodeKey::from_bytes(&Zeroizing::new(bytes))
             .with_context(|| format!("{} cannot be used", path.display())),
@@ -55,35 +55,36 @@ pub(crate) fn key(folder: &Path) -> Result<NodeKey> {
     }
 }
 
-impl Identity {
+impl NodeIdentity {
     /// Loads the identity of node `id`. The first node of a cluster creates its identity and the
     /// cluster CA.
     pub(crate) fn open(folder: &Path, id: u64, host: &str, env: &Environment) -> Result<Self> {
         let key = key(folder)?;
-        if let Some(trust) = Trust::load(folder)? {
+        if let Some(trust) = TrustStore::load(folder)? {
             return Ok(Self { key, trust });
         }
         let now = env.clock.now();
-        let authority = match pending_authority(folder)? {
+        let authority = match load_pending_ca(folder)? {
             Some(authority) => authority,
             None => {
-                let authority = Authority::generate(host, now)?;
-                write_file(&folder.join(AUTHORITY), &authority.to_bytes(), true)?;
+                let authority = CertificateAuthority::generate(host, now)?;
+                write_file(&folder.join(PENDING_CA_FILE), &authority.to_bytes(), true)?;
                 authority
             }
         };
-        let certificate = authority.certify(key.public_key(), NodeId(id), now, VALIDITY)?;
+        let certificate =
+            authority.issue_certificate(key.public_key(), NodeId(id), now, VALIDITY)?;
         let authorities = vec![authority.certificate_der().to_vec()];
-        let trust = Trust { certificate, authorities, ..Trust::default() };
+        let trust = TrustStore { certificate, authorities, ..TrustStore::default() };
         trust.save(folder)?;
         Ok(Self { key, trust })
     }
 }
 
-impl Trust {
+impl TrustStore {
     /// Loads the trust store from `folder`, if it exists.
     pub(crate) fn load(folder: &Path) -> Result<Option<Self>> {
-        let path = folder.join(TRUST);
+        let path = folder.join(TRUST_FILE);
         match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
                 .map(Some)
@@ -98,15 +99,15 @@ impl Trust {
         if self.certificate.is_empty() || self.authorities.is_empty() {
             bail!("a node without a certificate cannot be saved");
         }
-        write_file(&folder.join(TRUST), &serde_json::to_vec(self)?, false)
+        write_file(&folder.join(TRUST_FILE), &serde_json::to_vec(self)?, false)
     }
 }
 
 /// Loads the CA that this node created and has not yet stored in the directory.
-pub(crate) fn pending_authority(folder: &Path) -> Result<Option<Authority>> {
-    let path = folder.join(AUTHORITY);
+pub(crate) fn load_pending_ca(folder: &Path) -> Result<Option<CertificateAuthority>> {
+    let path = folder.join(PENDING_CA_FILE);
     match fs::read(&path) {
-        Ok(bytes) => Authority::from_bytes(&Zeroizing::new(bytes))
+        Ok(bytes) => CertificateAuthority::from_bytes(&Zeroizing::new(bytes))
             .map(Some)
             .with_context(|| format!("{} cannot be used", path.display())),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -115,8 +116,8 @@ pub(crate) fn pending_authority(folder: &Path) -> Result<Option<Authority>> {
 }
 
 /// Deletes the local copy of the CA after it has been stored in the directory.
-pub(crate) fn forget_pending_authority(folder: &Path) -> Result<()> {
-    let path = folder.join(AUTHORITY);
+pub(crate) fn remove_pending_ca(folder: &Path) -> Result<()> {
+    let path = folder.join(PENDING_CA_FILE);
     match fs::remove_file(&path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(error).with_context(|| format!("{} cannot be removed", path.display()))
@@ -126,10 +127,10 @@ pub(crate) fn forget_pending_authority(folder: &Path) -> Result<()> {
 }
 
 /// Discards the state of an incomplete join, so that the node can bootstrap its own cluster.
-pub(crate) fn forget_join(folder: &Path) -> Result<()> {
-    match Trust::load(folder)? {
+pub(crate) fn discard_incomplete_join(folder: &Path) -> Result<()> {
+    match TrustStore::load(folder)? {
         Some(trust) if trust.joined => {
-            let path = folder.join(TRUST);
+            let path = folder.join(TRUST_FILE);
             fs::remove_file(&path).with_context(|| format!("{} cannot be removed", path.display()))
         }
         _ => Ok(()),
@@ -141,31 +142,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_node_makes_an_authority_and_keeps_it_until_told() {
+    fn first_node_creates_ca_and_keeps_it_until_removed() {
         let folder = tempfile::tempdir().unwrap();
         let env = Environment::real();
-        let first = Identity::open(folder.path(), 1, "a.example.test", &env).unwrap();
-        let again = Identity::open(folder.path(), 1, "a.example.test", &env).unwrap();
+        let first = NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap();
+        let again = NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap();
         assert_eq!(first.trust.certificate, again.trust.certificate);
         assert_eq!(first.key.public_key(), again.key.public_key());
-        let authority = pending_authority(folder.path()).unwrap().unwrap();
+        let authority = load_pending_ca(folder.path()).unwrap().unwrap();
         assert_eq!(first.trust.authorities, [authority.certificate_der()]);
-        forget_pending_authority(folder.path()).unwrap();
-        forget_pending_authority(folder.path()).unwrap();
-        assert!(pending_authority(folder.path()).unwrap().is_none());
-        Identity::open(folder.path(), 1, "a.example.test", &env).unwrap();
+        remove_pending_ca(folder.path()).unwrap();
+        remove_pending_ca(folder.path()).unwrap();
+        assert!(load_pending_ca(folder.path()).unwrap().is_none());
+        NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap();
     }
 
     #[test]
-    fn a_damaged_file_is_refused_and_named() {
+    fn corrupt_file_is_rejected_and_named_in_error() {
         let folder = tempfile::tempdir().unwrap();
         let env = Environment::real();
-        Identity::open(folder.path(), 1, "a.example.test", &env).unwrap();
-        fs::write(folder.path().join(TRUST), b"{").unwrap();
-        let error = Identity::open(folder.path(), 1, "a.example.test", &env).unwrap_err();
-        assert!(format!("{error:#}").contains(TRUST), "{error:#}");
-        fs::write(folder.path().join(KEY), b"{").unwrap();
-        let error = Identity::open(folder.path(), 1, "a.example.test", &env).unwrap_err();
-        assert!(format!("{error:#}").contains(KEY), "{error:#}");
+        NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap();
+        fs::write(folder.path().join(TRUST_FILE), b"{").unwrap();
+        let error = NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap_err();
+        assert!(format!("{error:#}").contains(TRUST_FILE), "{error:#}");
+        fs::write(folder.path().join(KEY_FILE), b"{").unwrap();
+        let error = NodeIdentity::open(folder.path(), 1, "a.example.test", &env).unwrap_err();
+        assert!(format!("{error:#}").contains(KEY_FILE), "{error:#}");
     }
 }

@@ -9,16 +9,16 @@ use clap::Args;
 use posthouse_cluster::{
     Environment,
     env::BoxFuture,
-    join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, knock},
+    join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, request_join},
 };
-use posthouse_datadir::{Layout, NodeConfig, Port, Profile};
-use posthouse_provisioning::{JoinOutcome, Joiner};
+use posthouse_datadir::{DataDirectory, NodeConfig, Port, PortProfile};
+use posthouse_provisioning::{ClusterJoiner, JoinOutcome};
 
-use crate::identity::{self, Trust};
+use crate::identity::{self, TrustStore};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The interval at which a node that awaits approval repeats its join request.
-const AGAIN: Duration = Duration::from_secs(2);
+const APPROVAL_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Options for joining a cluster.
 #[derive(Debug, Args)]
@@ -41,7 +41,7 @@ pub(crate) struct JoinArguments {
     addresses: Vec<String>,
     /// Ports that the node will use; see `posthouse run --help`.
     #[arg(long, value_enum)]
-    listen: Option<Profile>,
+    listen: Option<PortProfile>,
     /// Rejoin as an existing member that was offline during a CA rotation. The node gets a new
     /// certificate and keeps all its data.
     #[arg(long, conflicts_with_all = ["host", "site", "addresses", "listen"])]
@@ -50,7 +50,7 @@ pub(crate) struct JoinArguments {
 
 /// The parameters of a join.
 #[derive(Clone, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct JoinOptions {
     /// The invite code.
     pub(crate) code: String,
     pub(crate) host: String,
@@ -62,7 +62,7 @@ pub(crate) struct Wish {
 
 /// The result of a successful join.
 #[derive(Clone, Debug, serde::Serialize)]
-pub(crate) struct Joined {
+pub(crate) struct JoinSummary {
     /// The name of the cluster.
     pub(crate) cluster: String,
     /// The id assigned to this node.
@@ -71,31 +71,31 @@ pub(crate) struct Joined {
 
 /// Runs `posthouse join`.
 pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -> Result<()> {
-    crate::owner::act_as_owner(data)?;
-    let layout = Layout::create(data)?;
+    crate::privileges::switch_to_data_dir_owner(data)?;
+    let layout = DataDirectory::create(data)?;
     let mut config = NodeConfig::load(&layout.data)?;
     if arguments.again {
-        return again(&layout, &config, &arguments.code, json).await;
+        return rejoin(&layout, &config, &arguments.code, json).await;
     }
     config.profile = arguments.listen.unwrap_or(config.profile);
     let host =
-        arguments.host.or_else(machine_name).context("say --host: the machine has no name")?;
+        arguments.host.or_else(system_host_name).context("say --host: the machine has no name")?;
     let (site, addresses) = (arguments.site.unwrap_or_default(), arguments.addresses);
-    let wish = Wish { code: arguments.code, host, site, addresses };
-    let joined = join_patiently(&layout, &config, wish).await?;
-    tell(&joined, &layout, json)
+    let options = JoinOptions { code: arguments.code, host, site, addresses };
+    let joined = join_with_retry(&layout, &config, options).await?;
+    print_summary(&joined, &layout, json)
 }
 
 /// Joins a cluster on behalf of the set-up wizard or the answers file.
 #[derive(Clone)]
-pub(crate) struct FolderJoiner {
+pub(crate) struct DataDirJoiner {
     /// The data directory of the new node.
-    pub(crate) layout: Layout,
+    pub(crate) layout: DataDirectory,
     /// The current contents of `node.toml`.
     pub(crate) config: NodeConfig,
 }
 
-impl Joiner for FolderJoiner {
+impl ClusterJoiner for DataDirJoiner {
     fn join(
         &self,
         code: String,
@@ -105,7 +105,7 @@ impl Joiner for FolderJoiner {
     ) -> BoxFuture<Result<JoinOutcome, String>> {
         let (layout, config) = (self.layout.clone(), self.config.clone());
         Box::pin(async move {
-            let joined = join(&layout, &config, Wish { code, host, site, addresses }).await;
+            let joined = join(&layout, &config, JoinOptions { code, host, site, addresses }).await;
             let joined = joined.map_err(|error| format!("{error:#}"))?;
             Ok(JoinOutcome { cluster: joined.cluster, node: joined.node })
         })
@@ -113,22 +113,24 @@ impl Joiner for FolderJoiner {
 }
 
 /// Obtains a new certificate for an existing member, which must not be running.
-async fn again(layout: &Layout, config: &NodeConfig, code: &str, json: bool) -> Result<()> {
+async fn rejoin(layout: &DataDirectory, config: &NodeConfig, code: &str, json: bool) -> Result<()> {
     if config.host.is_empty() {
         bail!("{} is not that of a member: join without --again", layout.data.display());
     }
     let folder = layout.links();
-    let Some(trust) = Trust::load(&folder)? else { bail!("this node was never part of a cluster") };
-    let admission = ask(config, code, None, &folder).await?;
+    let Some(trust) = TrustStore::load(&folder)? else {
+        bail!("this node was never part of a cluster")
+    };
+    let admission = request_admission(config, code, None, &folder).await?;
     if admission.node.0 != config.id {
         bail!("the cluster takes this node for {}; nothing was changed", admission.node);
     }
     let (certificate, authorities) = (admission.certificate.clone(), admission.authorities.clone());
-    Trust { certificate, authorities, peers: admission.peers, ..trust }.save(&folder)?;
-    tell(&Joined { cluster: admission.cluster, node: config.id }, layout, json)
+    TrustStore { certificate, authorities, peers: admission.peers, ..trust }.save(&folder)?;
+    print_summary(&JoinSummary { cluster: admission.cluster, node: config.id }, layout, json)
 }
 
-fn tell(joined: &Joined, layout: &Layout, json: bool) -> Result<()> {
+fn print_summary(joined: &JoinSummary, layout: &DataDirectory, json: bool) -> Result<()> {
     if json {
         println!("{}", serde_json::to_string(joined)?);
     } else {
@@ -138,13 +140,13 @@ fn tell(joined: &Joined, layout: &Layout, json: bool) -> Result<()> {
     Ok(())
 }
 
-pub(crate) fn machine_name() -> Option<String> {
+pub(crate) fn system_host_name() -> Option<String> {
     nix::unistd::gethostname().ok()?.into_string().ok().filter(|name| !name.is_empty())
 }
 
 /// Returns whether the same code may succeed later: no member was reachable, the clock is still
 /// wrong, the cluster has no quorum, or an administrator has not yet approved the node.
-pub(crate) fn is_passing(error: &anyhow::Error) -> bool {
+pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
         Some(
@@ -157,54 +159,65 @@ pub(crate) fn is_passing(error: &anyhow::Error) -> bool {
 
 /// Joins the cluster, and repeats the request until an administrator approves the node or the code
 /// expires.
-async fn join_patiently(layout: &Layout, config: &NodeConfig, wish: Wish) -> Result<Joined> {
+async fn join_with_retry(
+    layout: &DataDirectory,
+    config: &NodeConfig,
+    options: JoinOptions,
+) -> Result<JoinSummary> {
     let clock = Environment::real().clock;
-    let mut told = false;
+    let mut is_waiting = false;
     loop {
-        let error = match join(layout, config, wish.clone()).await {
+        let error = match join(layout, config, options.clone()).await {
             // Once the node is waiting for approval, members may be temporarily unreachable.
-            Err(error) if is_unconfirmed(&error) || told && is_passing(&error) => error,
+            Err(error) if is_awaiting_approval(&error) || is_waiting && is_transient(&error) => {
+                error
+            }
             outcome => return outcome,
         };
-        if !std::mem::replace(&mut told, true) {
+        if !std::mem::replace(&mut is_waiting, true) {
             eprintln!("Waiting: {error:#}. Ctrl-C ends only the waiting.");
         }
-        clock.sleep(AGAIN).await;
+        clock.sleep(APPROVAL_POLL_INTERVAL).await;
     }
 }
 
-fn is_unconfirmed(error: &anyhow::Error) -> bool {
+fn is_awaiting_approval(error: &anyhow::Error) -> bool {
     let refusal = error.downcast_ref::<JoinError>();
     matches!(refusal, Some(JoinError::Refused(JoinRefusal::Unconfirmed(_))))
 }
 
 /// Initialises the data directory as a new node of the cluster that issued the code.
-pub(crate) async fn join(layout: &Layout, config: &NodeConfig, wish: Wish) -> Result<Joined> {
+pub(crate) async fn join(
+    layout: &DataDirectory,
+    config: &NodeConfig,
+    options: JoinOptions,
+) -> Result<JoinSummary> {
     if !config.host.is_empty() {
         bail!(
             "{} belongs to a node that is set up already; nothing was changed. To join, start with an empty data folder",
             layout.data.display()
         );
     }
-    let host = wish.host.to_ascii_lowercase();
+    let host = options.host.to_ascii_lowercase();
     let config = NodeConfig { host, ..config.clone() };
-    let config = match wish.addresses.is_empty() {
+    let config = match options.addresses.is_empty() {
         true => config,
-        false => NodeConfig { advertise: wish.addresses, ..config },
+        false => NodeConfig { advertise: options.addresses, ..config },
     };
     let config = with_fixed_port(config)?;
-    let site = Some(wish.site).filter(|site| !site.is_empty());
+    let site = Some(options.site).filter(|site| !site.is_empty());
     let config = NodeConfig { site: site.clone().unwrap_or(config.site), ..config };
-    let admission = ask(&config, &wish.code, site, &layout.links()).await?;
-    settle(layout, config, &admission)?;
-    Ok(Joined { cluster: admission.cluster, node: admission.node.0 })
+    let admission = request_admission(&config, &options.code, site, &layout.links()).await?;
+    save_admission(layout, config, &admission)?;
+    Ok(JoinSummary { cluster: admission.cluster, node: admission.node.0 })
 }
 
 /// Replaces a dynamic cluster port with one that is currently free, because the other nodes learn
 /// the port before this node runs.
 fn with_fixed_port(mut config: NodeConfig) -> Result<NodeConfig> {
-    let open = |(port, address): &(Port, SocketAddr)| *port == Port::Nodes && address.port() == 0;
-    if let Some((_, address)) = config.addresses().into_iter().find(open) {
+    let is_dynamic =
+        |(port, address): &(Port, SocketAddr)| *port == Port::Nodes && address.port() == 0;
+    if let Some((_, address)) = config.addresses().into_iter().find(is_dynamic) {
         let free = std::net::TcpListener::bind(address).context("no port is free")?.local_addr()?;
         config.listen.insert(Port::Nodes, vec![free]);
     }
@@ -212,7 +225,7 @@ fn with_fixed_port(mut config: NodeConfig) -> Result<NodeConfig> {
 }
 
 /// Sends the join request.
-async fn ask(
+async fn request_admission(
     config: &NodeConfig,
     code: &str,
     site: Option<String>,
@@ -223,19 +236,19 @@ async fn ask(
     let request = JoinRequest {
         host: config.host.clone(),
         site,
-        addresses: advertised(config, None),
+        addresses: advertised_addresses(config, None),
         version: VERSION.to_owned(),
         level: config.level(),
         public_key: Vec::new(),
     };
-    Ok(knock(&Environment::real(), &code, request, &key).await?)
+    Ok(request_join(&Environment::real(), &code, request, &key).await?)
 }
 
 /// Stores the admission. `node.toml` is written last, because it marks the node as set up.
-fn settle(layout: &Layout, config: NodeConfig, admission: &Admission) -> Result<()> {
+fn save_admission(layout: &DataDirectory, config: NodeConfig, admission: &Admission) -> Result<()> {
     posthouse_auth::seed_vault(&layout.auth(), &admission.vault_key)
         .map_err(|error| anyhow::anyhow!("the cluster's secrets cannot be kept: {error}"))?;
-    let trust = Trust {
+    let trust = TrustStore {
         certificate: admission.certificate.clone(),
         authorities: admission.authorities.clone(),
         peers: admission.peers.clone(),
@@ -247,7 +260,7 @@ fn settle(layout: &Layout, config: NodeConfig, admission: &Admission) -> Result<
 
 /// Returns the addresses that this node advertises to other nodes. `bound` is the address that it
 /// actually listens on.
-pub(crate) fn advertised(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<String> {
+pub(crate) fn advertised_addresses(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<String> {
     if !config.advertise.is_empty() {
         return config.advertise.clone();
     }
@@ -260,13 +273,13 @@ pub(crate) fn advertised(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<
         // A dynamic port is not known yet. The node reports it when it runs.
         return if at.port() == 0 { Vec::new() } else { vec![at.to_string()] };
     }
-    let mut all = own_addresses(at.port());
+    let mut all = interface_addresses(at.port());
     all.push(format!("{}:{}", config.host, at.port()));
     all
 }
 
 /// Returns the addresses of the network interfaces, except loopback and link-local addresses.
-fn own_addresses(port: u16) -> Vec<String> {
+fn interface_addresses(port: u16) -> Vec<String> {
     let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
     let address = |interface: nix::ifaddrs::InterfaceAddress| {
         let address = interface.address?;
@@ -285,43 +298,46 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_nodes_are_told_what_is_configured_or_where_it_listens() {
+    fn advertised_addresses_follow_config_or_bound_address() {
         let mut config = NodeConfig { host: "b.example.test".into(), ..NodeConfig::default() };
         let at = |text: &str| Some(text.parse().unwrap());
-        assert!(advertised(&config, at("[::]:4041")).contains(&"b.example.test:4041".to_owned()));
+        assert!(
+            advertised_addresses(&config, at("[::]:4041"))
+                .contains(&"b.example.test:4041".to_owned())
+        );
         // The node listens on this fallback address only until its configured port is free.
-        let told = advertised(&config, at("127.0.0.1:7000"));
-        assert!(told.contains(&"b.example.test:4041".to_owned()), "{told:?}");
-        config.profile = Profile::Free;
-        assert_eq!(advertised(&config, at("127.0.0.1:7000")), ["127.0.0.1:7000"]);
-        assert!(advertised(&config, None).is_empty());
+        let addresses = advertised_addresses(&config, at("127.0.0.1:7000"));
+        assert!(addresses.contains(&"b.example.test:4041".to_owned()), "{addresses:?}");
+        config.profile = PortProfile::Free;
+        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["127.0.0.1:7000"]);
+        assert!(advertised_addresses(&config, None).is_empty());
         config.advertise = vec!["10.0.0.1:1".into()];
-        assert_eq!(advertised(&config, at("127.0.0.1:7000")), ["10.0.0.1:1"]);
+        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["10.0.0.1:1"]);
     }
 
     #[test]
-    fn a_node_with_free_ports_keeps_one_for_other_nodes() {
-        let config = NodeConfig { profile: Profile::Free, ..NodeConfig::default() };
+    fn dynamic_cluster_port_is_fixed_before_joining() {
+        let config = NodeConfig { profile: PortProfile::Free, ..NodeConfig::default() };
         let fixed = with_fixed_port(config).unwrap();
-        let told = advertised(&fixed, None);
-        assert!(told.len() == 1 && !told[0].ends_with(":0"), "{told:?}");
-        assert_eq!(advertised(&with_fixed_port(fixed).unwrap(), None), told);
+        let addresses = advertised_addresses(&fixed, None);
+        assert!(addresses.len() == 1 && !addresses[0].ends_with(":0"), "{addresses:?}");
+        assert_eq!(advertised_addresses(&with_fixed_port(fixed).unwrap(), None), addresses);
     }
 
     #[tokio::test]
-    async fn a_node_that_is_set_up_does_not_join_and_a_wrong_code_is_named() {
+    async fn join_fails_with_invalid_code_or_configured_node() {
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::create(folder.path()).unwrap();
-        let wish = Wish {
+        let layout = DataDirectory::create(folder.path()).unwrap();
+        let options = JoinOptions {
             code: "nonsense".into(),
             host: "b".into(),
             site: String::new(),
             addresses: Vec::new(),
         };
-        let error = join(&layout, &NodeConfig::default(), wish.clone()).await.unwrap_err();
+        let error = join(&layout, &NodeConfig::default(), options.clone()).await.unwrap_err();
         assert!(!folder.path().join("node.toml").exists(), "{error:#}");
         let config = NodeConfig { host: "a".into(), ..NodeConfig::default() };
-        let error = join(&layout, &config, wish).await.unwrap_err();
+        let error = join(&layout, &config, options).await.unwrap_err();
         assert!(error.to_string().contains("set up already"), "{error:#}");
     }
 }

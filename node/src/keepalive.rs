@@ -6,18 +6,18 @@ use nix::sys::socket::{setsockopt, sockopt};
 
 /// The idle time before the first probe. It is below the 5 minutes after which cheap routers drop
 /// idle connections.
-const SILENCE: u32 = 240;
+const IDLE_SECONDS: u32 = 240;
 /// The interval between unanswered probes.
-const AGAIN: u32 = 30;
+const PROBE_INTERVAL_SECONDS: u32 = 30;
 /// The number of unanswered probes after which the connection is dropped.
-const QUESTIONS: u32 = 5;
+const MAX_PROBES: u32 = 5;
 
 /// Enables TCP keepalive on a listening socket. Accepted connections inherit the options, so this
 /// one function covers all services.
-pub(crate) fn keep_alive(listener: &impl AsFd) -> nix::Result<()> {
-    setsockopt(listener, sockopt::TcpKeepIdle, &SILENCE)?;
-    setsockopt(listener, sockopt::TcpKeepInterval, &AGAIN)?;
-    setsockopt(listener, sockopt::TcpKeepCount, &QUESTIONS)?;
+pub(crate) fn enable_keepalive(listener: &impl AsFd) -> nix::Result<()> {
+    setsockopt(listener, sockopt::TcpKeepIdle, &IDLE_SECONDS)?;
+    setsockopt(listener, sockopt::TcpKeepInterval, &PROBE_INTERVAL_SECONDS)?;
+    setsockopt(listener, sockopt::TcpKeepCount, &MAX_PROBES)?;
     setsockopt(listener, sockopt::KeepAlive, &true)
 }
 
@@ -30,14 +30,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_listener_takes_is_kept_alive() {
+    fn accepted_connections_inherit_keepalive() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        keep_alive(&listener).unwrap();
+        enable_keepalive(&listener).unwrap();
         let _client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let (taken, _) = listener.accept().unwrap();
-        assert!(getsockopt(&taken, sockopt::KeepAlive).unwrap());
-        assert_eq!(getsockopt(&taken, sockopt::TcpKeepIdle).unwrap(), SILENCE);
-        assert_eq!(getsockopt(&taken, sockopt::TcpKeepInterval).unwrap(), AGAIN);
-        assert_eq!(getsockopt(&taken, sockopt::TcpKeepCount).unwrap(), QUESTIONS);
+        let (accepted, _) = listener.accept().unwrap();
+        assert!(getsockopt(&accepted, sockopt::KeepAlive).unwrap());
+        assert_eq!(getsockopt(&accepted, sockopt::TcpKeepIdle).unwrap(), IDLE_SECONDS);
+        assert_eq!(
+            getsockopt(&accepted, sockopt::TcpKeepInterval).unwrap(),
+            PROBE_INTERVAL_SECONDS
+        );
+        assert_eq!(getsockopt(&accepted, sockopt::TcpKeepCount).unwrap(), MAX_PROBES);
     }
 }

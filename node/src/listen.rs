@@ -6,20 +6,20 @@ use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration}
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
 use posthouse_datadir::Port;
-use posthouse_http::SilentPort;
-use posthouse_provisioning::PortProblem;
+use posthouse_http::UnboundPort;
+use posthouse_provisioning::BindDiagnosis;
 use tokio::net::TcpListener;
 
-use crate::keepalive::keep_alive;
+use crate::keepalive::enable_keepalive;
 
 /// The interval between attempts to bind a busy port.
-const AGAIN: Duration = Duration::from_secs(2);
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Binds a listener with TCP keepalive enabled. All externally reachable listeners are created
 /// here, so that routers do not drop idle connections.
 pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
-    if let Err(error) = keep_alive(&listener) {
+    if let Err(error) = enable_keepalive(&listener) {
         tracing::warn!(target: "warning", %error, %address, "silent connections are not kept alive");
     }
     Ok(listener)
@@ -27,12 +27,12 @@ pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// The configured ports that this node could not bind, with the reasons.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Silent(Arc<Mutex<BTreeMap<(Port, SocketAddr), PortProblem>>>);
+pub(crate) struct UnboundPorts(Arc<Mutex<BTreeMap<(Port, SocketAddr), BindDiagnosis>>>);
 
-impl Silent {
+impl UnboundPorts {
     /// Tries to bind an address. After a transient failure, logs and records the problem and
     /// returns `None`; [`Self::bind_with_retry`] can then retry. A permanent failure is an error.
-    pub(crate) async fn listen(
+    pub(crate) async fn try_bind(
         &self,
         port: Port,
         address: SocketAddr,
@@ -41,9 +41,9 @@ impl Silent {
             Ok(listener) => return Ok(Some(listener)),
             Err(error) => error,
         };
-        let problem = PortProblem::of(address, &error);
-        let (name, PortProblem { reason, remedy, passing }) = (port.name(), problem.clone());
-        if !passing {
+        let problem = BindDiagnosis::from_error(address, &error);
+        let (name, BindDiagnosis { reason, remedy, transient }) = (port.name(), problem.clone());
+        if !transient {
             bail!("{name} cannot listen on {address}: {reason}; {remedy}");
         }
         tracing::error!(target: "error", remedy, "{name} does not listen on {address}: {reason}");
@@ -52,9 +52,13 @@ impl Silent {
     }
 
     /// Retries binding an address until it succeeds.
-    pub(crate) async fn patiently(self, port: Port, address: SocketAddr) -> (Port, TcpListener) {
+    pub(crate) async fn bind_with_retry(
+        self,
+        port: Port,
+        address: SocketAddr,
+    ) -> (Port, TcpListener) {
         loop {
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(BIND_RETRY_INTERVAL).await;
             match bind(address).await {
                 Ok(listener) => {
                     self.0.lock().remove(&(port, address));
@@ -63,7 +67,9 @@ impl Silent {
                 }
                 // A different process may hold the port by now, so the recorded problem is updated.
                 Err(error) => {
-                    self.0.lock().insert((port, address), PortProblem::of(address, &error));
+                    self.0
+                        .lock()
+                        .insert((port, address), BindDiagnosis::from_error(address, &error));
                 }
             }
         }
@@ -75,15 +81,15 @@ impl Silent {
     }
 
     /// Describes each unbound port for the administrator.
-    pub(crate) fn told(&self) -> Vec<SilentPort> {
-        let silent = self.0.lock();
-        let told = silent.iter().map(|((port, address), problem)| SilentPort {
+    pub(crate) fn problems(&self) -> Vec<UnboundPort> {
+        let unbound = self.0.lock();
+        let problems = unbound.iter().map(|((port, address), problem)| UnboundPort {
             service: port.name(),
             address: *address,
             reason: problem.reason.clone(),
             remedy: problem.remedy.clone(),
         });
-        told.collect()
+        problems.collect()
     }
 }
 
@@ -92,19 +98,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_taken_port_is_noted_until_it_is_free_and_had() {
-        let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = taken.local_addr().unwrap();
-        let silent = Silent::default();
-        assert!(silent.listen(Port::Pop3, address).await.unwrap().is_none());
-        let told = silent.told();
-        assert_eq!((told[0].service, told[0].address), ("pop3", address));
-        assert!(told[0].reason.contains("listens there"), "{told:?}");
-        let later = tokio::spawn(silent.clone().patiently(Port::Pop3, address));
-        assert_eq!(silent.addresses(), [(Port::Pop3, address)]);
-        drop(taken);
+    async fn busy_port_is_reported_until_it_is_bound() {
+        let occupant = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = occupant.local_addr().unwrap();
+        let unbound = UnboundPorts::default();
+        assert!(unbound.try_bind(Port::Pop3, address).await.unwrap().is_none());
+        let problems = unbound.problems();
+        assert_eq!((problems[0].service, problems[0].address), ("pop3", address));
+        assert!(problems[0].reason.contains("listens there"), "{problems:?}");
+        let later = tokio::spawn(unbound.clone().bind_with_retry(Port::Pop3, address));
+        assert_eq!(unbound.addresses(), [(Port::Pop3, address)]);
+        drop(occupant);
         let (port, listener) = later.await.unwrap();
         assert_eq!((port, listener.local_addr().unwrap()), (Port::Pop3, address));
-        assert!(silent.told().is_empty());
+        assert!(unbound.problems().is_empty());
     }
 }

@@ -1,13 +1,13 @@
 //! Writes categorised log lines to standard error, as text or JSON.
 
-mod recent;
+mod buffer;
 
-pub(crate) use recent::{RECENT, send};
+pub(crate) use buffer::{LOG_BUFFER, forward_to_syslog};
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
 /// The log format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Format {
+pub(crate) enum LogFormat {
     /// Human-readable text.
     #[default]
     Text,
@@ -18,11 +18,11 @@ pub(crate) enum Format {
 /// The default log filter. Categories are tracing targets, and libraries log only warnings and
 /// errors. openraft is disabled because it reports every failed heartbeat to a stopped node;
 /// Posthouse logs the relevant events itself.
-const DEFAULT: &str = "warn,config=info,mail=info,security=info,warning=info,operation=info,error=info,spam=info,openraft=off";
+const DEFAULT_FILTER: &str = "warn,config=info,mail=info,security=info,warning=info,operation=info,error=info,spam=info,openraft=off";
 
 /// The libraries that log complete protocol messages, including passwords. They are disabled
 /// regardless of the filter. Their failures are returned as errors, which the callers log.
-const SILENCED: &str = "ldap3_proto=off,ldap3=off";
+const SILENCED_TARGETS: &str = "ldap3_proto=off,ldap3=off";
 
 /// Builds the log filter from the given directives, with [`SILENCED_TARGETS`] always disabled.
 fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
@@ -30,22 +30,22 @@ fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
     // A directive for a module of a silenced library would be more specific and would take
     // precedence.
     let kept: Vec<_> = wanted.split(',').filter(|part| !names_silenced(part)).collect();
-    EnvFilter::try_new(kept.join(",") + "," + SILENCED)
+    EnvFilter::try_new(kept.join(",") + "," + SILENCED_TARGETS)
         .map_err(|e| anyhow::anyhow!("--log-filter cannot be used: {e}"))
 }
 
 /// Initialises logging. `filter` is a tracing filter such as `info,mail=debug`.
-pub(crate) fn start(format: Format, filter: Option<&str>) -> anyhow::Result<()> {
-    let filter = self::filter(filter.unwrap_or(DEFAULT))?;
-    let registry = tracing_subscriber::registry().with(filter).with(recent::Remember);
+pub(crate) fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()> {
+    let filter = self::filter(filter.unwrap_or(DEFAULT_FILTER))?;
+    let registry = tracing_subscriber::registry().with(filter).with(buffer::LogBufferLayer);
     let writer = std::io::stderr;
     match format {
-        Format::Text => {
+        LogFormat::Text => {
             use std::io::IsTerminal;
             let colors = std::io::stderr().is_terminal();
             registry.with(fmt::layer().with_writer(writer).with_ansi(colors)).try_init()?;
         }
-        Format::Json => registry.with(fmt::layer().json().with_writer(writer)).try_init()?,
+        LogFormat::Json => registry.with(fmt::layer().json().with_writer(writer)).try_init()?,
     }
     Ok(())
 }
@@ -55,9 +55,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn libraries_that_print_messages_stay_silent_whatever_is_asked_for() {
+    fn filter_cannot_enable_ldap_library_logs() {
         for wanted in [
-            DEFAULT,
+            DEFAULT_FILTER,
             "trace",
             "",
             "ldap3_proto=trace",
@@ -78,9 +78,9 @@ mod tests {
     }
 
     #[derive(Clone, Default)]
-    struct Written(std::sync::Arc<std::sync::Mutex<Vec<u8>>>);
+    struct CapturedOutput(std::sync::Arc<std::sync::Mutex<Vec<u8>>>);
 
-    impl std::io::Write for Written {
+    impl std::io::Write for CapturedOutput {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().unwrap().extend(bytes);
             Ok(bytes.len())
@@ -91,8 +91,8 @@ mod tests {
     }
 
     #[test]
-    fn a_silenced_library_is_not_heard_and_others_are() {
-        let written = Written::default();
+    fn only_silenced_targets_are_suppressed() {
+        let written = CapturedOutput::default();
         let writer = written.clone();
         let layer = fmt::layer().with_writer(move || writer.clone());
         let everything = filter("trace,ldap3_proto=trace").unwrap();

@@ -3,8 +3,7 @@
 
 mod certificates;
 mod cli;
-mod damaged;
-mod given_up;
+mod corruption;
 #[cfg(test)]
 mod golden;
 mod identity;
@@ -12,7 +11,8 @@ mod join;
 mod keepalive;
 mod listen;
 mod logging;
-mod owner;
+mod privileges;
+mod replica_removal;
 mod restore;
 mod run;
 mod start;
@@ -23,7 +23,7 @@ use clap::Parser;
 
 fn main() -> ExitCode {
     let arguments = cli::Arguments::parse();
-    posthouse_auth::know_realms(&posthouse_datadir::auth_folder(arguments.data()));
+    posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(arguments.data()));
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

@@ -8,14 +8,14 @@ use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use posthouse_backup::{
     BackupError, Repository,
-    file::{Contents, Restore, Start},
+    file::{BackupHeader, BackupTotals, FullRestore},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
-use posthouse_datadir::{Layout, NodeConfig, write_file};
-use posthouse_directory::Beginning;
+use posthouse_datadir::{DataDirectory, NodeConfig, write_file};
+use posthouse_directory::RestoredCluster;
 use posthouse_provisioning::{
     Password,
-    web::{Fetching, Restorer},
+    web::{RestoreProgress, Restorer},
 };
 use tokio::{
     io::AsyncRead,
@@ -24,30 +24,30 @@ use tokio::{
 use tokio_util::io::StreamReader;
 use zeroize::Zeroizing;
 
-use crate::start::{self, LazyOpen};
+use crate::start::{self, LazyNode};
 
 /// The name of the marker file in the data directory.
-const UNDER_WAY: &str = "restoring";
+const RESTORE_MARKER: &str = "restoring";
 /// The secrets that are not restored. The CA of the old cluster is discarded so that its nodes are
 /// not trusted.
-const FORGOTTEN: &[&str] = &[crate::run::AUTHORITY];
+const DISCARDED_SECRETS: &[&str] = &[crate::run::CLUSTER_CA_SECRET];
 
 /// The time after which a stalled upload is abandoned, on the assumption that the browser page was
 /// closed.
-const SILENCE: Duration = Duration::from_secs(300);
+const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Restores a backup on behalf of the set-up wizard.
 #[derive(Clone)]
-pub(crate) struct FolderRestorer {
-    layout: Layout,
+pub(crate) struct DataDirRestorer {
+    layout: DataDirectory,
     config: NodeConfig,
-    lazy: Arc<LazyOpen>,
+    lazy: Arc<LazyNode>,
 }
 
-impl FolderRestorer {
+impl DataDirRestorer {
     /// Creates a restorer for this data directory. An incomplete set-up may already have opened
     /// `lazy`.
-    pub(crate) fn new(layout: &Layout, config: &NodeConfig, lazy: &Arc<LazyOpen>) -> Self {
+    pub(crate) fn new(layout: &DataDirectory, config: &NodeConfig, lazy: &Arc<LazyNode>) -> Self {
         Self { layout: layout.clone(), config: config.clone(), lazy: lazy.clone() }
     }
 
@@ -59,7 +59,7 @@ impl FolderRestorer {
     }
 }
 
-impl Restorer for FolderRestorer {
+impl Restorer for DataDirRestorer {
     fn restore(
         &self,
         passphrase: Password,
@@ -69,11 +69,11 @@ impl Restorer for FolderRestorer {
         Box::pin(async move {
             this.close().await;
             let parts = futures_util::stream::unfold(parts, |mut parts| async move {
-                let part = tokio::time::timeout(SILENCE, parts.recv()).await.ok()??;
+                let part = tokio::time::timeout(UPLOAD_IDLE_TIMEOUT, parts.recv()).await.ok()??;
                 Some((Ok::<_, io::Error>(part), parts))
             });
             let input = StreamReader::new(Box::pin(parts));
-            let backup = Restore::open(input, passphrase.expose());
+            let backup = FullRestore::open(input, passphrase.expose());
             let restored = restore(&this.layout, &this.config, backup, &|_| {}).await;
             restored.map(|restored| restored.host).map_err(|error| format!("{error:#}"))
         })
@@ -83,16 +83,18 @@ impl Restorer for FolderRestorer {
         &self,
         repository: Repository,
         point: Option<u64>,
-        told: watch::Sender<Fetching>,
+        progress: watch::Sender<RestoreProgress>,
     ) -> BoxFuture<Result<String, String>> {
         let this = self.clone();
         Box::pin(async move {
             this.close().await;
-            let tell = |found: &Contents| told.send_modify(|state| state.bytes = found.bytes);
-            let backup = Restore::of_point(&repository, point);
-            let restored = restore(&this.layout, &this.config, backup, &tell).await;
-            let Restored { host, lost, .. } = restored.map_err(|error| format!("{error:#}"))?;
-            told.send_modify(|state| state.lost = lost);
+            let on_progress =
+                |found: &BackupTotals| progress.send_modify(|state| state.bytes = found.bytes);
+            let backup = FullRestore::from_point(&repository, point);
+            let restored = restore(&this.layout, &this.config, backup, &on_progress).await;
+            let RestoreSummary { host, lost, .. } =
+                restored.map_err(|error| format!("{error:#}"))?;
+            progress.send_modify(|state| state.lost = lost);
             Ok(host)
         })
     }
@@ -100,34 +102,34 @@ impl Restorer for FolderRestorer {
 
 /// The result of a restore.
 #[derive(Clone, Debug, serde::Serialize)]
-pub(crate) struct Restored {
+pub(crate) struct RestoreSummary {
     /// The host name that the node has taken over.
     pub(crate) host: String,
     /// The primary domain.
     pub(crate) domain: String,
     /// The time at which the backup started.
     pub(crate) at: Timestamp,
-    pub(crate) contents: Contents,
+    pub(crate) contents: BackupTotals,
     /// The data that was missing or corrupt in the restore point.
     pub(crate) lost: Vec<String>,
 }
 
 /// Empties the data directory if a restore into it was interrupted. This function blocks.
-pub(crate) fn clean_up(layout: &Layout) -> Result<()> {
-    let mark = layout.data.join(UNDER_WAY);
-    if !mark.exists() {
+pub(crate) fn clean_up_interrupted(layout: &DataDirectory) -> Result<()> {
+    let marker = layout.data.join(RESTORE_MARKER);
+    if !marker.exists() {
         return Ok(());
     }
     tracing::warn!(target: "warning", "a backup was not restored to its end: this node is blank again");
     // The restore may already have written the host name.
     let NodeConfig { id, host, site, .. } = NodeConfig::default();
     NodeConfig { id, host, site, ..NodeConfig::load(&layout.data)? }.save(&layout.data)?;
-    let cleaned = blank(layout).and_then(|()| fs::remove_file(mark));
+    let cleaned = wipe_data_dir(layout).and_then(|()| fs::remove_file(marker));
     cleaned.with_context(|| format!("{} cannot be cleaned", layout.data.display()))
 }
 
 /// Removes all state that a node does not need before set-up.
-fn blank(layout: &Layout) -> io::Result<()> {
+fn wipe_data_dir(layout: &DataDirectory) -> io::Result<()> {
     for folder in [layout.log(), layout.domain(), layout.auth(), layout.links()] {
         fs::remove_dir_all(&folder)?;
         fs::create_dir(folder)?;
@@ -144,11 +146,11 @@ fn blank(layout: &Layout) -> io::Result<()> {
 /// Restores a backup into the data directory of a node that is not set up. `on_progress` is called
 /// for each mailbox.
 pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
-    layout: &Layout,
+    layout: &DataDirectory,
     config: &NodeConfig,
-    backup: impl Future<Output = Result<Restore<R>, BackupError>>,
-    tell: &(dyn Fn(&Contents) + Send + Sync),
-) -> Result<Restored> {
+    backup: impl Future<Output = Result<FullRestore<R>, BackupError>>,
+    on_progress: &(dyn Fn(&BackupTotals) + Send + Sync),
+) -> Result<RestoreSummary> {
     if !config.host.is_empty() {
         bail!(
             "{} belongs to a node that is set up already; nothing was changed. To restore a backup, start with an empty data folder",
@@ -156,40 +158,40 @@ pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
         );
     }
     let mut backup = backup.await?;
-    let mark = layout.data.join(UNDER_WAY);
-    write_file(&mark, b"", false)?;
-    blank(layout)?;
-    match fill(layout, config, &mut backup, tell).await {
+    let marker = layout.data.join(RESTORE_MARKER);
+    write_file(&marker, b"", false)?;
+    wipe_data_dir(layout)?;
+    match restore_contents(layout, config, &mut backup, on_progress).await {
         Ok(restored) => {
             // Removing the marker commits the restore.
-            fs::remove_file(&mark)?;
+            fs::remove_file(&marker)?;
             fs::File::open(&layout.data)?.sync_all()?;
             Ok(restored)
         }
         Err(error) => {
-            clean_up(layout)?;
+            clean_up_interrupted(layout)?;
             Err(error)
         }
     }
 }
 
-async fn fill<R: AsyncRead + Unpin + Send>(
-    layout: &Layout,
+async fn restore_contents<R: AsyncRead + Unpin + Send>(
+    layout: &DataDirectory,
     config: &NodeConfig,
-    backup: &mut Restore<R>,
-    tell: &(dyn Fn(&Contents) + Send + Sync),
-) -> Result<Restored> {
-    let start = backup.start().clone();
-    let mut file = fs::File::create(layout.domain().join(posthouse_directory::COPY))?;
-    backup.directory(|part| io::Write::write_all(&mut file, part)).await?;
+    backup: &mut FullRestore<R>,
+    on_progress: &(dyn Fn(&BackupTotals) + Send + Sync),
+) -> Result<RestoreSummary> {
+    let start = backup.header().clone();
+    let mut file = fs::File::create(layout.domain().join(posthouse_directory::BACKUP_FILE))?;
+    backup.read_directory(|part| io::Write::write_all(&mut file, part)).await?;
     drop(file);
-    let begun = begin(layout, &start).await?;
+    let prepared = prepare_data_dir(layout, &start).await?;
     let (host, site) = (start.host.clone(), start.site.clone());
-    let config = NodeConfig { id: begun.node, host, site, ..config.clone() };
+    let config = NodeConfig { id: prepared.node, host, site, ..config.clone() };
     let open = start::open(layout, &config).await?;
-    let store = GroupId(begun.store.0);
+    let store = GroupId(prepared.store.0);
     let contents = match open.parts.stores.store(store) {
-        Some(store) => backup.mailboxes(Some(&store), tell).await,
+        Some(store) => backup.restore_mailboxes(Some(&store), on_progress).await,
         None => bail!("store {} was not opened", store.0),
     };
     // The directory's initial state is not in the Raft log, so a checkpoint must purge the log
@@ -201,16 +203,16 @@ async fn fill<R: AsyncRead + Unpin + Send>(
     durable.context("what was restored cannot be written")?;
     stopped.context("what was restored cannot be written")?;
     config.save(&layout.data)?;
-    let Start { host, domain, at, .. } = start;
+    let BackupHeader { host, domain, at, .. } = start;
     let lost = backup.lost();
     for what in &lost {
         tracing::error!(target: "error", "not restored, since it is missing or damaged: {what}");
     }
-    Ok(Restored { host, domain, at, contents, lost })
+    Ok(RestoreSummary { host, domain, at, contents, lost })
 }
 
 /// Writes the files that the node needs before it can be opened.
-async fn begin(layout: &Layout, start: &Start) -> Result<Beginning> {
+async fn prepare_data_dir(layout: &DataDirectory, start: &BackupHeader) -> Result<RestoredCluster> {
     for (name, content) in &start.certificates {
         if Path::new(name).file_name().is_some_and(|plain| plain == name.as_str()) {
             write_file(&layout.tls().join(name), content, true)?;
@@ -221,7 +223,15 @@ async fn begin(layout: &Layout, start: &Start) -> Result<Beginning> {
     let env = Environment::real();
     let (cluster, at) = (env.random.u128(), env.clock.now());
     let (folder, host, site) = (layout.domain(), start.host.clone(), start.site.clone());
-    let begin = move || posthouse_directory::begin(&folder, (&host, &site), FORGOTTEN, cluster, at);
-    let begun = env.blocking(begin).await.map_err(anyhow::Error::msg)?;
-    begun.context("the directory of the backup cannot be used")
+    let initialize = move || {
+        posthouse_directory::init_cluster_from_backup(
+            &folder,
+            (&host, &site),
+            DISCARDED_SECRETS,
+            cluster,
+            at,
+        )
+    };
+    let prepared = env.blocking(initialize).await.map_err(anyhow::Error::msg)?;
+    prepared.context("the directory of the backup cannot be used")
 }

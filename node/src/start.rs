@@ -7,56 +7,57 @@ use posthouse_auth::{AuthOptions, Authenticator};
 use posthouse_cluster::{
     Environment, GroupId, Node, NodeId, NodeOptions, OpenError,
     env::BoxFuture,
-    link::{LinkOptions, Links, Timing},
+    link::{LinkOptions, LinkTiming, Links},
     network::Network,
 };
-use posthouse_datadir::{Layout, NodeConfig, Port};
+use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::{AccountId, Directory, DirectoryOptions, StoreId, StoreInfo};
-use posthouse_provisioning::{Opener, Parts};
-use posthouse_store::{Locate, MailboxId, Store, StoreOptions, Stores};
+use posthouse_provisioning::{NodeOpener, NodeState};
+use posthouse_store::{MailboxId, Store, StoreLocator, StoreOptions, Stores};
 use tokio::sync::Mutex;
 
 use crate::{
-    damaged, given_up,
-    identity::{self, Identity},
-    listen::{self, Silent},
+    corruption,
+    identity::{self, NodeIdentity},
+    listen::{self, UnboundPorts},
+    replica_removal,
 };
 
 /// The number of threads that read a store's index.
-const READERS: usize = 4;
+const STORE_READER_THREADS: usize = 4;
 /// How often fetching a lost directory is retried before startup fails.
-const DIRECTORY_TRIES: u32 = 60;
-const DIRECTORY_PAUSE: Duration = Duration::from_secs(1);
+const MAX_DIRECTORY_RETRIES: u32 = 60;
+const DIRECTORY_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The store that the first node of a cluster creates.
 const FIRST_STORE: StoreId = StoreId(1);
 
 /// An open node: its components and the Raft layer that they share.
 #[derive(Clone)]
-pub(crate) struct Open {
+pub(crate) struct OpenNode {
     /// The Raft log and groups.
     pub(crate) node: Node,
     /// The connections to other nodes.
     pub(crate) links: Links,
     /// The key and certificates with which this node authenticates to other nodes.
-    pub(crate) identity: Identity,
+    pub(crate) identity: NodeIdentity,
     /// The components that the services use.
-    pub(crate) parts: Parts,
+    pub(crate) parts: NodeState,
     /// The ports that could not be bound yet.
-    pub(crate) silent: Silent,
+    pub(crate) unbound: UnboundPorts,
 }
 
 /// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
-pub(crate) async fn open(layout: &Layout, config: &NodeConfig) -> Result<Open> {
+pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNode> {
     let env = Environment::real();
-    let mut identity = Identity::open(&layout.links(), config.id, &config.host, &env)?;
-    if given_up::is_void(&layout.domain()) && !identity.trust.joined {
+    let mut identity = NodeIdentity::open(&layout.links(), config.id, &config.host, &env)?;
+    if replica_removal::is_marked_for_reset(&layout.domain()) && !identity.trust.joined {
         // The directory must now be fetched from other nodes, even by the node that bootstrapped
         // the cluster.
         identity.trust.joined = true;
         identity.trust.save(&layout.links())?;
     }
-    let silent = Silent::default();
-    let links = link(&env, &identity, config, &silent).await?;
+    let unbound = UnboundPorts::default();
+    let links = start_links(&env, &identity, config, &unbound).await?;
     let network: Arc<dyn Network> = Arc::new(links.clone());
     let options = NodeOptions {
         id: NodeId(config.id),
@@ -65,49 +66,49 @@ pub(crate) async fn open(layout: &Layout, config: &NodeConfig) -> Result<Open> {
         level: config.level(),
     };
     let node = Node::open(env.clone(), options).await.context("the log cannot be opened")?;
-    given_up::begin_anew(&node, GroupId::DOMAIN, layout.domain()).await?;
+    replica_removal::reset_if_marked(&node, GroupId::DOMAIN, layout.domain()).await?;
     let bootstrap = !identity.trust.joined;
     let peers = identity.trust.peers.iter().filter(|peer| !peer.removed);
     let others: Vec<_> = peers.map(|peer| peer.node).collect();
     let directory = open_directory(&node, layout, bootstrap, &others)
         .await
         .context("the directory cannot be opened")?;
-    let stores = Stores::new(env.clone(), network, Arc::new(Places(directory.clone())));
-    for info in stores_of(&directory, config.id, bootstrap) {
+    let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
+    for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
             Ok(store) => stores.add(store),
             // A lost store that other nodes have is reseeded later.
-            Err(error) => drop(damaged::set_aside(&node, layout, &info, error).await?),
+            Err(error) => drop(corruption::quarantine_store(&node, layout, &info, error).await?),
         }
     }
     let options = AuthOptions { folder: layout.auth(), host: config.host.clone() };
     let auth = Authenticator::open(directory.clone(), options)
         .await
         .map_err(|error| anyhow::anyhow!("sign-on cannot be opened: {error}"))?;
-    let parts = Parts { directory, auth, stores, env, node: config.id };
-    Ok(Open { node, links, identity, parts, silent })
+    let parts = NodeState { directory, auth, stores, env, node: config.id };
+    Ok(OpenNode { node, links, identity, parts, unbound })
 }
 
 /// Opens the directory. A lost directory is first fetched from `others`.
 async fn open_directory(
     node: &Node,
-    layout: &Layout,
+    layout: &DataDirectory,
     bootstrap: bool,
     others: &[NodeId],
 ) -> Result<Directory> {
     let options = DirectoryOptions { folder: layout.domain(), bootstrap };
     match Directory::open(node, options.clone()).await {
         Ok(directory) => return Ok(directory),
-        Err(error) => damaged::set_directory_aside(node, layout, others, error).await?,
+        Err(error) => corruption::quarantine_directory(node, layout, others, error).await?,
     }
-    let mut tries = 0;
+    let mut retries = 0;
     loop {
         match Directory::open_from(node, options.clone(), others).await {
             // The other nodes may not be connected yet.
-            Err(OpenError::Behind(reason)) if tries < DIRECTORY_TRIES => {
+            Err(OpenError::StateBehindLog(reason)) if retries < MAX_DIRECTORY_RETRIES => {
                 tracing::warn!(target: "warning", reason, "the directory cannot be had yet");
-                node.environment().clock.sleep(DIRECTORY_PAUSE).await;
-                tries += 1;
+                node.environment().clock.sleep(DIRECTORY_RETRY_DELAY).await;
+                retries += 1;
             }
             opened => return Ok(opened?),
         }
@@ -116,7 +117,7 @@ async fn open_directory(
 
 /// Returns the stores of which node `me` has a replica. The first node's store exists before the
 /// directory is set up.
-fn stores_of(directory: &Directory, me: u64, first: bool) -> Vec<StoreInfo> {
+fn assigned_stores(directory: &Directory, me: u64, first: bool) -> Vec<StoreInfo> {
     if first && !directory.is_set_up() {
         let info =
             StoreInfo { id: FIRST_STORE, home: me, replicas: vec![me], ..StoreInfo::default() };
@@ -130,34 +131,39 @@ fn stores_of(directory: &Directory, me: u64, first: bool) -> Vec<StoreInfo> {
 /// returns only when the copy is complete.
 pub(crate) async fn open_store(
     node: &Node,
-    layout: &Layout,
+    layout: &DataDirectory,
     info: &StoreInfo,
     others: &[NodeId],
 ) -> Result<Store> {
     let me = node.id().0;
     // No files of an earlier replica may remain.
-    given_up::finish(node, layout, info.id.0).await?;
+    replica_removal::finish_removal(node, layout, info.id.0).await?;
     let folder = layout.store(info.id.0);
-    given_up::begin_anew(node, GroupId(info.id.0), folder.clone()).await?;
+    replica_removal::reset_if_marked(node, GroupId(info.id.0), folder.clone()).await?;
     let bootstrap = info.home == me && info.replicas == [me];
-    let options = StoreOptions { group: GroupId(info.id.0), folder, bootstrap, readers: READERS };
+    let options = StoreOptions {
+        group: GroupId(info.id.0),
+        folder,
+        bootstrap,
+        readers: STORE_READER_THREADS,
+    };
     let opened = Store::open_from(node, options, others).await;
     opened.with_context(|| format!("store {} cannot be opened", info.id.0))
 }
 
-async fn link(
+async fn start_links(
     env: &Environment,
-    identity: &Identity,
+    identity: &NodeIdentity,
     config: &NodeConfig,
-    silent: &Silent,
+    unbound: &UnboundPorts,
 ) -> Result<Links> {
     let configured =
         config.addresses().into_iter().find(|(port, _)| *port == Port::Nodes).map(|(_, at)| at);
-    let had = match configured {
-        Some(address) => silent.listen(Port::Nodes, address).await?,
+    let bound = match configured {
+        Some(address) => unbound.try_bind(Port::Nodes, address).await?,
         None => None,
     };
-    let listener = match had {
+    let listener = match bound {
         Some(listener) => listener,
         // The cluster port is disabled or busy. Other nodes cannot connect to this node, but it can
         // connect to them.
@@ -167,24 +173,24 @@ async fn link(
         id: NodeId(config.id),
         key: identity.key.clone(),
         certificate: identity.trust.certificate.clone(),
-        authorities: identity.trust.authorities.clone(),
+        ca_certificates: identity.trust.authorities.clone(),
         listener,
         level: config.level(),
-        timing: Timing::default(),
+        timing: LinkTiming::default(),
     };
     let links = Links::start(env.clone(), options)?;
     links.set_peers(identity.trust.peers.clone());
-    for (port, address) in silent.addresses() {
-        let (links, silent) = (links.clone(), silent.clone());
-        tokio::spawn(async move { links.listen(silent.patiently(port, address).await.1) });
+    for (port, address) in unbound.addresses() {
+        let (links, unbound) = (links.clone(), unbound.clone());
+        tokio::spawn(async move { links.listen(unbound.bind_with_retry(port, address).await.1) });
     }
     Ok(links)
 }
 
 /// Looks up the locations of mailboxes and stores in the directory.
-struct Places(Directory);
+struct DirectoryLocator(Directory);
 
-impl Locate for Places {
+impl StoreLocator for DirectoryLocator {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
         GroupId(self.0.store_of(AccountId(mailbox.0)).unwrap_or(FIRST_STORE).0)
     }
@@ -211,50 +217,57 @@ impl Locate for Places {
         self.0.level()
     }
 
-    fn archives(&self) -> bool {
-        posthouse_archive::archives(&self.0)
+    fn is_archiving_enabled(&self) -> bool {
+        posthouse_archive::is_enabled(&self.0)
     }
 
-    fn entry(&self, arriving: &posthouse_store::Arriving<'_>) -> Option<posthouse_store::Entry> {
-        posthouse_archive::entry(&self.0, arriving)
+    fn archive_envelope(
+        &self,
+        arriving: &posthouse_store::IncomingMessage<'_>,
+    ) -> Option<posthouse_store::ArchiveEnvelope> {
+        posthouse_archive::build_entry(&self.0, arriving)
     }
 
     fn is_lost(&self, store: GroupId) -> bool {
         self.0.stores().iter().any(|info| info.id.0 == store.0 && info.replicas.is_empty())
     }
 
-    fn keeping(&self, mailbox: MailboxId) -> posthouse_store::Keep {
+    fn deleted_item_retention(&self, mailbox: MailboxId) -> posthouse_store::DeletedItemRetention {
         let owner = AccountId(mailbox.0);
-        let held = posthouse_archive::Held::of(&self.0, owner).any();
-        posthouse_store::Keep { days: self.0.bin_days(owner), held }
+        let on_hold = posthouse_archive::MailboxHolds::for_account(&self.0, owner).any();
+        posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }
     }
 }
 
 /// Opens a node during set-up, once its host name is known. Later calls reuse the open node.
-pub(crate) struct LazyOpen {
-    layout: Layout,
+pub(crate) struct LazyNode {
+    layout: DataDirectory,
     config: NodeConfig,
-    open: Mutex<Option<Open>>,
+    open: Mutex<Option<OpenNode>>,
 }
 
-impl LazyOpen {
-    pub(crate) fn new(layout: Layout, config: NodeConfig, open: Option<Open>) -> Arc<Self> {
+impl LazyNode {
+    pub(crate) fn new(
+        layout: DataDirectory,
+        config: NodeConfig,
+        open: Option<OpenNode>,
+    ) -> Arc<Self> {
         Arc::new(Self { layout, config, open: Mutex::new(open) })
     }
 
     /// Takes the node, if it has been opened.
-    pub(crate) async fn take(&self) -> Option<Open> {
+    pub(crate) async fn take(&self) -> Option<OpenNode> {
         self.open.lock().await.take()
     }
 
-    async fn get(&self, host: &str, site: &str) -> Result<Parts> {
+    async fn get(&self, host: &str, site: &str) -> Result<NodeState> {
         let mut slot = self.open.lock().await;
         // The configuration is written first, because a node that is set up must know its host name
         // after a crash.
         let host = host.to_ascii_lowercase();
         let config = NodeConfig { host, site: site.to_owned(), ..self.config.clone() };
         if slot.is_none() {
-            identity::forget_join(&self.layout.links())?;
+            identity::discard_incomplete_join(&self.layout.links())?;
         }
         config.save(&self.layout.data)?;
         match &*slot {
@@ -265,10 +278,10 @@ impl LazyOpen {
 }
 
 /// Opens the node for each of the set-up methods.
-pub(crate) struct SetupOpener(pub(crate) Arc<LazyOpen>);
+pub(crate) struct SetupOpener(pub(crate) Arc<LazyNode>);
 
-impl Opener for SetupOpener {
-    fn open(&self, host: &str, site: &str) -> BoxFuture<Result<Parts, String>> {
+impl NodeOpener for SetupOpener {
+    fn open(&self, host: &str, site: &str) -> BoxFuture<Result<NodeState, String>> {
         let (this, host, site) = (self.0.clone(), host.to_owned(), site.to_owned());
         Box::pin(async move { this.get(&host, &site).await.map_err(|error| format!("{error:#}")) })
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Password, check_code};
+use crate::{Password, parse_invite_code};
 
 /// All input to setup. Every front end fills in this structure.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -86,7 +86,7 @@ pub struct AliasAnswers {
 /// The TLS mode of the connection to the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Tls {
+pub enum DirectoryTls {
     /// LDAPS, port 636.
     #[default]
     Ldaps,
@@ -119,7 +119,7 @@ pub struct DirectoryAnswers {
     #[serde(default)]
     pub controllers: Vec<String>,
     #[serde(default)]
-    pub tls: Tls,
+    pub tls: DirectoryTls,
     /// The trusted CA certificates in PEM format. Empty selects the system's trust store.
     #[serde(default)]
     pub ca: String,
@@ -153,14 +153,14 @@ pub struct DirectoryAnswers {
 impl DirectoryAnswers {
     /// Returns whether the cluster joins with its own machine account, which only Active Directory
     /// provides.
-    pub fn gives_account(&self) -> bool {
+    pub fn creates_machine_account(&self) -> bool {
         self.kind == DirectoryKind::ActiveDirectory && self.join.is_some()
     }
 
     /// Returns the credentials for creating this node's service keys, if the cluster joins without
     /// a machine account.
-    pub fn keys_by(&self) -> Option<&DirectoryJoinAnswers> {
-        self.join.as_ref().filter(|_| !self.gives_account())
+    pub fn key_administrator(&self) -> Option<&DirectoryJoinAnswers> {
+        self.join.as_ref().filter(|_| !self.creates_machine_account())
     }
 }
 
@@ -195,7 +195,7 @@ pub struct DirectoryJoinAnswers {
 
 /// A validation error in one answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
+pub struct InvalidAnswer {
     /// The path of the answer, such as `administrator.password`.
     pub field: String,
     /// A description of the error and of the expected value.
@@ -216,7 +216,7 @@ pub enum AnswersError {
 
 /// Removes the offending value from a parser message, because it may be a password. Key names are
 /// kept.
-fn without_value(message: &str) -> String {
+fn redact_value(message: &str) -> String {
     match message.rsplit_once(", expected ") {
         Some((what, wanted)) if !what.starts_with("unknown field") => format!("expected {wanted}"),
         _ => message.to_owned(),
@@ -225,17 +225,17 @@ fn without_value(message: &str) -> String {
 
 impl Answers {
     /// The maximum size of an answers file, in bytes.
-    pub const MAX_FILE: usize = 1 << 20;
+    pub const MAX_FILE_SIZE: usize = 1 << 20;
 
     /// Parses an answers file, and reads the CA and password files to which it refers.
     pub fn from_toml(text: &str) -> Result<Self, AnswersError> {
-        if text.len() > Self::MAX_FILE {
+        if text.len() > Self::MAX_FILE_SIZE {
             return Err(AnswersError::Syntax("it is larger than 1 MiB".to_owned()));
         }
         // The error must not quote the line: it may hold a password.
         let mut answers: Self = toml::from_str(text).map_err(|error| {
             let line = error.span().map_or(0, |span| text[..span.start].lines().count().max(1));
-            AnswersError::Syntax(format!("line {line}: {}", without_value(error.message())))
+            AnswersError::Syntax(format!("line {line}: {}", redact_value(error.message())))
         })?;
         if let Some(directory) = &mut answers.directory
             && let Some(path) = &directory.ca_file
@@ -261,33 +261,34 @@ impl Answers {
 
     /// Returns all validation errors. If there are none, the answers can be applied or used to
     /// join.
-    pub fn problems(&self) -> Vec<Problem> {
-        let mut found = match &self.join {
+    pub fn problems(&self) -> Vec<InvalidAnswer> {
+        let mut problems = match &self.join {
             None => self.domain_problems(),
             Some(code) => self.join_problems(code.expose()),
         };
         let named = self.site.is_empty() || !self.site.trim().is_empty();
-        if !named || self.site.chars().any(char::is_control) || self.site.len() > MAX_SITE {
+        if !named || self.site.chars().any(char::is_control) || self.site.len() > MAX_SITE_LEN {
             let message = "a site has a name of at most 64 letters".to_owned();
-            found.push(Problem { field: "site".to_owned(), message });
+            problems.push(InvalidAnswer { field: "site".to_owned(), message });
         }
-        found
+        problems
     }
 
-    fn join_problems(&self, code: &str) -> Vec<Problem> {
-        let mut found = Vec::new();
+    fn join_problems(&self, code: &str) -> Vec<InvalidAnswer> {
+        let mut problems = Vec::new();
         let mut check = |field: &str, ok: bool, message: &str| {
             if !ok {
-                found.push(Problem { field: field.to_owned(), message: message.to_owned() });
+                problems
+                    .push(InvalidAnswer { field: field.to_owned(), message: message.to_owned() });
             }
         };
-        if let Err(problem) = check_code(code) {
+        if let Err(problem) = parse_invite_code(code) {
             check("join", false, &problem);
         }
-        check("host", is_host(&self.host), HOST);
+        check("host", is_valid_host(&self.host), INVALID_HOST_MESSAGE);
         for (position, link) in self.links.iter().enumerate() {
             let field = format!("links[{position}]");
-            check(&field, is_link(link), "host and port are needed, such as 10.1.0.2:4041");
+            check(&field, is_valid_link(link), "host and port are needed, such as 10.1.0.2:4041");
         }
         let from_cluster = "it comes from the cluster: leave it out when joining";
         check("domain", self.domain.is_empty(), from_cluster);
@@ -296,32 +297,41 @@ impl Answers {
         check("users", self.users.is_empty(), from_cluster);
         check("groups", self.groups.is_empty(), from_cluster);
         check("aliases", self.aliases.is_empty(), from_cluster);
-        found
+        problems
     }
 
-    fn domain_problems(&self) -> Vec<Problem> {
-        let mut found = Vec::new();
+    fn domain_problems(&self) -> Vec<InvalidAnswer> {
+        let mut problems = Vec::new();
         let mut check = |field: &str, ok: bool, message: &str| {
             if !ok {
-                found.push(Problem { field: field.to_owned(), message: message.to_owned() });
+                problems
+                    .push(InvalidAnswer { field: field.to_owned(), message: message.to_owned() });
             }
         };
-        check("host", is_host(&self.host), HOST);
-        check("domain", is_host(&self.domain), "a mail domain is needed, such as example.test");
+        check("host", is_valid_host(&self.host), INVALID_HOST_MESSAGE);
+        check(
+            "domain",
+            is_valid_host(&self.domain),
+            "a mail domain is needed, such as example.test",
+        );
         check("links", self.links.is_empty(), "they are asked only when joining a cluster");
         check_user("administrator", &self.administrator, &mut check);
         for (position, user) in self.users.iter().enumerate() {
             check_user(&format!("users[{position}]"), user, &mut check);
         }
         for (position, group) in self.groups.iter().enumerate() {
-            check(&format!("groups[{position}].name"), is_name(&group.name), NAME);
+            check(
+                &format!("groups[{position}].name"),
+                is_valid_name(&group.name),
+                INVALID_NAME_MESSAGE,
+            );
         }
         if let Some(directory) = &self.directory {
             let field = |name: &str| format!("directory.{name}");
-            check(&field("domain"), is_host(&directory.domain), "such as ad.example.test");
+            check(&field("domain"), is_valid_host(&directory.domain), "such as ad.example.test");
             let needed = "it is needed to read the directory";
             let [name, password] = [directory.bind_name.trim(), directory.bind_password.expose()];
-            if directory.gives_account() {
+            if directory.creates_machine_account() {
                 let own = "leave it out: a cluster that joins reads with its own account";
                 check(&field("bind_name"), name.is_empty() && password.is_empty(), own);
                 let later = "leave it out with join: change the source afterwards";
@@ -335,34 +345,35 @@ impl Answers {
                 let needed = "it is needed to join the directory";
                 check(&field("join.user"), !join.user.trim().is_empty(), needed);
                 check(&field("join.password"), !join.password.expose().is_empty(), needed);
-                let hosts = join.names.iter().all(|name| is_host(name));
-                check(&field("join.names"), hosts, HOST);
+                let hosts = join.names.iter().all(|name| is_valid_host(name));
+                check(&field("join.names"), hosts, INVALID_HOST_MESSAGE);
             }
         }
-        found
+        problems
     }
 }
 
 /// The maximum length of a site name, in bytes.
-const MAX_SITE: usize = 64;
-const HOST: &str = "a full host name is needed, such as mail.example.test";
-const NAME: &str = "lower-case letters, digits, dot, hyphen and underscore are allowed";
+const MAX_SITE_LEN: usize = 64;
+const INVALID_HOST_MESSAGE: &str = "a full host name is needed, such as mail.example.test";
+const INVALID_NAME_MESSAGE: &str =
+    "lower-case letters, digits, dot, hyphen and underscore are allowed";
 
 fn check_user(field: &str, user: &UserAnswers, check: &mut impl FnMut(&str, bool, &str)) {
-    check(&format!("{field}.name"), is_name(&user.name), NAME);
+    check(&format!("{field}.name"), is_valid_name(&user.name), INVALID_NAME_MESSAGE);
     if let Some(problem) = user.password.as_ref().and_then(Password::problem) {
         check(&format!("{field}.password"), false, problem);
     }
 }
 
 /// Returns whether `name` is a valid name for a local user or group.
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c);
     !name.is_empty() && name.len() <= 64 && name.chars().all(allowed)
 }
 
 /// Returns whether `name` is a host or domain name with at least two labels (RFC 1123 §2.1).
-pub(crate) fn is_host(name: &str) -> bool {
+pub(crate) fn is_valid_host(name: &str) -> bool {
     let label = |label: &str| {
         !label.is_empty()
             && label.len() <= 63
@@ -375,13 +386,13 @@ pub(crate) fn is_host(name: &str) -> bool {
 
 /// Returns whether `text` has the form `host:port`. The host is a name, an IPv4 address, or an IPv6
 /// address in brackets.
-fn is_link(text: &str) -> bool {
+fn is_valid_link(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).map_or_else(
         || host.parse::<std::net::Ipv4Addr>().is_ok(),
         |host| host.parse::<std::net::Ipv6Addr>().is_ok(),
     );
-    port.parse::<u16>().is_ok_and(|port| port > 0) && (address || is_host(host))
+    port.parse::<u16>().is_ok_and(|port| port > 0) && (address || is_valid_host(host))
 }
 
 /// Returns a well-formed invitation code that no cluster has issued.

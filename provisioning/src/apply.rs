@@ -5,27 +5,27 @@ use std::sync::Arc;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, Actor, AliasInfo, Change, ChangeError, Domain, DomainId, GroupInfo, Kind,
-    NodeInfo, Origin, Person, Rights, SourceId, SourceKind, SourceSpec, SourceTls, State, StoreId,
-    StoreInfo, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
+    ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SourceId, SourceKind,
+    SourceSpec, SourceTls, StoreId, StoreInfo, User, new_id,
 };
 use posthouse_store::{MailboxId, Quota, Request};
 
 use crate::{
-    Answers, DirectoryAnswers, DirectoryKind, GroupAnswers, Obstacle, Parts, Password, Problem,
-    Tls, UserAnswers, directory,
+    Answers, DirectoryAnswers, DirectoryJoinError, DirectoryKind, DirectoryTls, GroupAnswers,
+    InvalidAnswer, NodeState, Password, UserAnswers, directory,
 };
 
 /// Opens this node's components as a new single-node cluster. It is called after the answers have
 /// been validated, and a repeated call returns the same components.
-pub trait Opener: Send + Sync + 'static {
+pub trait NodeOpener: Send + Sync + 'static {
     /// Opens the components for a node that clients reach as `host`.
-    fn open(&self, host: &str, site: &str) -> BoxFuture<Result<Parts, String>>;
+    fn open(&self, host: &str, site: &str) -> BoxFuture<Result<NodeState, String>>;
 }
 
 /// A generated password, which is shown once.
 #[derive(Clone, Debug)]
-pub struct Generated {
+pub struct GeneratedPassword {
     /// The address of the user to whom the password belongs.
     pub address: String,
     pub password: Password,
@@ -33,8 +33,8 @@ pub struct Generated {
 
 /// The result of a successful setup.
 #[derive(Clone, Debug, Default)]
-pub struct Outcome {
-    pub generated: Vec<Generated>,
+pub struct SetupOutcome {
+    pub generated: Vec<GeneratedPassword>,
     /// Descriptions of the steps that failed and can be completed later.
     pub warnings: Vec<String>,
     /// The machine account in the joined directory, such as `POSTHOUSE$ of ad.example.test`.
@@ -46,7 +46,7 @@ pub struct Outcome {
 pub enum ApplyError {
     /// Some answers are invalid.
     #[error("{}", .0.iter().map(|p| format!("{}: {}", p.field, p.message)).collect::<Vec<_>>().join("; "))]
-    Invalid(Vec<Problem>),
+    Invalid(Vec<InvalidAnswer>),
     /// The node is already set up, and is left unchanged.
     #[error("this node is set up already; nothing was changed")]
     AlreadySetUp,
@@ -62,23 +62,23 @@ pub enum ApplyError {
     /// The external directory cannot be joined with these answers. Nothing was created locally or
     /// in the directory.
     #[error(transparent)]
-    Directory(#[from] Obstacle),
+    Directory(#[from] DirectoryJoinError),
     /// A file to which the answers refer cannot be used.
     #[error("{0}")]
     File(String),
 }
 
 /// Sets up the node.
-pub async fn apply(answers: &Answers, opener: &dyn Opener) -> Result<Outcome, ApplyError> {
-    apply_telling(answers, opener, &|_| {}).await
+pub async fn apply(answers: &Answers, opener: &dyn NodeOpener) -> Result<SetupOutcome, ApplyError> {
+    apply_with_progress(answers, opener, &|_| {}).await
 }
 
 /// Sets up the node, and calls `progress` with a description of each stage.
-pub async fn apply_telling(
+pub async fn apply_with_progress(
     answers: &Answers,
-    opener: &dyn Opener,
-    tell: &(dyn Fn(&'static str) + Send + Sync),
-) -> Result<Outcome, ApplyError> {
+    opener: &dyn NodeOpener,
+    progress: &(dyn Fn(&'static str) + Send + Sync),
+) -> Result<SetupOutcome, ApplyError> {
     let problems = answers.problems();
     if !problems.is_empty() {
         return Err(ApplyError::Invalid(problems));
@@ -89,18 +89,18 @@ pub async fn apply_telling(
         ));
     }
     let keytab = read_keytab(answers.directory.as_ref()).await?;
-    if answers.directory.as_ref().is_some_and(DirectoryAnswers::gives_account) {
-        tell("Looking at the directory");
+    if answers.directory.as_ref().is_some_and(DirectoryAnswers::creates_machine_account) {
+        progress("Looking at the directory");
     }
-    let membership = directory::check(answers).await?;
-    tell("Making the domain");
+    let membership = directory::prepare_join(answers).await?;
+    progress("Making the domain");
     let parts = opener.open(&answers.host, answers.site()).await.map_err(ApplyError::Open)?;
     if parts.directory.is_set_up() {
         return Err(ApplyError::AlreadySetUp);
     }
-    let mut builder = Builder::new(&parts);
+    let mut builder = DomainBuilder::new(&parts);
     builder.add_all(answers).await;
-    let Builder { changes, outcome, users, .. } = builder;
+    let DomainBuilder { changes, outcome, users, .. } = builder;
     let mut outcome = outcome;
     let actor = || Actor::System("set-up".to_owned());
     let change = || parts.directory.change(actor(), Change::All(changes.clone()));
@@ -118,7 +118,7 @@ pub async fn apply_telling(
         outcome.warnings.push(format!("the keytab was not taken: {error}"));
     }
     if let Some(ready) = membership {
-        tell("Joining the directory");
+        progress("Joining the directory");
         match directory::join(&parts, ready).await {
             Ok(report) => {
                 let machine = report.machine;
@@ -130,9 +130,11 @@ pub async fn apply_telling(
             }
         }
     }
-    if let Some(by) = answers.directory.as_ref().and_then(DirectoryAnswers::keys_by) {
-        tell("Having the directory make keys");
-        if let Err(error) = directory::make_keys(&parts, by).await {
+    if let Some(credentials) =
+        answers.directory.as_ref().and_then(DirectoryAnswers::key_administrator)
+    {
+        progress("Having the directory make keys");
+        if let Err(error) = directory::create_service_keys(&parts, credentials).await {
             outcome.warnings.push(format!("nobody can sign on with a ticket yet: {error}"));
         }
     }
@@ -150,7 +152,7 @@ async fn create_domain<F: Future<Output = Result<(), ChangeError>>>(
     const RETRIES: usize = 10;
     let mut result = submit().await;
     for _ in 0..RETRIES {
-        if !matches!(result, Err(ChangeError::Unavailable(_) | ChangeError::NoMajority(_))) {
+        if !matches!(result, Err(ChangeError::Unavailable(_) | ChangeError::NoQuorum(_))) {
             break;
         }
         result = submit().await.or_else(|error| if is_set_up() { Ok(()) } else { Err(error) });
@@ -164,26 +166,26 @@ async fn read_keytab(directory: Option<&DirectoryAnswers>) -> Result<Option<Vec<
     read.map(Some).map_err(|e| ApplyError::File(format!("{} cannot be read: {e}", path.display())))
 }
 
-struct Builder<'a> {
-    parts: &'a Parts,
+struct DomainBuilder<'a> {
+    parts: &'a NodeState,
     now: Timestamp,
     domain: DomainId,
     changes: Vec<Change>,
     users: Vec<AccountId>,
     by_name: std::collections::HashMap<String, AccountId>,
-    outcome: Outcome,
+    outcome: SetupOutcome,
 }
 
-impl<'a> Builder<'a> {
-    fn new(parts: &'a Parts) -> Self {
+impl<'a> DomainBuilder<'a> {
+    fn new(parts: &'a NodeState) -> Self {
         Self {
             parts,
             now: parts.env.clock.now(),
-            domain: DomainId(fresh_id()),
+            domain: DomainId(new_id()),
             changes: Vec::new(),
             users: Vec::new(),
             by_name: std::collections::HashMap::new(),
-            outcome: Outcome::default(),
+            outcome: SetupOutcome::default(),
         }
     }
 
@@ -216,11 +218,13 @@ impl<'a> Builder<'a> {
         }
         for alias in &answers.aliases {
             let info = AliasInfo { targets: alias.targets.clone() };
-            let account = self.account(&alias.name, &alias.name, Vec::new(), Kind::Alias(info));
+            let account =
+                self.account(&alias.name, &alias.name, Vec::new(), AccountKind::Alias(info));
             self.add(account);
         }
         // A joined directory becomes a source as part of the join.
-        if let Some(directory) = answers.directory.as_ref().filter(|d| !d.gives_account()) {
+        if let Some(directory) = answers.directory.as_ref().filter(|d| !d.creates_machine_account())
+        {
             let spec = source_spec(directory, self.domain, &self.parts.auth);
             self.changes.push(Change::PutSource(Box::new(spec)));
         }
@@ -230,7 +234,7 @@ impl<'a> Builder<'a> {
         let password = answers.password.clone().unwrap_or_else(|| {
             let password = Password::generate();
             let address = format!("{}@{domain}", answers.name);
-            self.outcome.generated.push(Generated { address, password: password.clone() });
+            self.outcome.generated.push(GeneratedPassword { address, password: password.clone() });
             password
         });
         let password = self.parts.auth.new_password(password.expose()).await;
@@ -240,17 +244,17 @@ impl<'a> Builder<'a> {
             store: Some(StoreId(1)),
             ..User::default()
         };
-        let shown = Some(&answers.display_name).filter(|name| !name.is_empty());
+        let display_name = Some(&answers.display_name).filter(|name| !name.is_empty());
         let mut account = self.account(
             &answers.name,
-            shown.unwrap_or(&answers.name),
+            display_name.unwrap_or(&answers.name),
             Vec::new(),
-            Kind::User(user),
+            AccountKind::User(user),
         );
-        let kept = password.give(&mut account);
+        let credential_changes = password.apply_to(&mut account);
         self.users.push(account.id);
         self.add(account);
-        self.changes.extend(kept);
+        self.changes.extend(credential_changes);
     }
 
     fn add_group(&mut self, answers: &GroupAnswers) {
@@ -261,7 +265,8 @@ impl<'a> Builder<'a> {
             self.outcome.warnings.push(warning);
         }
         let addresses = answers.address.iter().cloned().collect();
-        let account = self.account(&answers.name, &answers.name, addresses, Kind::Group(info));
+        let account =
+            self.account(&answers.name, &answers.name, addresses, AccountKind::Group(info));
         self.add(account);
     }
 
@@ -275,16 +280,16 @@ impl<'a> Builder<'a> {
         name: &str,
         display_name: &str,
         addresses: Vec<String>,
-        kind: Kind,
+        kind: AccountKind,
     ) -> Account {
         Account {
-            id: AccountId(fresh_id()),
+            id: AccountId(new_id()),
             domain: self.domain,
             name: name.to_owned(),
             display_name: display_name.to_owned(),
             addresses,
-            origin: Origin::Local,
-            state: State::Enabled,
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
             published: true,
             description: String::new(),
             kind,
@@ -300,16 +305,19 @@ pub fn source_spec(
     domain: DomainId,
     auth: &Authenticator,
 ) -> SourceSpec {
-    let mut spec = unsealed_spec(answers, domain);
+    let mut spec = source_spec_without_secret(answers, domain);
     let password = answers.bind_password.expose().as_bytes();
     spec.bind_secret = auth.seal(SourceSpec::SECRET_CONTEXT, password);
     spec
 }
 
 /// Builds the source without its password, for connection tests.
-pub(crate) fn unsealed_spec(answers: &DirectoryAnswers, domain: DomainId) -> SourceSpec {
+pub(crate) fn source_spec_without_secret(
+    answers: &DirectoryAnswers,
+    domain: DomainId,
+) -> SourceSpec {
     SourceSpec {
-        id: SourceId(fresh_id()),
+        id: SourceId(new_id()),
         name: answers.domain.clone(),
         kind: match answers.kind {
             DirectoryKind::ActiveDirectory => SourceKind::ActiveDirectory,
@@ -320,15 +328,15 @@ pub(crate) fn unsealed_spec(answers: &DirectoryAnswers, domain: DomainId) -> Sou
         directory_domain: answers.domain.to_ascii_lowercase(),
         controllers: answers.controllers.clone(),
         tls: match answers.tls {
-            Tls::Ldaps => SourceTls::Ldaps,
-            Tls::StartTls => SourceTls::StartTls,
+            DirectoryTls::Ldaps => SourceTls::Ldaps,
+            DirectoryTls::StartTls => SourceTls::StartTls,
         },
         ca: answers.ca.clone(),
         bind_name: answers.bind_name.clone(),
         bind_secret: Vec::new(),
         base: answers.base.clone(),
         user_filter: answers.user_filter.clone(),
-        removal_threshold_percent: SourceSpec::REMOVAL_THRESHOLD,
+        removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
         enabled: true,
         watermark: None,
         problem: String::new(),
@@ -336,10 +344,10 @@ pub(crate) fn unsealed_spec(answers: &DirectoryAnswers, domain: DomainId) -> Sou
 }
 
 /// Returns components that are already open.
-impl Opener for Parts {
-    fn open(&self, _host: &str, _site: &str) -> BoxFuture<Result<Parts, String>> {
+impl NodeOpener for NodeState {
+    fn open(&self, _host: &str, _site: &str) -> BoxFuture<Result<NodeState, String>> {
         let parts = Arc::new(self.clone());
-        Box::pin(async move { Ok(Parts::clone(&parts)) })
+        Box::pin(async move { Ok(NodeState::clone(&parts)) })
     }
 }
 
@@ -347,14 +355,14 @@ impl Opener for Parts {
 mod tests {
     use std::{cell::Cell, future::ready};
 
-    use posthouse_directory::ChangeRefusal;
+    use posthouse_directory::ChangeRefusedError;
 
     use super::*;
 
     #[tokio::test]
-    async fn the_domain_is_created_after_a_timeout_but_not_after_a_refusal() {
+    async fn domain_creation_retries_after_timeout_but_not_after_refusal() {
         let timeout = || Err(ChangeError::Unavailable("timeout".into()));
-        let refusal = || Err(ChangeRefusal::Invalid("refused".into()).into());
+        let refusal = || Err(ChangeRefusedError::Invalid("refused".into()).into());
         for (case, results, is_set_up, succeeds, attempts) in [
             ("two timeouts", vec![timeout(), timeout(), Ok(())], false, true, 3),
             ("applied after its timeout", vec![timeout(), refusal()], true, true, 2),

@@ -10,7 +10,7 @@ use std::{
 
 use serde::Serialize;
 
-use crate::PortProblem;
+use crate::BindDiagnosis;
 
 /// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -25,7 +25,7 @@ pub enum CheckOutcome {
 
 /// The result of one check.
 #[derive(Clone, Debug, Serialize)]
-pub struct Check {
+pub struct PreflightCheck {
     /// A short name, such as `clock`, `disk` or `port 25`.
     pub name: String,
     pub outcome: CheckOutcome,
@@ -35,7 +35,7 @@ pub struct Check {
     pub remedy: String,
 }
 
-impl Check {
+impl PreflightCheck {
     fn new(name: &str, outcome: CheckOutcome, detail: String, remedy: &str) -> Self {
         Self { name: name.to_owned(), outcome, detail, remedy: remedy.to_owned() }
     }
@@ -43,7 +43,7 @@ impl Check {
 
 /// Runs the checks of one node.
 #[derive(Clone, Debug)]
-pub struct Checker {
+pub struct PreflightChecker {
     /// The data directory.
     pub data: PathBuf,
     /// The names and listen addresses of the services. Addresses that this process has already
@@ -54,49 +54,49 @@ pub struct Checker {
 /// The free space that a node needs in order to start.
 const MIN_FREE_BYTES: u64 = 1 << 30;
 /// An fsync slower than this delays every acknowledgement noticeably.
-const SLOW_SYNC: Duration = Duration::from_millis(50);
+const SLOW_SYNC_THRESHOLD: Duration = Duration::from_millis(50);
 /// A Unix time before this version was built. A clock that shows an earlier time is wrong.
-const BUILT_AFTER: u64 = 1_790_000_000;
-const DNS_PATIENCE: Duration = Duration::from_secs(4);
+const MIN_PLAUSIBLE_TIME: u64 = 1_790_000_000;
+const DNS_TIMEOUT: Duration = Duration::from_secs(4);
 
-impl Checker {
+impl PreflightChecker {
     /// Runs all checks. `host` and `domain` may be empty if they are not yet known, in which case
     /// the DNS check is skipped.
-    pub async fn run(&self, host: &str, domain: &str) -> Vec<Check> {
+    pub async fn run(&self, host: &str, domain: &str) -> Vec<PreflightCheck> {
         let this = self.clone();
         let local = tokio::task::spawn_blocking(move || {
-            let mut checks = vec![clock(), this.disk()];
-            checks.extend(this.ports());
+            let mut checks = vec![check_clock(), this.check_disk()];
+            checks.extend(this.check_ports());
             checks
         });
         let mut checks = local.await.unwrap_or_default();
         if !host.is_empty() {
-            checks.push(dns(host, domain).await);
+            checks.push(check_dns(host, domain).await);
         }
         checks
     }
 
-    fn disk(&self) -> Check {
-        match measure(&self.data) {
-            Err(error) => Check::new(
+    fn check_disk(&self) -> PreflightCheck {
+        match measure_disk(&self.data) {
+            Err(error) => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Failed,
                 format!("{} cannot be written: {error}", self.data.display()),
                 "choose a folder on a writable disk that belongs to the user that Posthouse runs as",
             ),
-            Ok((free, _)) if free < MIN_FREE_BYTES => Check::new(
+            Ok((free, _)) if free < MIN_FREE_BYTES => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Failed,
                 format!("only {} MiB are free", free >> 20),
                 "free some space or choose another data folder; at least 1 GiB is needed to start",
             ),
-            Ok((free, sync)) if sync > SLOW_SYNC => Check::new(
+            Ok((free, sync)) if sync > SLOW_SYNC_THRESHOLD => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Warning,
                 format!("{} GiB free; a sync takes {} ms", free >> 30, sync.as_millis()),
                 "every acknowledged message waits for a sync: a solid-state disk makes mail faster",
             ),
-            Ok((free, sync)) => Check::new(
+            Ok((free, sync)) => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Ok,
                 format!("{} GiB free; a sync takes {:.1} ms", free >> 30, sync.as_secs_f64() * 1e3),
@@ -106,44 +106,48 @@ impl Checker {
     }
 
     /// Runs the port checks and clears the listen addresses, so that [`Self::run`] skips them.
-    pub fn take_ports(&mut self) -> Vec<Check> {
-        let checks = self.ports();
+    pub fn take_port_checks(&mut self) -> Vec<PreflightCheck> {
+        let checks = self.check_ports();
         self.listen.clear();
         checks
     }
 
-    fn ports(&self) -> Vec<Check> {
-        self.listen.iter().map(|(name, address)| port(name, *address)).collect()
+    fn check_ports(&self) -> Vec<PreflightCheck> {
+        self.listen.iter().map(|(name, address)| check_port(name, *address)).collect()
     }
 }
 
-fn port(service: &str, address: SocketAddr) -> Check {
+fn check_port(service: &str, address: SocketAddr) -> PreflightCheck {
     let name = format!("port {}", address.port());
     match TcpListener::bind(address) {
-        Ok(_) => {
-            Check::new(&name, CheckOutcome::Ok, format!("{service} can listen on {address}"), "")
-        }
+        Ok(_) => PreflightCheck::new(
+            &name,
+            CheckOutcome::Ok,
+            format!("{service} can listen on {address}"),
+            "",
+        ),
         Err(error) => {
-            let PortProblem { reason, remedy, passing } = PortProblem::of(address, &error);
+            let BindDiagnosis { reason, remedy, transient } =
+                BindDiagnosis::from_error(address, &error);
             // The node can run without this listener until the address becomes available.
-            let outcome = if passing { CheckOutcome::Warning } else { CheckOutcome::Failed };
+            let outcome = if transient { CheckOutcome::Warning } else { CheckOutcome::Failed };
             let detail = format!("{service} cannot listen on {address}: {reason}");
-            Check::new(&name, outcome, detail, &remedy)
+            PreflightCheck::new(&name, outcome, detail, &remedy)
         }
     }
 }
 
-fn clock() -> Check {
+fn check_clock() -> PreflightCheck {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    let shown = time::OffsetDateTime::from_unix_timestamp(now as i64).map_or_else(
+    let formatted = time::OffsetDateTime::from_unix_timestamp(now as i64).map_or_else(
         |_| now.to_string(),
         |at| format!("{} {:02}:{:02} UTC", at.date(), at.hour(), at.minute()),
     );
-    if now < BUILT_AFTER {
-        return Check::new(
+    if now < MIN_PLAUSIBLE_TIME {
+        return PreflightCheck::new(
             "clock",
             CheckOutcome::Failed,
-            format!("it shows {shown}, which lies before this version was built"),
+            format!("it shows {formatted}, which lies before this version was built"),
             "set the clock or let it be set by NTP; Kerberos refuses differences above 5 minutes",
         );
     }
@@ -151,10 +155,10 @@ fn clock() -> Check {
     let synchronized =
         timesyncd.join("synchronized").exists() || Path::new("/run/chrony/chronyd.pid").exists();
     if synchronized {
-        return Check::new(
+        return PreflightCheck::new(
             "clock",
             CheckOutcome::Ok,
-            format!("it shows {shown} and is kept by NTP"),
+            format!("it shows {formatted} and is kept by NTP"),
             "",
         );
     }
@@ -170,44 +174,49 @@ fn clock() -> Check {
             "turn on NTP (systemd-timesyncd or chrony); Kerberos refuses differences above 5 minutes",
         ),
     };
-    Check::new("clock", CheckOutcome::Warning, format!("it shows {shown}; {found}"), remedy)
+    PreflightCheck::new(
+        "clock",
+        CheckOutcome::Warning,
+        format!("it shows {formatted}; {found}"),
+        remedy,
+    )
 }
 
-async fn dns(host: &str, domain: &str) -> Check {
+async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
     let Ok(resolver) = hickory_resolver::TokioResolver::builder_tokio().and_then(|b| b.build())
     else {
-        return Check::new(
+        return PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             "this machine has no DNS server".into(),
             "name a DNS server in the network settings",
         );
     };
-    let look = async {
+    let lookup = async {
         let address = resolver.lookup_ip(format!("{host}.")).await;
         let mail = resolver.mx_lookup(format!("{domain}.")).await;
         (address.map(|found| found.iter().next()), mail.is_ok())
     };
-    match tokio::time::timeout(DNS_PATIENCE, look).await {
-        Ok((Ok(Some(address)), true)) => Check::new(
+    match tokio::time::timeout(DNS_TIMEOUT, lookup).await {
+        Ok((Ok(Some(address)), true)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Ok,
             format!("{host} is {address}, and {domain} has an MX record"),
             "",
         ),
-        Ok((Ok(Some(address)), false)) => Check::new(
+        Ok((Ok(Some(address)), false)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             format!("{host} is {address}, but {domain} has no MX record"),
             "add an MX record that names this host, or mail from outside will not find it",
         ),
-        Ok(_) => Check::new(
+        Ok(_) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             format!("{host} has no address in DNS"),
             "add an A or AAAA record for the host name; clients and Kerberos need it",
         ),
-        Err(_) => Check::new(
+        Err(_) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             "the DNS server does not answer".into(),
@@ -217,7 +226,7 @@ async fn dns(host: &str, domain: &str) -> Check {
 }
 
 /// Returns the free space in bytes, and the median duration of nine small writes with fsync.
-fn measure(folder: &Path) -> std::io::Result<(u64, Duration)> {
+fn measure_disk(folder: &Path) -> std::io::Result<(u64, Duration)> {
     fs::create_dir_all(folder)?;
     let path = folder.join(".disk-check");
     let mut file = fs::File::create(&path)?;
@@ -240,10 +249,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_taken_port_is_told_with_the_remedy_and_does_not_stop_the_set_up() {
+    async fn port_in_use_is_a_warning_with_remedy() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let checker = Checker {
+        let checker = PreflightChecker {
             data: folder.path().to_owned(),
             listen: vec![("imap".into(), taken.local_addr().unwrap())],
         };
@@ -255,11 +264,11 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_cannot_be_made_fails_the_disk_check() {
+    fn disk_check_fails_if_data_directory_cannot_be_created() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("file");
         fs::write(&file, "").unwrap();
-        let check = Checker { data: file.join("below"), listen: vec![] }.disk();
+        let check = PreflightChecker { data: file.join("below"), listen: vec![] }.check_disk();
         assert_eq!(check.outcome, CheckOutcome::Failed);
         assert!(!check.remedy.is_empty());
     }

@@ -4,34 +4,38 @@
 
 use posthouse_auth::membership::{JoinReport, JoinRequest, Membership, services};
 use posthouse_directory::{Actor, SourceTls};
-use posthouse_sources::join::{self, Administrator, JoinError, Look, Shown, Target, Wanted};
+use posthouse_sources::join::{
+    self, AccountSpec, CertificateInfo, DirectoryCredentials, DomainProbe, JoinError, JoinTarget,
+};
 use zeroize::Zeroizing;
 
-use crate::{Answers, DirectoryAnswers, DirectoryJoinAnswers, Parts, Problem, Tls};
+use crate::{
+    Answers, DirectoryAnswers, DirectoryJoinAnswers, DirectoryTls, InvalidAnswer, NodeState,
+};
 
 /// Builds the connection parameters of the directory.
-fn target(answers: &DirectoryAnswers) -> Target {
-    Target {
+fn target(answers: &DirectoryAnswers) -> JoinTarget {
+    JoinTarget {
         domain: answers.domain.to_ascii_lowercase(),
         controllers: answers.controllers.clone(),
         tls: match answers.tls {
-            Tls::Ldaps => SourceTls::Ldaps,
-            Tls::StartTls => SourceTls::StartTls,
+            DirectoryTls::Ldaps => SourceTls::Ldaps,
+            DirectoryTls::StartTls => SourceTls::StartTls,
         },
         ca: answers.ca.clone(),
     }
 }
 
-fn administrator(by: &DirectoryJoinAnswers) -> Administrator {
-    let password = Zeroizing::new(by.password.expose().to_owned());
-    Administrator { user: by.user.clone(), password }
+fn administrator(credentials: &DirectoryJoinAnswers) -> DirectoryCredentials {
+    let password = Zeroizing::new(credentials.password.expose().to_owned());
+    DirectoryCredentials { user: credentials.user.clone(), password }
 }
 
 /// The reason why a directory cannot be joined with the given answers. Nothing was created locally
 /// or in the directory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}. {remedy}")]
-pub struct Obstacle {
+pub struct DirectoryJoinError {
     pub message: String,
     /// The corrective action.
     pub remedy: String,
@@ -40,10 +44,10 @@ pub struct Obstacle {
     pub field: String,
     /// The controller's certificate, if the problem is that it is untrusted. An administrator can
     /// accept it after comparing its fingerprint.
-    pub certificate: Option<Box<Shown>>,
+    pub certificate: Option<Box<CertificateInfo>>,
 }
 
-impl From<JoinError> for Obstacle {
+impl From<JoinError> for DirectoryJoinError {
     fn from(error: JoinError) -> Self {
         let field = error.field().map(|name| format!("directory.join.{name}"));
         Self {
@@ -60,115 +64,139 @@ impl From<JoinError> for Obstacle {
 ///
 /// # Errors
 /// Returns the first problem found.
-pub async fn look_at_directory(answers: &Answers) -> Result<(), Obstacle> {
+pub async fn probe_directory(answers: &Answers) -> Result<(), DirectoryJoinError> {
     let mut problems = answers.problems().into_iter();
-    let wrong = problems.find(|problem| problem.field.starts_with("directory"));
-    if let Some(Problem { field, message }) = wrong {
+    let invalid = problems.find(|problem| problem.field.starts_with("directory"));
+    if let Some(InvalidAnswer { field, message }) = invalid {
         let remedy = "Correct the answer.".to_owned();
-        return Err(Obstacle { message, remedy, field, certificate: None });
+        return Err(DirectoryJoinError { message, remedy, field, certificate: None });
     }
     match &answers.directory {
-        Some(directory) if !directory.gives_account() => trusted(directory, "").await.map(drop),
-        _ => check(answers).await.map(drop),
+        Some(directory) if !directory.creates_machine_account() => {
+            trusted_target(directory, "").await.map(drop)
+        }
+        _ => prepare_join(answers).await.map(drop),
     }
 }
 
 /// Returns the connection parameters of the directory. If no trusted CA issued its certificate, the
 /// certificate that matches `fingerprint` is pinned.
-async fn trusted(directory: &DirectoryAnswers, fingerprint: &str) -> Result<Target, Obstacle> {
+async fn trusted_target(
+    directory: &DirectoryAnswers,
+    fingerprint: &str,
+) -> Result<JoinTarget, DirectoryJoinError> {
     let mut target = target(directory);
     let now = posthouse_cluster::Environment::real().clock.now();
-    let look = join::look(&target, now).await?;
-    if !look.trusted {
-        target.ca = agreed(&look, fingerprint)?;
+    let probe = join::probe_domain(&target, now).await?;
+    if !probe.trusted {
+        target.ca = pinned_certificate(&probe, fingerprint)?;
     }
     Ok(target)
 }
 
 /// A directory join that has passed its preflight checks.
-pub(crate) struct Ready {
-    target: Target,
-    by: DirectoryJoinAnswers,
+pub(crate) struct PreparedJoin {
+    target: JoinTarget,
+    credentials: DirectoryJoinAnswers,
 }
 
 /// Checks that the directory in the answers can be joined, without creating anything. Returns
 /// `None` if no machine account is to be created.
-pub(crate) async fn check(answers: &Answers) -> Result<Option<Ready>, Obstacle> {
+pub(crate) async fn prepare_join(
+    answers: &Answers,
+) -> Result<Option<PreparedJoin>, DirectoryJoinError> {
     let Some(directory) = &answers.directory else { return Ok(None) };
-    let Some(by) = directory.join.as_ref().filter(|_| directory.gives_account()) else {
+    let Some(credentials) = directory.join.as_ref().filter(|_| directory.creates_machine_account())
+    else {
         return Ok(None);
     };
-    let target = trusted(directory, &by.trust).await?;
+    let target = trusted_target(directory, &credentials.trust).await?;
     let now = posthouse_cluster::Environment::real().clock.now();
-    let hosts = by.names.iter().chain([&answers.host]).map(|host| host.to_ascii_lowercase());
-    let wanted = Wanted {
-        account: join::account_of(computer(by))?,
-        ou: by.ou.clone(),
+    let hosts =
+        credentials.names.iter().chain([&answers.host]).map(|host| host.to_ascii_lowercase());
+    let wanted = AccountSpec {
+        account: join::computer_account_name(computer_name(credentials))?,
+        ou: credentials.ou.clone(),
         hosts: hosts.collect(),
         services: services(),
-        replace: by.replace,
+        replace: credentials.replace,
     };
-    join::preflight(&target, &administrator(by), &wanted, now).await?;
-    Ok(Some(Ready { target, by: by.clone() }))
+    join::preflight(&target, &administrator(credentials), &wanted, now).await?;
+    Ok(Some(PreparedJoin { target, credentials: credentials.clone() }))
 }
 
 /// Returns the controller's certificate in PEM format if it matches the fingerprint from the
 /// answers.
-fn agreed(look: &Look, fingerprint: &str) -> Result<String, Obstacle> {
-    let plain = |text: &str| -> String {
+fn pinned_certificate(
+    probe: &DomainProbe,
+    fingerprint: &str,
+) -> Result<String, DirectoryJoinError> {
+    let normalise = |text: &str| -> String {
         text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase()
     };
-    let obstacle = |remedy: String, certificate| Obstacle {
-        message: look.distrust.clone(),
+    let error = |remedy: String, certificate| DirectoryJoinError {
+        message: probe.certificate_error.clone(),
         remedy,
         field: String::new(),
         certificate,
     };
-    let Some(shown) = &look.certificate else {
-        return Err(obstacle("Look at the controller's certificate.".to_owned(), None));
+    let Some(presented) = &probe.certificate else {
+        return Err(error("Look at the controller's certificate.".to_owned(), None));
     };
-    if !fingerprint.is_empty() && plain(fingerprint) == plain(&shown.fingerprint) {
-        return Ok(shown.pem.clone());
+    if !fingerprint.is_empty() && normalise(fingerprint) == normalise(&presented.fingerprint) {
+        return Ok(presented.pem.clone());
     }
     let remedy = format!(
         "The controller {} shows the certificate {} with the fingerprint {}: compare it there, and agree by trust = '…' in [directory.join].",
-        look.controller, shown.subject, shown.fingerprint
+        probe.controller, presented.subject, presented.fingerprint
     );
-    Err(obstacle(remedy, Some(Box::new(shown.clone()))))
+    Err(error(remedy, Some(Box::new(presented.clone()))))
 }
 
-fn computer(by: &DirectoryJoinAnswers) -> &str {
-    let name = by.computer.trim();
+fn computer_name(credentials: &DirectoryJoinAnswers) -> &str {
+    let name = credentials.computer.trim();
     if name.is_empty() { "POSTHOUSE" } else { name }
 }
 
 /// Joins the directory after the domain has been created. The error text tells the administrator
 /// how to join later.
-pub(crate) async fn join(parts: &Parts, ready: Ready) -> Result<JoinReport, String> {
-    let Ready { target, by } = ready;
+pub(crate) async fn join(parts: &NodeState, prepared: PreparedJoin) -> Result<JoinReport, String> {
+    let PreparedJoin { target, credentials } = prepared;
     let request = JoinRequest {
         target,
-        administrator: administrator(&by),
+        administrator: administrator(&credentials),
         mail_domain: None,
-        computer: computer(&by).to_owned(),
-        ou: by.ou.clone(),
-        names: by.names.clone(),
-        replace: by.replace,
+        computer: computer_name(&credentials).to_owned(),
+        ou: credentials.ou.clone(),
+        names: credentials.names.clone(),
+        replace: credentials.replace,
     };
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
     let joined = membership.join(Actor::System("set-up".to_owned()), request).await;
-    let later = "Then join it on the page Membership, or by `posthouse directory join`.";
-    joined.map_err(|e| format!("{} {later}", e.explain()))
+    let hint = "Then join it on the page Membership, or by `posthouse directory join`.";
+    joined.map_err(|e| format!("{} {hint}", e.explain()))
 }
 
 /// Creates service keys in the directory that was just added, using its administrator's
 /// credentials. The error text tells the administrator how to do this later.
-pub(crate) async fn make_keys(parts: &Parts, by: &DirectoryJoinAnswers) -> Result<(), String> {
+pub(crate) async fn create_service_keys(
+    parts: &NodeState,
+    credentials: &DirectoryJoinAnswers,
+) -> Result<(), String> {
     let sources = parts.directory.sources();
     let source = sources.first().ok_or("there is no directory")?;
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
-    let (actor, names) = (Actor::System("set-up".to_owned()), by.names.clone());
-    let made = membership.make_keys(actor, source.id, administrator(by), names, by.replace).await;
-    let later = format!("Then: posthouse directory keys '{}' --user {}", source.name, by.user);
-    made.map(drop).map_err(|error| format!("{} {later}", error.explain()))
+    let (actor, names) = (Actor::System("set-up".to_owned()), credentials.names.clone());
+    let result = membership
+        .create_service_keys(
+            actor,
+            source.id,
+            administrator(credentials),
+            names,
+            credentials.replace,
+        )
+        .await;
+    let hint =
+        format!("Then: posthouse directory keys '{}' --user {}", source.name, credentials.user);
+    result.map(drop).map_err(|error| format!("{} {hint}", error.explain()))
 }

@@ -3,10 +3,10 @@
 
 use posthouse_cluster::{env::BoxFuture, join::InviteCode};
 
-use crate::{Answers, ApplyError, Problem};
+use crate::{Answers, ApplyError, InvalidAnswer};
 
 /// Adds this node to the cluster that issued an invitation code.
-pub trait Joiner: Send + Sync + 'static {
+pub trait ClusterJoiner: Send + Sync + 'static {
     /// Sends a join request to the addresses in the code. An empty `site` selects the site of the
     /// responding node. `links` are the addresses (`host:port`) at which other nodes reach this
     /// one, and are detected automatically if empty. The error text tells the administrator what to
@@ -30,19 +30,22 @@ pub struct JoinOutcome {
 }
 
 /// Parses an invitation code without contacting the cluster, and returns the addresses in it.
-pub fn check_code(code: &str) -> Result<Vec<String>, String> {
+pub fn parse_invite_code(code: &str) -> Result<Vec<String>, String> {
     code.parse::<InviteCode>().map(|code| code.addresses).map_err(|error| error.to_string())
 }
 
 /// Validates the answers and joins the cluster.
-pub async fn join(answers: &Answers, joiner: &dyn Joiner) -> Result<JoinOutcome, ApplyError> {
+pub async fn join(
+    answers: &Answers,
+    joiner: &dyn ClusterJoiner,
+) -> Result<JoinOutcome, ApplyError> {
     let problems = answers.problems();
     if !problems.is_empty() {
         return Err(ApplyError::Invalid(problems));
     }
     let Some(code) = &answers.join else {
         let message = "the code of `posthouse cluster invite` is missing".to_owned();
-        return Err(ApplyError::Invalid(vec![Problem { field: "join".to_owned(), message }]));
+        return Err(ApplyError::Invalid(vec![InvalidAnswer { field: "join".to_owned(), message }]));
     };
     let host = answers.host.to_ascii_lowercase();
     let site = answers.site.trim().to_owned();

@@ -12,8 +12,8 @@ mod answers;
 mod apply;
 mod check;
 mod directory;
+mod hostname;
 mod join;
-mod machine_name;
 mod password;
 mod port;
 pub mod terminal;
@@ -21,12 +21,15 @@ pub mod web;
 
 pub use answers::{
     AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
-    GroupAnswers, Problem, Tls, UserAnswers,
+    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers,
 };
-pub use apply::{ApplyError, Generated, Opener, Outcome, apply, apply_telling, source_spec};
-pub use check::{Check, CheckOutcome, Checker};
-pub use directory::{Obstacle, look_at_directory};
-pub use join::{JoinOutcome, Joiner, check_code, join};
+pub use apply::{
+    ApplyError, GeneratedPassword, NodeOpener, SetupOutcome, apply, apply_with_progress,
+    source_spec,
+};
+pub use check::{CheckOutcome, PreflightCheck, PreflightChecker};
+pub use directory::{DirectoryJoinError, probe_directory};
+pub use join::{ClusterJoiner, JoinOutcome, join, parse_invite_code};
 pub use password::Password;
-pub use port::PortProblem;
-pub use posthouse_backup::Parts;
+pub use port::BindDiagnosis;
+pub use posthouse_backup::NodeState;

@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn a_generated_password_is_taken_and_differs_each_time() {
+    fn generated_passwords_are_valid_and_distinct() {
         let (a, b) = (Password::generate(), Password::generate());
         assert_eq!(a.problem(), None);
         assert_ne!(a, b);

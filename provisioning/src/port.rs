@@ -11,22 +11,22 @@ use nix::unistd::{Uid, User};
 
 /// The reason why a service cannot listen on an address, with a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PortProblem {
+pub struct BindDiagnosis {
     /// The cause, such as `exim4 (process 812) listens there`.
     pub reason: String,
     /// The corrective action.
     pub remedy: String,
     /// Whether the condition can clear while the server runs, because the port is released or the
     /// address is assigned.
-    pub passing: bool,
+    pub transient: bool,
 }
 
-impl PortProblem {
+impl BindDiagnosis {
     /// Interprets the error from binding to `address`.
-    pub fn of(address: SocketAddr, error: &Error) -> Self {
+    pub fn from_error(address: SocketAddr, error: &Error) -> Self {
         let (reason, remedy) = match error.kind() {
             ErrorKind::AddrInUse => (
-                format!("{} listens there", holder(address)),
+                format!("{} listens there", describe_port_owner(address)),
                 format!(
                     "stop it (as root, `ss -ltnp sport = :{}` names it), or move the port with `posthouse ports`; it is taken as soon as it is free",
                     address.port()
@@ -42,20 +42,20 @@ impl PortProblem {
             ),
             _ => (error.to_string(), "correct the address in node.toml".to_owned()),
         };
-        let passing = matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable);
-        Self { reason, remedy, passing }
+        let transient = matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable);
+        Self { reason, remedy, transient }
     }
 }
 
 /// Describes the owner of the socket that conflicts with `address`.
-fn holder(address: SocketAddr) -> String {
+fn describe_port_owner(address: SocketAddr) -> String {
     let tables = ["tcp", "tcp6"].map(|name| fs::read_to_string(format!("/proc/self/net/{name}")));
     let found = tables.iter().flatten().flat_map(|table| table.lines()).find_map(|line| {
-        let socket = Listening::parse(line)?;
-        socket.is_in_the_way_of(address).then_some(socket)
+        let socket = ListeningSocket::parse(line)?;
+        socket.conflicts_with(address).then_some(socket)
     });
     let Some(socket) = found else { return "another program".to_owned() };
-    if let Some((process, name)) = process_with(socket.inode) {
+    if let Some((process, name)) = find_socket_process(socket.inode) {
         return format!("{name} (process {process})");
     }
     // The service cannot see other users' processes, but it can see their sockets.
@@ -67,13 +67,13 @@ fn holder(address: SocketAddr) -> String {
 
 /// A listening socket in the kernel's socket table.
 #[derive(Debug, PartialEq, Eq)]
-struct Listening {
+struct ListeningSocket {
     address: SocketAddr,
     user: u32,
     inode: u64,
 }
 
-impl Listening {
+impl ListeningSocket {
     /// Parses a line of `/proc/net/tcp` or `tcp6`. Returns `None` unless the socket is listening.
     fn parse(line: &str) -> Option<Self> {
         const LISTEN: &str = "0A";
@@ -99,16 +99,16 @@ impl Listening {
         })
     }
 
-    fn is_in_the_way_of(&self, wanted: SocketAddr) -> bool {
+    fn conflicts_with(&self, wanted: SocketAddr) -> bool {
         let (ours, theirs) = (wanted.ip(), self.address.ip());
-        let meets = ours == theirs || ours.is_unspecified() || theirs.is_unspecified();
-        self.address.port() == wanted.port() && meets
+        let overlaps = ours == theirs || ours.is_unspecified() || theirs.is_unspecified();
+        self.address.port() == wanted.port() && overlaps
     }
 }
 
 /// Returns the id and name of the process that has a socket open. Only root can see other users'
 /// processes.
-fn process_with(inode: u64) -> Option<(u32, String)> {
+fn find_socket_process(inode: u64) -> Option<(u32, String)> {
     let wanted = format!("socket:[{inode}]");
     fs::read_dir("/proc").ok()?.flatten().find_map(|entry| {
         let process: u32 = entry.file_name().to_str()?.parse().ok()?;
@@ -126,20 +126,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_has_a_port_is_named() {
+    fn process_that_owns_port_is_named() {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap();
         for wanted in [address, SocketAddr::from(([0; 16], address.port()))] {
             let error = std::net::TcpListener::bind(wanted).unwrap_err();
-            let problem = PortProblem::of(wanted, &error);
+            let problem = BindDiagnosis::from_error(wanted, &error);
             let process = format!("(process {})", std::process::id());
             assert!(problem.reason.contains(&process), "{problem:?}");
-            assert!(problem.passing && problem.remedy.contains(&address.port().to_string()));
+            assert!(problem.transient && problem.remedy.contains(&address.port().to_string()));
         }
     }
 
     #[test]
-    fn lines_of_the_kernel_are_read() {
+    fn parses_proc_net_tcp_lines() {
         for (line, address) in [
             (
                 "   1: 0100007F:0019 00000000:0000 0A 00000000:00000000 00:00000000 00000000   104        0 9113 1 0",
@@ -163,8 +163,8 @@ mod tests {
                 None,
             ),
         ] {
-            let found = Listening::parse(line);
-            let expected = address.map(|address| Listening {
+            let found = ListeningSocket::parse(line);
+            let expected = address.map(|address| ListeningSocket {
                 address: address.parse().unwrap(),
                 user: 104,
                 inode: 9113,
@@ -174,9 +174,9 @@ mod tests {
     }
 
     #[test]
-    fn an_address_of_another_machine_may_come_later() {
+    fn unassigned_address_is_transient() {
         let wanted = "192.0.2.1:0".parse().unwrap();
         let error = std::net::TcpListener::bind(wanted).unwrap_err();
-        assert!(PortProblem::of(wanted, &error).passing, "{error}");
+        assert!(BindDiagnosis::from_error(wanted, &error).transient, "{error}");
     }
 }

@@ -6,29 +6,29 @@ mod directory;
 use std::io::{self, BufRead, Write};
 
 use crate::{
-    Answers, Check, CheckOutcome, Obstacle, Password, UserAnswers, check_code,
-    machine_name::MachineName,
+    Answers, CheckOutcome, DirectoryJoinError, Password, PreflightCheck, UserAnswers,
+    hostname::HostnameSuggestion, parse_invite_code,
 };
 
 /// The input and output of interactive setup.
 pub trait Console {
-    fn say(&mut self, line: &str) -> io::Result<()>;
+    fn print_line(&mut self, line: &str) -> io::Result<()>;
     /// Displays a prompt and returns the reply without its line ending, or `None` at the end of
     /// input.
-    fn ask(&mut self, question: &str) -> io::Result<Option<String>>;
+    fn prompt(&mut self, question: &str) -> io::Result<Option<String>>;
     /// Prompts without echoing the input.
-    fn ask_secret(&mut self, question: &str) -> io::Result<Option<String>>;
+    fn prompt_secret(&mut self, question: &str) -> io::Result<Option<String>>;
 }
 
 /// The process's controlling terminal.
 pub struct Terminal;
 
 impl Console for Terminal {
-    fn say(&mut self, line: &str) -> io::Result<()> {
+    fn print_line(&mut self, line: &str) -> io::Result<()> {
         writeln!(io::stdout(), "{line}")
     }
 
-    fn ask(&mut self, question: &str) -> io::Result<Option<String>> {
+    fn prompt(&mut self, question: &str) -> io::Result<Option<String>> {
         let mut out = io::stdout();
         write!(out, "{question} ")?;
         out.flush()?;
@@ -39,14 +39,14 @@ impl Console for Terminal {
         Ok(Some(line.trim().to_owned()))
     }
 
-    fn ask_secret(&mut self, question: &str) -> io::Result<Option<String>> {
+    fn prompt_secret(&mut self, question: &str) -> io::Result<Option<String>> {
         rpassword::prompt_password(format!("{question} ")).map(Some)
     }
 }
 
 /// The input ended or the administrator cancelled setup. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
-pub enum Aborted {
+pub enum SetupAbortedError {
     #[error("set-up was aborted; nothing was changed")]
     EndOfInput,
     #[error("the terminal failed: {0}")]
@@ -55,28 +55,35 @@ pub enum Aborted {
 
 /// A callback that checks whether the directory in the answers can be joined; see
 /// [`crate::probe_directory`].
-pub type Look<'a> = &'a dyn Fn(&Answers) -> Result<(), Obstacle>;
+pub type DirectoryProbe<'a> = &'a dyn Fn(&Answers) -> Result<(), DirectoryJoinError>;
 
 /// Prompts for all answers. `machine` is the system's host name.
-pub fn ask(console: &mut dyn Console, machine: &str, look: Look<'_>) -> Result<Answers, Aborted> {
-    console.say("Posthouse set-up. Ctrl-C aborts; nothing is changed before the last question.")?;
-    let machine = MachineName::new(machine);
-    match choose_door(console)? {
-        Door::NewDomain => ask_domain(console, &machine, look),
-        Door::Join => ask_join(console, &machine),
+pub fn prompt_answers(
+    console: &mut dyn Console,
+    machine: &str,
+    probe_directory: DirectoryProbe<'_>,
+) -> Result<Answers, SetupAbortedError> {
+    console.print_line(
+        "Posthouse set-up. Ctrl-C aborts; nothing is changed before the last question.",
+    )?;
+    let machine = HostnameSuggestion::new(machine);
+    match choose_mode(console)? {
+        SetupMode::NewDomain => prompt_new_domain(console, &machine, probe_directory),
+        SetupMode::Join => prompt_join(console, &machine),
     }
 }
 
-fn ask_domain(
+fn prompt_new_domain(
     console: &mut dyn Console,
-    machine: &MachineName,
-    look: Look<'_>,
-) -> Result<Answers, Aborted> {
+    machine: &HostnameSuggestion,
+    probe_directory: DirectoryProbe<'_>,
+) -> Result<Answers, SetupAbortedError> {
     let mut answers = Answers { site: "main".to_owned(), ..Answers::default() };
-    answers.host = host(console, machine)?;
+    answers.host = prompt_host(console, machine)?;
     let suggested = answers.host.split_once('.').map_or("", |(_, domain)| domain).to_owned();
-    answers.domain = field(console, "Mail domain", &suggested, "domain", |a, v| a.domain = v)?;
-    let name = field(
+    answers.domain =
+        prompt_field(console, "Mail domain", &suggested, "domain", |a, v| a.domain = v)?;
+    let name = prompt_field(
         console,
         "Login name of the first administrator",
         "admin",
@@ -85,157 +92,183 @@ fn ask_domain(
             a.administrator.name = v;
         },
     )?;
-    let display_name = question(console, "Name of the first administrator", &name)?;
-    let password = new_password(console)?;
+    let display_name = prompt_with_default(console, "Name of the first administrator", &name)?;
+    let password = prompt_new_password(console)?;
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
-    answers.directory = directory::ask(console, &answers.host, look)?;
-    console.say("")?;
-    console.say(&format!("Host name      {}", answers.host))?;
-    console.say(&format!("Mail domain    {}", answers.domain))?;
-    console.say(&format!("Administrator  {}@{}", answers.administrator.name, answers.domain))?;
+    answers.directory = directory::prompt_directory(console, &answers.host, probe_directory)?;
+    console.print_line("")?;
+    console.print_line(&format!("Host name      {}", answers.host))?;
+    console.print_line(&format!("Mail domain    {}", answers.domain))?;
+    console
+        .print_line(&format!("Administrator  {}@{}", answers.administrator.name, answers.domain))?;
     let mapped = answers.directory.as_ref().map_or("none", |d| d.domain.as_str());
-    console.say(&format!("Directory      {mapped}"))?;
-    if yes(console, "Set up like this?", true)? { Ok(answers) } else { Err(Aborted::EndOfInput) }
+    console.print_line(&format!("Directory      {mapped}"))?;
+    if confirm(console, "Set up like this?", true)? {
+        Ok(answers)
+    } else {
+        Err(SetupAbortedError::EndOfInput)
+    }
 }
 
 /// Prompts for the host name, and shows an example if the machine has no fully qualified name.
-fn host(console: &mut dyn Console, machine: &MachineName) -> Result<String, Aborted> {
+fn prompt_host(
+    console: &mut dyn Console,
+    machine: &HostnameSuggestion,
+) -> Result<String, SetupAbortedError> {
     let mut text = "Host name of this node".to_owned();
     if machine.host.is_empty() {
         text += &format!(", such as {}.example.com", machine.computer);
     }
-    field(console, &text, &machine.host, "host", |answers, value| answers.host = value)
+    prompt_field(console, &text, &machine.host, "host", |answers, value| answers.host = value)
 }
 
-fn ask_join(console: &mut dyn Console, machine: &MachineName) -> Result<Answers, Aborted> {
-    console.say(
+fn prompt_join(
+    console: &mut dyn Console,
+    machine: &HostnameSuggestion,
+) -> Result<Answers, SetupAbortedError> {
+    console.print_line(
         "On a node of the cluster, `posthouse cluster invite` prints the code; it works once.",
     )?;
     let (code, addresses) = loop {
-        let code = question(console, "Code", "")?;
-        match check_code(&code) {
+        let code = prompt_with_default(console, "Code", "")?;
+        match parse_invite_code(&code) {
             Ok(addresses) => break (code, addresses),
-            Err(problem) => console.say(&format!("  {problem}"))?,
+            Err(problem) => console.print_line(&format!("  {problem}"))?,
         }
     };
-    let host = host(console, machine)?;
-    let site = question(console, "Site (empty: that of the node that answers)", "")?;
-    let links = links(console)?;
+    let host = prompt_host(console, machine)?;
+    let site = prompt_with_default(console, "Site (empty: that of the node that answers)", "")?;
+    let links = prompt_links(console)?;
     let site_shown = if site.is_empty() { "as the node that answers" } else { &site };
     let links_shown = if links.is_empty() { "found out".to_owned() } else { links.join(", ") };
-    console.say("")?;
-    console.say(&format!("Joins through  {}", addresses.join(", ")))?;
-    console.say(&format!("Host name      {host}"))?;
-    console.say(&format!("Site           {site_shown}"))?;
-    console.say(&format!("Addresses      {links_shown}"))?;
+    console.print_line("")?;
+    console.print_line(&format!("Joins through  {}", addresses.join(", ")))?;
+    console.print_line(&format!("Host name      {host}"))?;
+    console.print_line(&format!("Site           {site_shown}"))?;
+    console.print_line(&format!("Addresses      {links_shown}"))?;
     let join = Some(Password::new(code));
     let answers = Answers { join, host, site, links, ..Answers::default() };
-    if yes(console, "Join like this?", true)? { Ok(answers) } else { Err(Aborted::EndOfInput) }
+    if confirm(console, "Join like this?", true)? {
+        Ok(answers)
+    } else {
+        Err(SetupAbortedError::EndOfInput)
+    }
 }
 
-fn links(console: &mut dyn Console) -> Result<Vec<String>, Aborted> {
+fn prompt_links(console: &mut dyn Console) -> Result<Vec<String>, SetupAbortedError> {
     loop {
         let text = "Addresses (host:port) where other nodes reach this one (empty: found out)";
-        let links = listed(&question(console, text, "")?);
+        let links = split_list(&prompt_with_default(console, text, "")?);
         // The placeholder code is invalid, but only errors in the addresses are examined.
         let probe =
             Answers { join: Some(Password::default()), links: links.clone(), ..Answers::default() };
         match probe.problems().into_iter().find(|problem| problem.field.starts_with("links")) {
-            Some(problem) => console.say(&format!("  {}", problem.message))?,
+            Some(problem) => console.print_line(&format!("  {}", problem.message))?,
             None => return Ok(links),
         }
     }
 }
 
 /// Splits a comma-separated list.
-fn listed(text: &str) -> Vec<String> {
+fn split_list(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
 /// Prints the check results. Returns false if any check failed.
-pub fn show_checks(console: &mut dyn Console, checks: &[Check]) -> io::Result<bool> {
+pub fn show_checks(console: &mut dyn Console, checks: &[PreflightCheck]) -> io::Result<bool> {
     for check in checks {
         let mark = match check.outcome {
             CheckOutcome::Ok => "ok  ",
             CheckOutcome::Warning => "warn",
             CheckOutcome::Failed => "FAIL",
         };
-        console.say(&format!("[{mark}] {}: {}", check.name, check.detail))?;
+        console.print_line(&format!("[{mark}] {}: {}", check.name, check.detail))?;
         if !check.remedy.is_empty() {
-            console.say(&format!("       {}", check.remedy))?;
+            console.print_line(&format!("       {}", check.remedy))?;
         }
     }
     Ok(checks.iter().all(|check| check.outcome != CheckOutcome::Failed))
 }
 
-enum Door {
+enum SetupMode {
     NewDomain,
     Join,
 }
 
-fn choose_door(console: &mut dyn Console) -> Result<Door, Aborted> {
-    console.say("  1  New domain")?;
-    console.say("  2  Join a cluster")?;
-    console.say("  3  Restore a backup (comes later)")?;
+fn choose_mode(console: &mut dyn Console) -> Result<SetupMode, SetupAbortedError> {
+    console.print_line("  1  New domain")?;
+    console.print_line("  2  Join a cluster")?;
+    console.print_line("  3  Restore a backup (comes later)")?;
     loop {
-        match question(console, "What shall this node be?", "1")?.as_str() {
-            "1" => return Ok(Door::NewDomain),
-            "2" => return Ok(Door::Join),
-            _ => console.say("  1 or 2; a backup cannot be restored in this version")?,
+        match prompt_with_default(console, "What shall this node be?", "1")?.as_str() {
+            "1" => return Ok(SetupMode::NewDomain),
+            "2" => return Ok(SetupMode::Join),
+            _ => console.print_line("  1 or 2; a backup cannot be restored in this version")?,
         }
     }
 }
 
 /// Prompts until the reply passes the validation of the field `name`.
-fn field(
+fn prompt_field(
     console: &mut dyn Console,
     text: &str,
     suggestion: &str,
     name: &str,
     set: fn(&mut Answers, String),
-) -> Result<String, Aborted> {
+) -> Result<String, SetupAbortedError> {
     loop {
-        let value = question(console, text, suggestion)?.to_ascii_lowercase();
+        let value = prompt_with_default(console, text, suggestion)?.to_ascii_lowercase();
         let mut probe = Answers::default();
         set(&mut probe, value.clone());
         match probe.problems().into_iter().find(|problem| problem.field == name) {
-            Some(problem) => console.say(&format!("  {}", problem.message))?,
+            Some(problem) => console.print_line(&format!("  {}", problem.message))?,
             None => return Ok(value),
         }
     }
 }
 
-fn question(console: &mut dyn Console, text: &str, suggestion: &str) -> Result<String, Aborted> {
+fn prompt_with_default(
+    console: &mut dyn Console,
+    text: &str,
+    suggestion: &str,
+) -> Result<String, SetupAbortedError> {
     let shown =
         if suggestion.is_empty() { format!("{text}:") } else { format!("{text} [{suggestion}]:") };
-    let answer = console.ask(&shown)?.ok_or(Aborted::EndOfInput)?;
+    let answer = console.prompt(&shown)?.ok_or(SetupAbortedError::EndOfInput)?;
     Ok(if answer.is_empty() { suggestion.to_owned() } else { answer })
 }
 
-fn yes(console: &mut dyn Console, text: &str, default: bool) -> Result<bool, Aborted> {
+fn confirm(
+    console: &mut dyn Console,
+    text: &str,
+    default: bool,
+) -> Result<bool, SetupAbortedError> {
     let hint = if default { "Y/n" } else { "y/N" };
-    let answer = console.ask(&format!("{text} [{hint}]"))?.ok_or(Aborted::EndOfInput)?;
+    let answer =
+        console.prompt(&format!("{text} [{hint}]"))?.ok_or(SetupAbortedError::EndOfInput)?;
     Ok(match answer.to_ascii_lowercase().as_str() {
         "" => default,
         answer => answer.starts_with('y'),
     })
 }
 
-fn new_password(console: &mut dyn Console) -> Result<Password, Aborted> {
+fn prompt_new_password(console: &mut dyn Console) -> Result<Password, SetupAbortedError> {
     loop {
-        let first =
-            console.ask_secret("Password (at least 10 characters):")?.ok_or(Aborted::EndOfInput)?;
+        let first = console
+            .prompt_secret("Password (at least 10 characters):")?
+            .ok_or(SetupAbortedError::EndOfInput)?;
         let password = Password::new(first);
         if let Some(problem) = password.problem() {
-            console.say(&format!("  {problem}"))?;
+            console.print_line(&format!("  {problem}"))?;
             continue;
         }
-        let again = console.ask_secret("The same again:")?.ok_or(Aborted::EndOfInput)?;
+        let again =
+            console.prompt_secret("The same again:")?.ok_or(SetupAbortedError::EndOfInput)?;
         if again == password.expose() {
             return Ok(password);
         }
-        console.say("  the two differ")?;
+        console.print_line("  the two differ")?;
     }
 }
 

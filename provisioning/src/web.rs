@@ -1,9 +1,9 @@
 //! The API of the web-based setup. It requires the one-time code that only the console shows,
 //! admits one browser at a time, and is closed permanently once the node is set up.
 
-mod door;
 mod restore;
 mod restore_point;
+mod session;
 mod types;
 
 use std::sync::{Arc, OnceLock};
@@ -19,32 +19,33 @@ use serde::Serialize;
 use tokio::sync::watch;
 
 use crate::{
-    ApplyError, Checker, Joiner, Obstacle, Opener, apply::unsealed_spec, apply_telling, check_code,
-    join, look_at_directory,
+    ApplyError, ClusterJoiner, DirectoryJoinError, NodeOpener, PreflightChecker,
+    apply::source_spec_without_secret, apply_with_progress, join, parse_invite_code,
+    probe_directory,
 };
-use door::{Door, Knock};
 pub use restore::Restorer;
-pub use restore_point::Fetching;
+pub use restore_point::RestoreProgress;
+use session::{LoginResult, SetupSession};
 use types::{
-    ChecksRequest, CodeAnswer, CodeRequest, DirectoryRequest, DoneAnswer, JoinRequest, LookAnswer,
-    LookRequest, SetupRequest, StateAnswer,
+    ChecksRequest, CodeRequest, DirectoryRequest, DoneResponse, InviteCodeResponse, JoinRequest,
+    ProbeRequest, ProbeResponse, SetupRequest, StateResponse,
 };
 
 /// The maximum size of a request body, in bytes.
-const MAX_BODY: usize = 256 * 1024;
-const COOKIE: &str = "__Host-posthouse-setup";
+const MAX_BODY_SIZE: usize = 256 * 1024;
+const SESSION_COOKIE: &str = "__Host-posthouse-setup";
 
 /// The shared state of the web-based setup.
 pub struct WebSetup {
-    door: Door,
-    checker: Checker,
-    opener: Arc<dyn Opener>,
-    joiner: OnceLock<Arc<dyn Joiner>>,
+    session: SetupSession,
+    checker: PreflightChecker,
+    opener: Arc<dyn NodeOpener>,
+    joiner: OnceLock<Arc<dyn ClusterJoiner>>,
     restorer: OnceLock<Arc<dyn Restorer>>,
     /// The backup upload that is being restored.
-    coming: tokio::sync::Mutex<Option<restore::Coming>>,
+    upload: tokio::sync::Mutex<Option<restore::BackupUpload>>,
     /// The progress of a restore from a restore point.
-    fetching: tokio::sync::watch::Sender<Fetching>,
+    restore_progress: tokio::sync::watch::Sender<RestoreProgress>,
     version: &'static str,
     suggested_host: String,
     done: watch::Sender<Option<String>>,
@@ -57,20 +58,20 @@ impl WebSetup {
     /// Creates a setup that is unlocked by `code`.
     pub fn new(
         code: String,
-        checker: Checker,
-        opener: Arc<dyn Opener>,
+        checker: PreflightChecker,
+        opener: Arc<dyn NodeOpener>,
         version: &'static str,
         suggested_host: String,
     ) -> Arc<Self> {
         let clock = Box::new(std::time::Instant::now);
         Arc::new(Self {
-            door: Door::new(code, clock),
+            session: SetupSession::new(code, clock),
             checker,
             opener,
             joiner: OnceLock::new(),
             restorer: OnceLock::new(),
-            fetching: tokio::sync::watch::Sender::default(),
-            coming: tokio::sync::Mutex::default(),
+            restore_progress: tokio::sync::watch::Sender::default(),
+            upload: tokio::sync::Mutex::default(),
             version,
             suggested_host,
             done: watch::Sender::new(None),
@@ -80,12 +81,12 @@ impl WebSetup {
     }
 
     /// Enables joining a cluster. Only the first call has an effect.
-    pub fn join_by(&self, joiner: Arc<dyn Joiner>) {
+    pub fn set_joiner(&self, joiner: Arc<dyn ClusterJoiner>) {
         let _ = self.joiner.set(joiner);
     }
 
     /// Enables restoring a backup. Only the first call has an effect.
-    pub fn restore_by(&self, restorer: Arc<dyn Restorer>) {
+    pub fn set_restorer(&self, restorer: Arc<dyn Restorer>) {
         let _ = self.restorer.set(restorer);
     }
 
@@ -114,25 +115,25 @@ impl WebSetup {
 /// Returns the routes under `/api/v1/setup`.
 pub fn router(setup: Arc<WebSetup>) -> Router {
     Router::new()
-        .route("/api/v1/setup", get(state))
-        .route("/api/v1/setup/code", post(code))
-        .route("/api/v1/setup/checks", post(checks))
-        .route("/api/v1/setup/directory-test", post(directory_test))
-        .route("/api/v1/setup/directory-look", post(directory_look))
+        .route("/api/v1/setup", get(get_state))
+        .route("/api/v1/setup/code", post(submit_code))
+        .route("/api/v1/setup/checks", post(run_checks))
+        .route("/api/v1/setup/directory-test", post(test_directory))
+        .route("/api/v1/setup/directory-look", post(probe_directory_join))
         .route("/api/v1/setup/apply", post(apply_answers))
-        .route("/api/v1/setup/join-code", post(join_code))
+        .route("/api/v1/setup/join-code", post(check_join_code))
         .route("/api/v1/setup/join", post(join_cluster))
         .merge(restore::routes())
         .merge(restore_point::routes())
-        .layer(DefaultBodyLimit::max(MAX_BODY))
+        .layer(DefaultBodyLimit::max(MAX_BODY_SIZE))
         .with_state(setup)
 }
 
-type Shared = State<Arc<WebSetup>>;
+type SetupState = State<Arc<WebSetup>>;
 
 /// An error response in the problem details format (RFC 9457).
 #[derive(Debug, Serialize)]
-struct Refusal {
+struct SetupApiError {
     status: u16,
     code: &'static str,
     message: String,
@@ -141,14 +142,14 @@ struct Refusal {
     field: Option<String>,
 }
 
-impl Refusal {
+impl SetupApiError {
     fn new(status: StatusCode, code: &'static str, message: &str, remedy: &str) -> Self {
         let (message, remedy) = (message.to_owned(), remedy.to_owned());
         Self { status: status.as_u16(), code, message, remedy, field: None }
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for SetupApiError {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::BAD_REQUEST);
         let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/problem+json"))];
@@ -156,15 +157,15 @@ impl IntoResponse for Refusal {
     }
 }
 
-fn cookie(headers: &HeaderMap) -> Option<&str> {
+fn session_token(headers: &HeaderMap) -> Option<&str> {
     let all = headers.get(header::COOKIE)?.to_str().ok()?;
-    all.split(';').find_map(|pair| pair.trim().strip_prefix(COOKIE)?.strip_prefix('='))
+    all.split(';').find_map(|pair| pair.trim().strip_prefix(SESSION_COOKIE)?.strip_prefix('='))
 }
 
 /// Requires a custom header, which other sites cannot make a browser send.
-fn from_our_pages(headers: &HeaderMap) -> Result<(), Refusal> {
+fn check_csrf_header(headers: &HeaderMap) -> Result<(), SetupApiError> {
     if headers.get("x-posthouse-request").is_none() {
-        return Err(Refusal::new(
+        return Err(SetupApiError::new(
             StatusCode::FORBIDDEN,
             "cross_site",
             "not from the set-up page",
@@ -176,14 +177,14 @@ fn from_our_pages(headers: &HeaderMap) -> Result<(), Refusal> {
 
 /// Allows only requests from the browser that submitted the code. They must also carry the CSRF
 /// header, which other sites cannot set.
-fn admit(setup: &WebSetup, headers: &HeaderMap) -> Result<(), Refusal> {
+fn authorise(setup: &WebSetup, headers: &HeaderMap) -> Result<(), SetupApiError> {
     if setup.done.borrow().is_some() {
-        return Err(closed());
+        return Err(already_set_up());
     }
-    from_our_pages(headers)?;
-    match cookie(headers) {
-        Some(token) if setup.door.is_inside(token) => Ok(()),
-        _ => Err(Refusal::new(
+    check_csrf_header(headers)?;
+    match session_token(headers) {
+        Some(token) if setup.session.validate_token(token) => Ok(()),
+        _ => Err(SetupApiError::new(
             StatusCode::UNAUTHORIZED,
             "no_code",
             "the set-up code is needed first",
@@ -192,8 +193,8 @@ fn admit(setup: &WebSetup, headers: &HeaderMap) -> Result<(), Refusal> {
     }
 }
 
-fn closed() -> Refusal {
-    Refusal::new(
+fn already_set_up() -> SetupApiError {
+    SetupApiError::new(
         StatusCode::GONE,
         "set_up",
         "this node is set up already",
@@ -201,48 +202,51 @@ fn closed() -> Refusal {
     )
 }
 
-async fn state(State(setup): Shared, headers: HeaderMap) -> Json<StateAnswer> {
+async fn get_state(State(setup): SetupState, headers: HeaderMap) -> Json<StateResponse> {
     let done = setup.done.borrow().clone();
-    let inside = cookie(&headers).is_some_and(|token| setup.door.is_inside(token));
-    Json(match (done, inside) {
-        (Some(host), _) => StateAnswer::done(setup.version, &host),
+    let authenticated =
+        session_token(&headers).is_some_and(|token| setup.session.validate_token(token));
+    Json(match (done, authenticated) {
+        (Some(host), _) => StateResponse::done(setup.version, &host),
         (None, true) => {
             let progress = *setup.progress.lock();
-            StateAnswer::form(setup.version, &setup.suggested_host, &setup.checker.data, progress)
+            StateResponse::form(setup.version, &setup.suggested_host, &setup.checker.data, progress)
         }
-        (None, false) => StateAnswer::code(setup.version, setup.door.wait()),
+        (None, false) => StateResponse::code(setup.version, setup.session.lockout_seconds()),
     })
 }
 
-async fn code(
-    State(setup): Shared,
+async fn submit_code(
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<CodeRequest>,
-) -> Result<Response, Refusal> {
+) -> Result<Response, SetupApiError> {
     if setup.done.borrow().is_some() {
-        return Err(closed());
+        return Err(already_set_up());
     }
-    from_our_pages(&headers)?;
-    match setup.door.knock(&request.code, cookie(&headers)) {
-        Knock::Open(token) => {
-            let value = format!("{COOKIE}={token}; Path=/; Secure; HttpOnly; SameSite=Strict");
-            let value = HeaderValue::from_str(&value)
-                .map_err(|_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "cookie", "", ""))?;
+    check_csrf_header(&headers)?;
+    match setup.session.login(&request.code, session_token(&headers)) {
+        LoginResult::Accepted(token) => {
+            let value =
+                format!("{SESSION_COOKIE}={token}; Path=/; Secure; HttpOnly; SameSite=Strict");
+            let value = HeaderValue::from_str(&value).map_err(|_| {
+                SetupApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "cookie", "", "")
+            })?;
             Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, value)]).into_response())
         }
-        Knock::Wrong => Err(Refusal::new(
+        LoginResult::WrongCode => Err(SetupApiError::new(
             StatusCode::FORBIDDEN,
             "wrong_code",
             "this is not the code",
             "type the code that the console shows; capital letters do not matter",
         )),
-        Knock::InUse => Err(Refusal::new(
+        LoginResult::InUse => Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
             "another browser is setting this node up",
             "go on there, or restart the node: it then shows a new code",
         )),
-        Knock::Wait(seconds) => Err(Refusal::new(
+        LoginResult::LockedOut(seconds) => Err(SetupApiError::new(
             StatusCode::TOO_MANY_REQUESTS,
             "wait",
             "too many wrong codes",
@@ -251,134 +255,153 @@ async fn code(
     }
 }
 
-async fn checks(
-    State(setup): Shared,
+async fn run_checks(
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<ChecksRequest>,
-) -> Result<Response, Refusal> {
-    admit(&setup, &headers)?;
+) -> Result<Response, SetupApiError> {
+    authorise(&setup, &headers)?;
     let checks = setup.checker.run(&request.host, &request.mail_domain).await;
-    Ok(Json(checks.iter().map(types::CheckAnswer::from).collect::<Vec<_>>()).into_response())
+    Ok(Json(checks.iter().map(types::CheckResponse::from).collect::<Vec<_>>()).into_response())
 }
 
-async fn directory_test(
-    State(setup): Shared,
+async fn test_directory(
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<DirectoryRequest>,
-) -> Result<Response, Refusal> {
-    admit(&setup, &headers)?;
+) -> Result<Response, SetupApiError> {
+    authorise(&setup, &headers)?;
     let mail_domain = request.mail_domain.clone();
     let answers = request.into_answers();
-    let spec =
-        unsealed_spec(&answers, posthouse_directory::DomainId(posthouse_directory::fresh_id()));
+    let spec = source_spec_without_secret(
+        &answers,
+        posthouse_directory::DomainId(posthouse_directory::new_id()),
+    );
     let options = posthouse_sources::SourceOptions::default();
     let password = answers.bind_password.expose();
     match posthouse_sources::preview(&spec, &options, &mail_domain, password).await {
-        Ok(preview) => Ok(Json(types::PreviewAnswer::from(preview)).into_response()),
+        Ok(preview) => Ok(Json(types::PreviewResponse::from(preview)).into_response()),
         Err(error) => {
             let (message, remedy) = (error.to_string(), error.remedy());
             let status = StatusCode::UNPROCESSABLE_ENTITY;
-            Err(Refusal::new(status, "directory", &message, remedy))
+            Err(SetupApiError::new(status, "directory", &message, remedy))
         }
     }
 }
 
 async fn apply_answers(
-    State(setup): Shared,
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<SetupRequest>,
-) -> Result<Json<DoneAnswer>, Refusal> {
-    admit(&setup, &headers)?;
+) -> Result<Json<DoneResponse>, SetupApiError> {
+    authorise(&setup, &headers)?;
     let Ok(applying) = setup.applying.clone().try_lock_owned() else {
-        return Err(Refusal::new(StatusCode::CONFLICT, "in_use", "set-up is running already", ""));
+        return Err(SetupApiError::new(
+            StatusCode::CONFLICT,
+            "in_use",
+            "set-up is running already",
+            "",
+        ));
     };
     let answers = request.into_answers();
     // The work runs in its own task, so that closing the browser does not cancel it halfway.
-    let work = tokio::spawn(async move {
+    let task = tokio::spawn(async move {
         let _applying = applying;
-        let tell = |stage| *setup.progress.lock() = stage;
-        let applied = apply_telling(&answers, setup.opener.as_ref(), &tell).await;
-        tell("");
-        let outcome = applied.map_err(|error| refusal(&error))?;
+        let report_progress = |stage| *setup.progress.lock() = stage;
+        let applied = apply_with_progress(&answers, setup.opener.as_ref(), &report_progress).await;
+        report_progress("");
+        let outcome = applied.map_err(|error| apply_error(&error))?;
         setup.done.send_replace(Some(answers.host.clone()));
-        Ok(Json(DoneAnswer::new(&answers, &outcome)))
+        Ok(Json(DoneResponse::new(&answers, &outcome)))
     });
-    let broken = |_| {
+    let task_failed = |_| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
-        Refusal::new(status, "broken", "set-up broke off", "see the log of the node")
+        SetupApiError::new(status, "broken", "set-up broke off", "see the log of the node")
     };
-    work.await.map_err(broken)?
+    task.await.map_err(task_failed)?
 }
 
 /// Checks whether a directory can be joined with the submitted values. It creates nothing, and
 /// never sends the password to an untrusted server.
-async fn directory_look(
-    State(setup): Shared,
+async fn probe_directory_join(
+    State(setup): SetupState,
     headers: HeaderMap,
-    Json(request): Json<LookRequest>,
-) -> Result<Json<LookAnswer>, Refusal> {
-    admit(&setup, &headers)?;
-    match look_at_directory(&request.into_answers()).await {
-        Ok(()) => Ok(Json(LookAnswer::ready())),
-        Err(Obstacle { certificate: Some(shown), .. }) => Ok(Json(LookAnswer::agree_to(*shown))),
-        Err(obstacle) => Err(hindered(&obstacle)),
+    Json(request): Json<ProbeRequest>,
+) -> Result<Json<ProbeResponse>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    match probe_directory(&request.into_answers()).await {
+        Ok(()) => Ok(Json(ProbeResponse::ready())),
+        Err(DirectoryJoinError { certificate: Some(presented), .. }) => {
+            Ok(Json(ProbeResponse::untrusted_certificate(*presented)))
+        }
+        Err(cause) => Err(directory_error(&cause)),
     }
 }
 
-fn hindered(obstacle: &Obstacle) -> Refusal {
+fn directory_error(cause: &DirectoryJoinError) -> SetupApiError {
     let status = StatusCode::UNPROCESSABLE_ENTITY;
-    let mut refusal = Refusal::new(status, "directory", &obstacle.message, &obstacle.remedy);
-    refusal.field = Some(obstacle.field.clone()).filter(|field| !field.is_empty());
+    let mut refusal = SetupApiError::new(status, "directory", &cause.message, &cause.remedy);
+    refusal.field = Some(cause.field.clone()).filter(|field| !field.is_empty());
     refusal
 }
 
 /// Validates an invitation code without contacting the cluster.
-async fn join_code(
-    State(setup): Shared,
+async fn check_join_code(
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<CodeRequest>,
-) -> Result<Json<CodeAnswer>, Refusal> {
-    admit(&setup, &headers)?;
-    let addresses = check_code(&request.code).map_err(|problem| {
+) -> Result<Json<InviteCodeResponse>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    let addresses = parse_invite_code(&request.code).map_err(|problem| {
         let remedy = "compare it with what `posthouse cluster invite` printed, or copy it again";
         let mut refusal =
-            Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", &problem, remedy);
+            SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", &problem, remedy);
         refusal.field = Some("join".to_owned());
         refusal
     })?;
-    Ok(Json(CodeAnswer { addresses }))
+    Ok(Json(InviteCodeResponse { addresses }))
 }
 
 async fn join_cluster(
-    State(setup): Shared,
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<JoinRequest>,
-) -> Result<Json<DoneAnswer>, Refusal> {
-    admit(&setup, &headers)?;
+) -> Result<Json<DoneResponse>, SetupApiError> {
+    authorise(&setup, &headers)?;
     let Some(joiner) = setup.joiner.get() else {
         let remedy = "use `posthouse join` in a terminal";
         let status = StatusCode::NOT_IMPLEMENTED;
-        return Err(Refusal::new(status, "closed", "this page cannot join a cluster", remedy));
+        return Err(SetupApiError::new(
+            status,
+            "closed",
+            "this page cannot join a cluster",
+            remedy,
+        ));
     };
     let Ok(_applying) = setup.applying.try_lock() else {
-        return Err(Refusal::new(StatusCode::CONFLICT, "in_use", "set-up is running already", ""));
+        return Err(SetupApiError::new(
+            StatusCode::CONFLICT,
+            "in_use",
+            "set-up is running already",
+            "",
+        ));
     };
     let answers = request.into_answers();
     match join(&answers, joiner.as_ref()).await {
         Ok(outcome) => {
             setup.done.send_replace(Some(answers.host.clone()));
-            Ok(Json(DoneAnswer::joined(&answers, &outcome)))
+            Ok(Json(DoneResponse::joined(&answers, &outcome)))
         }
-        Err(error) => Err(refusal(&error)),
+        Err(error) => Err(apply_error(&error)),
     }
 }
 
-fn refusal(error: &ApplyError) -> Refusal {
+fn apply_error(error: &ApplyError) -> SetupApiError {
     match error {
         ApplyError::Invalid(problems) => {
             let first = problems.first();
             let message = first.map_or("", |p| p.message.as_str());
-            let mut refusal = Refusal::new(
+            let mut refusal = SetupApiError::new(
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "invalid",
                 message,
@@ -387,12 +410,12 @@ fn refusal(error: &ApplyError) -> Refusal {
             refusal.field = first.map(|problem| problem.field.clone());
             refusal
         }
-        ApplyError::AlreadySetUp => closed(),
-        ApplyError::Directory(obstacle) => hindered(obstacle),
+        ApplyError::AlreadySetUp => already_set_up(),
+        ApplyError::Directory(cause) => directory_error(cause),
         ApplyError::Change(_) | ApplyError::File(_) | ApplyError::Join(_) => {
-            Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, "refused", &error.to_string(), "")
+            SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "refused", &error.to_string(), "")
         }
-        ApplyError::Open(_) => Refusal::new(
+        ApplyError::Open(_) => SetupApiError::new(
             StatusCode::INTERNAL_SERVER_ERROR,
             "storage",
             &error.to_string(),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Op, Outcome, Record, View};
+use crate::history::{MailboxView, Op, OpOutcome, OpRecord};
 
 pub mod meetings;
 pub mod register;
@@ -21,7 +21,7 @@ mod tests;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The guarantee that was violated.
-    pub kind: Kind,
+    pub kind: ViolationKind,
     /// A human-readable description.
     pub text: String,
 }
@@ -29,7 +29,7 @@ pub struct Violation {
 /// The kinds of violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Kind {
+pub enum ViolationKind {
     /// An acknowledged message is missing.
     Lost,
     /// A message exists more than once.
@@ -53,7 +53,7 @@ pub enum Kind {
 
 /// The statistics and violations of a checked history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct CheckReport {
     /// The number of operations in the history.
     pub operations: u64,
     /// The number of acknowledged messages.
@@ -74,40 +74,44 @@ pub struct Verdict {
     pub violations: Vec<Violation>,
 }
 
-impl Verdict {
-    fn break_promise(&mut self, kind: Kind, text: String) {
+impl CheckReport {
+    fn add_violation(&mut self, kind: ViolationKind, text: String) {
         self.violations.push(Violation { kind, text });
     }
 
     /// Returns the number of violations of one kind.
-    pub fn count(&self, kind: Kind) -> usize {
+    pub fn count(&self, kind: ViolationKind) -> usize {
         self.violations.iter().filter(|violation| violation.kind == kind).count()
     }
 }
 
 /// Checks a history. `last` holds the complete final state of the mailboxes after all faults were
 /// healed. `damaged` lists the Message-IDs whose content differs from what was sent.
-pub fn judge(history: &[Record], last: &BTreeMap<String, View>, damaged: &[String]) -> Verdict {
-    let mut verdict = Verdict { operations: history.len() as u64, ..Verdict::default() };
+pub fn check_history(
+    history: &[OpRecord],
+    last: &BTreeMap<String, MailboxView>,
+    damaged: &[String],
+) -> CheckReport {
+    let mut report = CheckReport { operations: history.len() as u64, ..CheckReport::default() };
     for record in history {
         match &record.outcome {
-            Outcome::Temporary(_) => verdict.errors.0 += 1,
-            Outcome::Permanent(_) => verdict.errors.1 += 1,
-            Outcome::Unknown(_) => verdict.errors.2 += 1,
+            OpOutcome::Temporary(_) => report.errors.0 += 1,
+            OpOutcome::Permanent(_) => report.errors.1 += 1,
+            OpOutcome::Unknown(_) => report.errors.2 += 1,
             _ => {}
         }
     }
     for id in damaged {
-        verdict.break_promise(Kind::Phantom, format!("{id} is not what was sent"));
+        report.add_violation(ViolationKind::Phantom, format!("{id} is not what was sent"));
     }
-    let expunges = Expunges::of(history);
-    messages(history, last, &expunges, &mut verdict);
+    let expunges = Expunges::from_history(history);
+    check_messages(history, last, &expunges, &mut report);
     for (mailbox, view) in last {
-        numbers(mailbox, history, view, &mut verdict);
-        readers(mailbox, history, &expunges, &mut verdict);
+        check_uids(mailbox, history, view, &mut report);
+        check_reads(mailbox, history, &expunges, &mut report);
     }
-    register::judge(history, &mut verdict);
-    verdict
+    register::check_registers(history, &mut report);
+    report
 }
 
 /// The attempted expunges. Maps `(mailbox, uid)` to the end time of the acknowledged operation, or
@@ -115,7 +119,7 @@ pub fn judge(history: &[Record], last: &BTreeMap<String, View>, damaged: &[Strin
 struct Expunges(HashMap<(String, u32), Option<u64>>);
 
 impl Expunges {
-    fn of(history: &[Record]) -> Self {
+    fn from_history(history: &[OpRecord]) -> Self {
         let mut all = HashMap::new();
         for record in history {
             if let Op::Expunge { mailbox, uid } = &record.op {
@@ -128,7 +132,7 @@ impl Expunges {
     }
 }
 
-fn sent(op: &Op) -> Option<(&str, &str)> {
+fn sent_message(op: &Op) -> Option<(&str, &str)> {
     match op {
         Op::Deliver { mailbox, id } | Op::Append { mailbox, id } => Some((mailbox, id)),
         _ => None,
@@ -136,13 +140,13 @@ fn sent(op: &Op) -> Option<(&str, &str)> {
 }
 
 /// Maps each mailbox and Message-ID to all UIDs under which any listing showed the message.
-fn seen(
-    history: &[Record],
-    last: &BTreeMap<String, View>,
+fn listed_uids(
+    history: &[OpRecord],
+    last: &BTreeMap<String, MailboxView>,
 ) -> HashMap<(String, String), BTreeSet<u32>> {
     let mut all: HashMap<_, BTreeSet<u32>> = HashMap::new();
     let lists = history.iter().filter_map(|record| match (&record.op, &record.outcome) {
-        (Op::List { mailbox, .. }, Outcome::Seen(view)) => Some((mailbox, view)),
+        (Op::List { mailbox, .. }, OpOutcome::Seen(view)) => Some((mailbox, view)),
         _ => None,
     });
     for (mailbox, view) in lists.chain(last) {
@@ -153,69 +157,74 @@ fn seen(
     all
 }
 
-fn messages(
-    history: &[Record],
-    last: &BTreeMap<String, View>,
+fn check_messages(
+    history: &[OpRecord],
+    last: &BTreeMap<String, MailboxView>,
     expunges: &Expunges,
-    verdict: &mut Verdict,
+    report: &mut CheckReport,
 ) {
-    let seen = seen(history, last);
+    let listed = listed_uids(history, last);
     let mut known = BTreeSet::new();
     for record in history {
-        let Some((mailbox, id)) = sent(&record.op) else { continue };
+        let Some((mailbox, id)) = sent_message(&record.op) else { continue };
         known.insert(id);
         let key = (mailbox.to_owned(), id.to_owned());
-        let mut uids = seen.get(&key).cloned().unwrap_or_default();
-        if let Outcome::Placed(_, uid) = record.outcome {
+        let mut uids = listed.get(&key).cloned().unwrap_or_default();
+        if let OpOutcome::Placed(_, uid) = record.outcome {
             uids.insert(uid);
         }
-        let there = last
+        let present = last
             .get(mailbox)
             .map_or(0, |view| view.messages.values().filter(|other| *other == id).count());
         let expunged = uids.iter().any(|uid| expunges.0.contains_key(&(mailbox.to_owned(), *uid)));
         if uids.len() > 1 {
-            verdict.break_promise(Kind::Duplicated, format!("{id} in {mailbox} has UIDs {uids:?}"));
+            report.add_violation(
+                ViolationKind::Duplicated,
+                format!("{id} in {mailbox} has UIDs {uids:?}"),
+            );
         }
         match &record.outcome {
-            Outcome::Done | Outcome::Placed(..) => {
-                verdict.acknowledged += 1;
-                if there == 0 && !expunged {
+            OpOutcome::Done | OpOutcome::Placed(..) => {
+                report.acknowledged += 1;
+                if present == 0 && !expunged {
                     let text =
                         format!("{id} to {mailbox} by node {} at {}", record.node, record.end);
-                    verdict.break_promise(Kind::Lost, text);
+                    report.add_violation(ViolationKind::Lost, text);
                 }
             }
-            Outcome::Unknown(_) => {
-                verdict.unknown.0 += 1;
-                verdict.unknown.1 += u64::from(!uids.is_empty());
+            OpOutcome::Unknown(_) => {
+                report.unknown.0 += 1;
+                report.unknown.1 += u64::from(!uids.is_empty());
             }
-            Outcome::Temporary(_) => {
-                verdict.refused.0 += 1;
-                verdict.refused.1 += u64::from(!uids.is_empty());
+            OpOutcome::Temporary(_) => {
+                report.refused.0 += 1;
+                report.refused.1 += u64::from(!uids.is_empty());
             }
-            Outcome::Permanent(text) if !uids.is_empty() => {
+            OpOutcome::Permanent(text) if !uids.is_empty() => {
                 let text = format!("{id} was refused for good ({text}) and is there");
-                verdict.break_promise(Kind::Phantom, text);
+                report.add_violation(ViolationKind::Phantom, text);
             }
             _ => {}
         }
     }
-    for (mailbox, id) in seen.keys() {
+    for (mailbox, id) in listed.keys() {
         if !known.contains(id.as_str()) {
-            verdict
-                .break_promise(Kind::Phantom, format!("nobody sent {id}, which is in {mailbox}"));
+            report.add_violation(
+                ViolationKind::Phantom,
+                format!("nobody sent {id}, which is in {mailbox}"),
+            );
         }
     }
 }
 
 /// The start time, end time and result of one listing of a mailbox.
-type Look<'a> = (u64, u64, &'a View);
+type Observation<'a> = (u64, u64, &'a MailboxView);
 
-fn looks<'a>(mailbox: &str, history: &'a [Record]) -> Vec<Look<'a>> {
+fn observations<'a>(mailbox: &str, history: &'a [OpRecord]) -> Vec<Observation<'a>> {
     history
         .iter()
         .filter_map(|record| match (&record.op, &record.outcome) {
-            (Op::List { mailbox: of, .. }, Outcome::Seen(view)) if of == mailbox => {
+            (Op::List { mailbox: of, .. }, OpOutcome::Seen(view)) if of == mailbox => {
                 Some((record.begin, record.end, view))
             }
             _ => None,
@@ -225,75 +234,76 @@ fn looks<'a>(mailbox: &str, history: &'a [Record]) -> Vec<Look<'a>> {
 
 /// Checks that `value` of each observation is at least the greatest value among the observations
 /// that ended before it started.
-fn never_back<T: Copy + Ord + std::fmt::Display>(
-    looks: &[Look<'_>],
+fn check_monotonic<T: Copy + Ord + std::fmt::Display>(
+    looks: &[Observation<'_>],
     name: &str,
     mailbox: &str,
-    value: impl Fn(&View) -> T,
-    verdict: &mut Verdict,
+    value: impl Fn(&MailboxView) -> T,
+    report: &mut CheckReport,
 ) {
     let mut by_end: Vec<_> = looks.iter().collect();
-    by_end.sort_by_key(|look| look.1);
+    by_end.sort_by_key(|observation| observation.1);
     let (mut ended, mut greatest) = (by_end.into_iter().peekable(), None);
     for (begin, _, view) in looks {
-        while let Some(look) = ended.next_if(|look| look.1 < *begin) {
-            greatest = greatest.max(Some(value(look.2)));
+        while let Some(observation) = ended.next_if(|observation| observation.1 < *begin) {
+            greatest = greatest.max(Some(value(observation.2)));
         }
         if let Some(greatest) = greatest.filter(|greatest| value(view) < *greatest) {
             let text = format!("{name} of {mailbox} went from {greatest} to {}", value(view));
-            verdict.break_promise(Kind::Uid, text);
+            report.add_violation(ViolationKind::Uid, text);
         }
     }
 }
 
-fn numbers(mailbox: &str, history: &[Record], last: &View, verdict: &mut Verdict) {
-    let mut looks = looks(mailbox, history);
+fn check_uids(mailbox: &str, history: &[OpRecord], last: &MailboxView, report: &mut CheckReport) {
+    let mut looks = observations(mailbox, history);
     looks.push((u64::MAX, u64::MAX, last));
-    let validities: BTreeSet<u32> = looks.iter().map(|look| look.2.validity).collect();
+    let validities: BTreeSet<u32> =
+        looks.iter().map(|observation| observation.2.validity).collect();
     if validities.len() > 1 {
         let text = format!("UIDVALIDITY of {mailbox} was {validities:?}");
-        verdict.break_promise(Kind::Uid, text);
+        report.add_violation(ViolationKind::Uid, text);
     }
-    never_back(&looks, "UIDNEXT", mailbox, |view| view.next, verdict);
-    never_back(&looks, "HIGHESTMODSEQ", mailbox, |view| view.modseq, verdict);
+    check_monotonic(&looks, "UIDNEXT", mailbox, |view| view.next, report);
+    check_monotonic(&looks, "HIGHESTMODSEQ", mailbox, |view| view.modseq, report);
 
     let mut owner: HashMap<u32, String> = HashMap::new();
-    let mut claim = |uid: u32, id: &str, verdict: &mut Verdict| {
+    let mut claim = |uid: u32, id: &str, report: &mut CheckReport| {
         let before = owner.entry(uid).or_insert_with(|| id.to_owned());
         if before != id {
             let text = format!("UID {uid} of {mailbox} was {before} and {id}");
-            verdict.break_promise(Kind::Uid, text);
+            report.add_violation(ViolationKind::Uid, text);
         }
     };
     for (_, _, view) in &looks {
         for (uid, id) in &view.messages {
-            claim(*uid, id, verdict);
+            claim(*uid, id, report);
         }
     }
     let mut appended: Vec<(u64, u64, u32)> = Vec::new();
     for record in history {
-        if let (Op::Append { mailbox: of, id }, Outcome::Placed(validity, uid)) =
+        if let (Op::Append { mailbox: of, id }, OpOutcome::Placed(validity, uid)) =
             (&record.op, &record.outcome)
             && of == mailbox
         {
-            claim(*uid, id, verdict);
+            claim(*uid, id, report);
             appended.push((record.begin, record.end, *uid));
             if *validity != last.validity {
                 let text = format!("{id} was put under UIDVALIDITY {validity} of {mailbox}");
-                verdict.break_promise(Kind::Uid, text);
+                report.add_violation(ViolationKind::Uid, text);
             }
         }
     }
-    in_order(mailbox, &appended, &looks, verdict);
+    check_append_order(mailbox, &appended, &looks, report);
 }
 
 /// Checks that each appended message has a UID above those of earlier appends, and not below any
 /// UIDNEXT observed earlier.
-fn in_order(
+fn check_append_order(
     mailbox: &str,
     appended: &[(u64, u64, u32)],
-    looks: &[Look<'_>],
-    verdict: &mut Verdict,
+    looks: &[Observation<'_>],
+    report: &mut CheckReport,
 ) {
     let mut floors: Vec<(u64, u32)> =
         appended.iter().map(|(_, end, uid)| (*end, uid + 1)).collect();
@@ -308,14 +318,14 @@ fn in_order(
         }
         if uid < floor {
             let text = format!("UID {uid} of {mailbox} was given when UIDNEXT had been {floor}");
-            verdict.break_promise(Kind::Uid, text);
+            report.add_violation(ViolationKind::Uid, text);
         }
     }
 }
 
 /// Checks that no read misses a message that was already known to exist, or returns one that was
 /// already expunged.
-fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut Verdict) {
+fn check_reads(mailbox: &str, history: &[OpRecord], expunges: &Expunges, report: &mut CheckReport) {
     // Readers only fetch new UIDs, so the messages that each client has seen are accumulated here.
     let mut known: HashMap<u32, BTreeSet<&str>> = HashMap::new();
     // An appended message is visible once it is acknowledged. A message received by SMTP may first
@@ -324,11 +334,11 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
     let mut known_since: HashMap<&str, u64> = HashMap::new();
     for record in history {
         match (&record.op, &record.outcome) {
-            (Op::Append { mailbox: of, id }, Outcome::Placed(..)) if of == mailbox => {
+            (Op::Append { mailbox: of, id }, OpOutcome::Placed(..)) if of == mailbox => {
                 let since = known_since.entry(id).or_insert(record.end);
                 *since = record.end.min(*since);
             }
-            (Op::List { mailbox: of, .. }, Outcome::Seen(view)) if of == mailbox => {
+            (Op::List { mailbox: of, .. }, OpOutcome::Seen(view)) if of == mailbox => {
                 for id in view.messages.values() {
                     let since = known_since.entry(id).or_insert(record.end);
                     *since = record.end.min(*since);
@@ -345,11 +355,11 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
     let expunged = |uid: u32| expunges.0.contains_key(&(mailbox.to_owned(), uid));
     for record in history {
         match (&record.op, &record.outcome) {
-            (Op::List { mailbox: of, .. }, Outcome::Seen(view)) if of == mailbox => {
-                let there = view.messages.iter().filter(|(uid, _)| expunged(**uid));
-                gone.extend(there.map(|(_, id)| id.as_str()));
+            (Op::List { mailbox: of, .. }, OpOutcome::Seen(view)) if of == mailbox => {
+                let present = view.messages.iter().filter(|(uid, _)| expunged(**uid));
+                gone.extend(present.map(|(_, id)| id.as_str()));
             }
-            (Op::Append { mailbox: of, id }, Outcome::Placed(_, uid))
+            (Op::Append { mailbox: of, id }, OpOutcome::Placed(_, uid))
                 if of == mailbox && expunged(*uid) =>
             {
                 gone.insert(id);
@@ -358,7 +368,7 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
         }
     }
     for record in history {
-        let (Op::List { mailbox: of, .. }, Outcome::Seen(view)) = (&record.op, &record.outcome)
+        let (Op::List { mailbox: of, .. }, OpOutcome::Seen(view)) = (&record.op, &record.outcome)
         else {
             continue;
         };
@@ -379,7 +389,7 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
                     record.begin / 1000,
                     (record.begin - end) / 1000
                 );
-                verdict.break_promise(Kind::Stale, text);
+                report.add_violation(ViolationKind::Stale, text);
                 // Each missed message is reported only once per client.
                 seen.insert(id);
             }
@@ -388,7 +398,7 @@ fn readers(mailbox: &str, history: &[Record], expunges: &Expunges, verdict: &mut
             let end = expunges.0.get(&(mailbox.to_owned(), *uid)).copied().flatten();
             if end.is_some_and(|end| end < record.begin) {
                 let text = format!("{id} (UID {uid}) is in {mailbox} again");
-                verdict.break_promise(Kind::Resurrected, text);
+                report.add_violation(ViolationKind::Resurrected, text);
             }
         }
     }

@@ -12,31 +12,31 @@ use tokio::{io::AsyncWriteExt, process::Command};
 
 use crate::{node::TestNode, wire::Smtp};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the standard output of a process followed by its standard error.
-pub fn text(output: &Output) -> String {
+pub fn output_to_string(output: &Output) -> String {
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     format!("{out}{err}")
 }
 
 /// Runs a program with `input` on its standard input and returns its output.
-pub async fn printed(command: &mut Command, input: &str) -> Result<String> {
+pub async fn run_with_input(command: &mut Command, input: &str) -> Result<String> {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut child = command.spawn().with_context(|| format!("{command:?}"))?;
     let mut stdin = child.stdin.take().context("no stdin")?;
     // A program that reads no input may already have exited.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
-    let output = tokio::time::timeout(PATIENCE, child.wait_with_output());
-    Ok(text(&output.await.with_context(|| format!("{command:?} does not end"))??))
+    let output = tokio::time::timeout(TIMEOUT, child.wait_with_output());
+    Ok(output_to_string(&output.await.with_context(|| format!("{command:?} does not end"))??))
 }
 
 /// Polls `probe` until it returns a value or the timeout expires.
-pub async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> Result<T> {
-    let deadline = Instant::now() + PATIENCE;
+pub async fn wait_for<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look().await {
+        if let Some(found) = probe().await {
             return Ok(found);
         }
         ensure!(Instant::now() < deadline, "{what} does not happen");
@@ -45,16 +45,16 @@ pub async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -
 }
 
 /// Waits until a user has been mapped from a directory source.
-pub async fn mapped(node: &TestNode, name: &str) -> Result<()> {
-    let mapped = async || {
+pub async fn wait_for_mapped_user(node: &TestNode, name: &str) -> Result<()> {
+    let is_mapped = async || {
         let users = node.json(["user", "list", name]).ok()?;
         users["items"].as_array()?.iter().any(|user| user["mapped"] == true).then_some(())
     };
-    wait_for(&format!("mapping of {name}"), mapped).await.with_context(|| node.log())
+    wait_for(&format!("mapping of {name}"), is_mapped).await.with_context(|| node.log())
 }
 
 /// The user who runs the clients. The node must listen on the well-known ports of `host`.
-pub struct Person<'a> {
+pub struct DirectoryUser<'a> {
     /// The node that serves the mailbox.
     pub node: &'a TestNode,
     /// The node's host name as it appears in service tickets.
@@ -67,7 +67,7 @@ pub struct Person<'a> {
     pub ccache: &'a str,
 }
 
-impl Person<'_> {
+impl DirectoryUser<'_> {
     /// Prepares a command that uses the user's ticket and the node's CA, and ignores the
     /// configuration of the account that runs the tests.
     pub fn command(&self, program: &str) -> Command {
@@ -81,7 +81,7 @@ impl Person<'_> {
         self.node.ca().display().to_string()
     }
 
-    fn file(&self, name: &str, content: &str) -> Result<PathBuf> {
+    fn write_private_file(&self, name: &str, content: &str) -> Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
         let path = self.node.scratch().join(name);
         std::fs::write(&path, content)?;
@@ -98,26 +98,26 @@ impl Person<'_> {
         };
         let mut curl = self.command("curl");
         curl.args(["-sS", "--cacert", &self.ca(), "--login-options", mechanism, "-u", &user, url]);
-        printed(&mut curl, "").await
+        run_with_input(&mut curl, "").await
     }
 
     /// Runs imtest or a related Cyrus test client. The connection is cleartext, because under TLS
     /// these clients use the tls-unique channel binding, which TLS 1.3 lacks. `-l 0` disables the
     /// SASL security layer, which Cyrus would use with GSS-SPNEGO without negotiating it.
-    async fn cyrus(&self, program: &str, port: &str, quit: &str) -> Result<()> {
+    async fn run_cyrus_client(&self, program: &str, port: &str, quit: &str) -> Result<()> {
         for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
             let mut test = self.command(&format!("/usr/lib/cyrus/bin/{program}"));
             test.args(["-l", "0", "-p", port, "-m", mechanism]);
             test.args(["-u", self.name, "-a", self.name, self.host]);
-            let said = printed(&mut test, quit).await?;
-            let signed_on = said.contains("Authenticated.");
-            ensure!(signed_on, "{program} {mechanism}: {said}\n{}", self.node.log());
+            let output_text = run_with_input(&mut test, quit).await?;
+            let authenticated = output_text.contains("Authenticated.");
+            ensure!(authenticated, "{program} {mechanism}: {output_text}\n{}", self.node.log());
         }
         Ok(())
     }
 
     /// Delivers a message and reads it with curl, imtest and mbsync.
-    pub async fn reads_mail(&self, password: &str) -> Result<()> {
+    pub async fn check_imap(&self, password: &str) -> Result<()> {
         let (host, name) = (self.host, self.name);
         let reply = Smtp::connect(self.node.port("smtp"))?.deliver(
             &format!("{name}@example.test"),
@@ -126,10 +126,14 @@ impl Person<'_> {
         ensure!(reply.starts_with("250"), "{reply}");
         let url = format!("imaps://{host}/INBOX;MAILINDEX=1");
         for password in [None, Some(password)] {
-            let said = self.curl(&url, password).await?;
-            ensure!(said.contains("hello there"), "curl: {said}\n{}", self.node.log());
+            let output_text = self.curl(&url, password).await?;
+            ensure!(
+                output_text.contains("hello there"),
+                "curl: {output_text}\n{}",
+                self.node.log()
+            );
         }
-        self.cyrus("imtest", "143", ". LOGOUT\r\n").await?;
+        self.run_cyrus_client("imtest", "143", ". LOGOUT\r\n").await?;
         let local = self.node.scratch().join(name);
         std::fs::create_dir_all(&local)?;
         let config = format!(
@@ -140,46 +144,48 @@ impl Person<'_> {
             local.display(),
             local.display()
         );
-        let config = self.file("mbsyncrc", &config)?;
-        let said = printed(self.command("mbsync").arg("-c").arg(config).arg("mail"), "").await?;
+        let config = self.write_private_file("mbsyncrc", &config)?;
+        let output_text =
+            run_with_input(self.command("mbsync").arg("-c").arg(config).arg("mail"), "").await?;
         let count = |folder| std::fs::read_dir(local.join(folder)).map_or(0, Iterator::count);
-        ensure!(count("INBOX/new") + count("INBOX/cur") == 1, "mbsync: {said}");
+        ensure!(count("INBOX/new") + count("INBOX/cur") == 1, "mbsync: {output_text}");
         Ok(())
     }
 
     /// Reads the message of `check_imap` over POP3, with curl and pop3test.
-    pub async fn pops_mail(&self) -> Result<()> {
-        let said = self.curl(&format!("pop3s://{}/1", self.host), None).await?;
-        ensure!(said.contains("hello there"), "curl: {said}\n{}", self.node.log());
-        self.cyrus("pop3test", "110", "QUIT\r\n").await
+    pub async fn check_pop3(&self) -> Result<()> {
+        let output_text = self.curl(&format!("pop3s://{}/1", self.host), None).await?;
+        ensure!(output_text.contains("hello there"), "curl: {output_text}\n{}", self.node.log());
+        self.run_cyrus_client("pop3test", "110", "QUIT\r\n").await
     }
 
     /// Submits mail with msmtp, authenticates with smtptest, and checks that a forged sender is
     /// rejected.
-    pub async fn sends_mail(&self) -> Result<()> {
+    pub async fn check_submission(&self) -> Result<()> {
         let (host, name) = (self.host, self.name);
         let config = format!(
             "account default\nhost {host}\nport 587\ntls on\ntls_starttls on\ntls_trust_file {}\nauth gssapi\n\
              user {name}\nfrom {name}@example.test\n",
             self.ca()
         );
-        let config = self.file("msmtprc", &config)?;
+        let config = self.write_private_file("msmtprc", &config)?;
         let mut msmtp = self.command("msmtp");
         msmtp.arg("-C").arg(&config).arg("bob@example.test");
         let mail = format!("From: {name}@example.test\nSubject: by ticket\n\nhello bob\n");
-        let said = printed(&mut msmtp, &mail).await?;
-        ensure!(said.is_empty(), "msmtp: {said}");
-        self.cyrus("smtptest", "587", "QUIT\r\n").await?;
+        let output_text = run_with_input(&mut msmtp, &mail).await?;
+        ensure!(output_text.is_empty(), "msmtp: {output_text}");
+        self.run_cyrus_client("smtptest", "587", "QUIT\r\n").await?;
         let mut msmtp = self.command("msmtp");
         msmtp.arg("-C").arg(config).args(["-f", "bob@example.test", "admin@example.test"]);
-        let said = printed(&mut msmtp, "From: bob@example.test\nSubject: forged\n\nx\n").await?;
-        ensure!(said.contains("55"), "a foreign sender must be refused: {said}");
+        let output_text =
+            run_with_input(&mut msmtp, "From: bob@example.test\nSubject: forged\n\nx\n").await?;
+        ensure!(output_text.contains("55"), "a foreign sender must be refused: {output_text}");
         Ok(())
     }
 
     /// Searches the address book with ldapsearch over TLS. The SASL security layer is disabled,
     /// because Cyrus SASL would use one with GSS-SPNEGO without negotiating it.
-    pub async fn finds(
+    pub async fn ldapsearch(
         &self,
         mechanism: &str,
         filter: &str,
@@ -189,24 +195,24 @@ impl Person<'_> {
         let mut search = self.command("ldapsearch");
         search.args(["-LLL", "-Q", "-o", "ldif-wrap=no", "-O", "maxssf=0", "-Y", mechanism]);
         search.args(["-ZZ", "-H", &url, "-b", "", filter]).args(attributes);
-        printed(&mut search, "").await
+        run_with_input(&mut search, "").await
     }
 
     /// Logs in to the web UI with `curl --negotiate`, and returns the path of the cookie jar.
-    pub async fn opens_pages(&self) -> Result<PathBuf> {
+    pub async fn web_login(&self) -> Result<PathBuf> {
         let url = format!("https://{}/api/v1/session/negotiate", self.host);
         let jar = self.node.scratch().join("cookies");
         let mut curl = self.command("curl");
         curl.args(["-sS", "--cacert", &self.ca(), "--negotiate", "-u", ":", "-i", "-c"]);
-        let said = printed(curl.arg(&jar).arg(&url), "").await?;
-        let good = said.contains("HTTP/2 2") || said.contains("HTTP/1.1 2");
-        ensure!(good, "curl --negotiate: {said}\n{}", self.node.log());
-        ensure!(said.to_lowercase().contains("set-cookie"), "no session: {said}");
+        let output_text = run_with_input(curl.arg(&jar).arg(&url), "").await?;
+        let good = output_text.contains("HTTP/2 2") || output_text.contains("HTTP/1.1 2");
+        ensure!(good, "curl --negotiate: {output_text}\n{}", self.node.log());
+        ensure!(output_text.to_lowercase().contains("set-cookie"), "no session: {output_text}");
         Ok(jar)
     }
 
     /// Sends an API request with the session cookie in `jar`, and returns the status and body.
-    pub async fn asks(
+    pub async fn api_request(
         &self,
         jar: &Path,
         method: &str,
@@ -220,13 +226,13 @@ impl Person<'_> {
             curl.args(["-H", "Content-Type: application/json", "-d", body]);
         }
         let url = format!("https://{}/api/v1{path}", self.host);
-        let said = printed(curl.arg(url), "").await?;
-        let (text, status) = said.rsplit_once('\n').context("no status")?;
-        Ok((status.to_owned(), text.to_owned()))
+        let output_text = run_with_input(curl.arg(url), "").await?;
+        let (response_body, status) = output_text.rsplit_once('\n').context("no status")?;
+        Ok((status.to_owned(), response_body.to_owned()))
     }
 
     /// Logs in to the web UI with Chromium, using the ticket.
-    pub async fn browses(&self) -> Result<()> {
+    pub async fn check_browser_login(&self) -> Result<()> {
         let profile = self.node.scratch().join("chromium");
         std::fs::create_dir_all(&profile)?;
         // Without this setting, the first Negotiate challenge of a new profile fails, because that
@@ -240,8 +246,8 @@ impl Person<'_> {
         chromium.args(["--disable-component-update", "--ignore-certificate-errors"]);
         chromium.arg(format!("--auth-server-allowlist={}", self.host)).arg("--dump-dom");
         chromium.arg(format!("https://{}/api/v1/session/negotiate", self.host));
-        let said = printed(&mut chromium, "").await?;
-        ensure!(said.contains(self.name), "Chromium by ticket: {said}");
+        let output_text = run_with_input(&mut chromium, "").await?;
+        ensure!(output_text.contains(self.name), "Chromium by ticket: {output_text}");
         Ok(())
     }
 }

@@ -12,9 +12,9 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::{
-    netns::Hosts,
+    link_proxy::{ConnectionSource, LinkConditions, LinkProxy, NodePids},
+    netns::NetnsHosts,
     node::{NodeOptions, TestNode},
-    relay::{Link, Pids, Relay, Source},
 };
 
 mod mail;
@@ -22,10 +22,10 @@ mod mail;
 /// The port on which nodes connect to each other.
 const NODES_PORT: u16 = 4041;
 /// The port on which a node really listens on loopback, where its proxy occupies `NODES_PORT`.
-const HIDDEN_PORT: u16 = 4042;
+const BACKEND_PORT: u16 = 4042;
 
 /// The timeout for a cluster to become healthy.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options for starting a cluster.
 #[derive(Clone, Debug, Default)]
@@ -41,9 +41,9 @@ pub struct ClusterOptions {
     /// The command prefix of each node. Defaults to none.
     pub wrappers: Vec<Vec<String>>,
     /// Text to append to the first node's answers file.
-    pub more_answers: String,
+    pub extra_answers: String,
     /// Lines to prepend to the `node.toml` of every node.
-    pub more_node_toml: String,
+    pub extra_node_toml: String,
 }
 
 impl ClusterOptions {
@@ -59,10 +59,10 @@ pub struct TestCluster {
     nodes: Vec<TestNode>,
     options: ClusterOptions,
     /// The proxy for the links between nodes, which it identifies by their numbers.
-    pub relay: Relay,
+    pub proxy: LinkProxy,
     /// The network namespaces, if they are enabled.
-    pub hosts: Option<Hosts>,
-    pids: Pids,
+    pub hosts: Option<NetnsHosts>,
+    pids: NodePids,
     loopback: [u8; 2],
     /// The number of nodes whose proxies have been started.
     connected: usize,
@@ -84,14 +84,14 @@ impl TestCluster {
         let loopback = reservation.local_addr()?.port().to_be_bytes();
         let hosts = options
             .namespaces
-            .then(|| Hosts::new(options.sites.len().max(MOST_NODES), NODES_PORT))
+            .then(|| NetnsHosts::new(options.sites.len().max(MAX_NODES), NODES_PORT))
             .transpose()?;
-        let (relay, pids) = (Relay::new()?, Pids::default());
+        let (proxy, pids) = (LinkProxy::new()?, NodePids::default());
         let sites = options.sites.clone();
         let mut cluster = Self {
             nodes: Vec::new(),
             options,
-            relay,
+            proxy,
             hosts,
             pids,
             loopback,
@@ -101,7 +101,7 @@ impl TestCluster {
         for site in sites {
             cluster.add(&site)?;
         }
-        cluster.wait_until_whole()?;
+        cluster.wait_until_healthy()?;
         Ok(cluster)
     }
 
@@ -130,8 +130,8 @@ impl TestCluster {
     /// Creates an invite code on node `member`.
     pub fn invite(&self, member: usize) -> Result<String> {
         // The addresses of a node that has just started are not listed yet.
-        let made = wait(PATIENCE, || self.node(member).json(["cluster", "invite"]))?;
-        Ok(made["code"].as_str().context("no code")?.to_owned())
+        let invite = wait(TIMEOUT, || self.node(member).json(["cluster", "invite"]))?;
+        Ok(invite["code"].as_str().context("no code")?.to_owned())
     }
 
     /// Starts a node that joins with the code `join`. Without a code, the node creates the domain.
@@ -139,12 +139,12 @@ impl TestCluster {
         let number = self.nodes.len() + 1;
         let options = self.node_options(number, site, join)?;
         if self.connected < number {
-            self.connect(number)?;
+            self.start_proxies(number)?;
             self.connected = number;
         }
         let node = TestNode::with(options).with_context(|| format!("node {number}"))?;
         self.nodes.push(node);
-        self.started(number);
+        self.register_started(number);
         Ok(number)
     }
 
@@ -158,12 +158,13 @@ impl TestCluster {
         let link = format!("{}:{NODES_PORT}", self.ip(number));
         let (profile, listen) = match &self.hosts {
             Some(_) => ("standard", format!("0.0.0.0:{NODES_PORT}")),
-            None => ("free", format!("{}:{HIDDEN_PORT}", self.ip(number))),
+            None => ("free", format!("{}:{BACKEND_PORT}", self.ip(number))),
         };
-        let enter = self.hosts.as_ref().map(|hosts| hosts.enter(number)).unwrap_or_default();
-        let more = &self.options.more_node_toml;
+        let command_prefix =
+            self.hosts.as_ref().map(|hosts| hosts.command_prefix(number)).unwrap_or_default();
+        let more = &self.options.extra_node_toml;
         Ok(NodeOptions {
-            enter,
+            command_prefix,
             wrapper: self.options.wrappers.get(number - 1).cloned().unwrap_or_default(),
             environment: self.options.environment.clone(),
             node_toml: Some(format!(
@@ -173,8 +174,8 @@ impl TestCluster {
             listen: Some(profile),
             host: Some(Self::host(number)),
             site: Some(site.to_owned()),
-            more_answers: if join.is_none() {
-                self.options.more_answers.clone()
+            extra_answers: if join.is_none() {
+                self.options.extra_answers.clone()
             } else {
                 String::new()
             },
@@ -185,13 +186,13 @@ impl TestCluster {
     }
 
     /// Starts the proxies for the links of a node.
-    fn connect(&self, number: usize) -> Result<()> {
+    fn start_proxies(&self, number: usize) -> Result<()> {
         let Some(hosts) = &self.hosts else {
             let listener = TcpListener::bind((self.ip(number), NODES_PORT))?;
-            let target = SocketAddr::from((self.ip(number), HIDDEN_PORT));
-            return self.relay.serve(
+            let target = SocketAddr::from((self.ip(number), BACKEND_PORT));
+            return self.proxy.serve(
                 listener,
-                Source::Process(self.pids.clone()),
+                ConnectionSource::Process(self.pids.clone()),
                 number,
                 target,
                 None,
@@ -199,15 +200,21 @@ impl TestCluster {
         };
         for other in 1..number {
             for (from, to) in [(number, other), (other, number)] {
-                let (listener, socket) = hosts.relay(from, to)?;
+                let (listener, socket) = hosts.proxy_sockets(from, to)?;
                 let target = SocketAddr::from((hosts.ip(to), NODES_PORT));
-                self.relay.serve(listener, Source::Node(from), to, target, Some(socket))?;
+                self.proxy.serve(
+                    listener,
+                    ConnectionSource::Node(from),
+                    to,
+                    target,
+                    Some(socket),
+                )?;
             }
         }
         Ok(())
     }
 
-    fn started(&mut self, number: usize) {
+    fn register_started(&mut self, number: usize) {
         let ip = self.hosts.as_ref().map(|hosts| hosts.ip(number));
         let node = &mut self.nodes[number - 1];
         self.pids.set(number, node.pid());
@@ -219,7 +226,7 @@ impl TestCluster {
         // Connections that the node opened before its process id was known are unattributed.
         // Resetting them makes the node reconnect.
         for other in 1..=self.nodes.len() {
-            self.relay.reset_strangers(other);
+            self.proxy.reset_unattributed(other);
         }
     }
 
@@ -264,28 +271,28 @@ impl TestCluster {
         // its peers.
         self.pids.set(number, self.node(number).pid());
         self.node_mut(number).wait_until_serving().with_context(|| format!("node {number}"))?;
-        self.started(number);
+        self.register_started(number);
         Ok(())
     }
 
     /// Suspends or resumes a node's process.
     pub fn pause(&self, number: usize, paused: bool) -> Result<()> {
-        self.node(number).send(if paused { Signal::SIGSTOP } else { Signal::SIGCONT })
+        self.node(number).send_signal(if paused { Signal::SIGSTOP } else { Signal::SIGCONT })
     }
 
     /// Silently drops all traffic between `these` nodes and the others.
-    pub fn cut(&self, these: &[usize]) {
+    pub fn partition(&self, these: &[usize]) {
         for one in these {
             for other in (1..=self.count()).filter(|other| !these.contains(other)) {
-                self.relay.set_both(*one, other, Link::DARK);
+                self.proxy.set_both(*one, other, LinkConditions::BLACKHOLE);
             }
         }
     }
 
     /// Removes all link faults and packet filters.
     pub fn heal(&self) -> Result<()> {
-        self.relay.heal();
-        self.hosts.as_ref().map_or(Ok(()), Hosts::heal)
+        self.proxy.heal();
+        self.hosts.as_ref().map_or(Ok(()), NetnsHosts::heal)
     }
 
     /// Returns the cluster status as a node reports it.
@@ -313,7 +320,7 @@ impl TestCluster {
         group: u64,
         wanted: impl Fn(usize) -> bool,
     ) -> Result<usize> {
-        wait(PATIENCE, || {
+        wait(TIMEOUT, || {
             let leader = self.leader(number, group)?;
             leader.filter(|leader| wanted(*leader)).with_context(|| format!("leader: {leader:?}"))
         })
@@ -321,9 +328,9 @@ impl TestCluster {
 
     /// Waits until all running nodes report that every group has its voters, that no membership
     /// change is unfinished, and that every replica is complete.
-    pub fn wait_until_whole(&self) -> Result<()> {
+    pub fn wait_until_healthy(&self) -> Result<()> {
         for number in self.running() {
-            wait(PATIENCE, || match self.missing(number)? {
+            wait(TIMEOUT, || match self.health_problems(number)? {
                 problems if problems.is_empty() => Ok(()),
                 problems => bail!("node {number} says: {}", problems.join(", ")),
             })
@@ -336,24 +343,28 @@ impl TestCluster {
     /// are retried periodically. Messages that have not been deferred must be delivered unaided,
     /// whatever the clocks showed when they were accepted.
     pub fn wait_until_delivered(&self) -> Result<()> {
-        let asked = *self.running().first().context("no node runs")?;
-        wait(PATIENCE, || {
-            let queue = self.node(asked).json(["queue", "list"])?;
-            let waits = queue.as_array().context("no list")?.len();
-            if waits > 0 {
-                let put_off = queue.as_array().into_iter().flatten();
-                for entry in put_off.filter(|entry| entry["due"] != entry["accepted"]).take(20) {
-                    self.node(asked).command(["queue", "retry", &entry["id"].to_string()])?;
+        let queried_node = *self.running().first().context("no node runs")?;
+        wait(TIMEOUT, || {
+            let queue = self.node(queried_node).json(["queue", "list"])?;
+            let queued = queue.as_array().context("no list")?.len();
+            if queued > 0 {
+                let entries = queue.as_array().into_iter().flatten();
+                for entry in entries.filter(|entry| entry["due"] != entry["accepted"]).take(20) {
+                    self.node(queried_node).command([
+                        "queue",
+                        "retry",
+                        &entry["id"].to_string(),
+                    ])?;
                 }
                 std::thread::sleep(Duration::from_millis(300));
-                bail!("{waits} messages wait: {}", queue[0]);
+                bail!("{queued} messages wait: {}", queue[0]);
             }
             Ok(())
         })
     }
 
     /// Returns the reasons why node `number` does not see a healthy cluster.
-    fn missing(&self, number: usize) -> Result<Vec<String>> {
+    fn health_problems(&self, number: usize) -> Result<Vec<String>> {
         let status = self.status(number)?;
         let running = self.running().len();
         let mut problems = Vec::new();
@@ -410,11 +421,11 @@ impl TestCluster {
 }
 
 /// The number of namespaces that are created in advance, so that more nodes can join.
-const MOST_NODES: usize = 6;
+const MAX_NODES: usize = 6;
 
 /// Retries `attempt` until it succeeds. Returns the last error if the timeout expires.
-pub fn wait<T>(patience: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + patience;
+pub fn wait<T>(timeout: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + timeout;
     loop {
         match attempt() {
             Ok(done) => return Ok(done),

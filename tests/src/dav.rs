@@ -12,11 +12,11 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::node::{PASSWORD, TestNode};
 
 /// The timeout for work that another node performs.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A client for one user's calendars on one node.
-pub struct Dav {
-    enter: Vec<String>,
+pub struct DavClient {
+    command_prefix: Vec<String>,
     base: String,
     ca: PathBuf,
     /// The login name. If it is empty, no credentials are sent.
@@ -27,13 +27,13 @@ pub struct Dav {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct DavResponse {
     /// The HTTP status code.
     pub status: u16,
     /// The header lines.
     pub head: String,
     /// The ETag, or an empty string.
-    pub tag: String,
+    pub etag: String,
     /// The body.
     pub text: String,
 }
@@ -55,30 +55,30 @@ pub fn day(ahead: u32) -> String {
 }
 
 /// The PROPFIND body that requests the current user's principal.
-pub(crate) const PRINCIPAL: &str =
+pub(crate) const PRINCIPAL_PROPFIND: &str =
     "<propfind xmlns='DAV:'><prop><current-user-principal/></prop></propfind>";
 
 /// Extracts the account id from the response to `PRINCIPAL_PROPFIND`.
-pub(crate) fn principal(answer: &str) -> Result<&str> {
-    let id = answer.split("/dav/principals/").nth(1).and_then(|rest| rest.split('/').next());
-    id.with_context(|| format!("no principal: {answer}"))
+pub(crate) fn parse_principal_id(response: &str) -> Result<&str> {
+    let id = response.split("/dav/principals/").nth(1).and_then(|rest| rest.split('/').next());
+    id.with_context(|| format!("no principal: {response}"))
 }
 
-impl Dav {
+impl DavClient {
     /// Authenticates with the first request and discovers the principal, as clients do.
     /// `command_prefix` is prepended to each curl command, as it is for the node itself.
-    pub fn new(node: &TestNode, enter: Vec<String>, user: &str) -> Result<Self> {
+    pub fn new(node: &TestNode, command_prefix: Vec<String>, user: &str) -> Result<Self> {
         let port = node.port("https").port();
         let mut dav = Self {
-            enter,
+            command_prefix,
             base: format!("https://localhost:{port}"),
             ca: node.ca(),
             user: format!("{user}@example.test"),
             id: String::new(),
         };
-        let found = dav.send("PROPFIND", "/dav/", &["Depth: 0"], PRINCIPAL)?;
+        let found = dav.send("PROPFIND", "/dav/", &["Depth: 0"], PRINCIPAL_PROPFIND)?;
         ensure!(found.status == 207, "{found:?}");
-        principal(&found.text)?.clone_into(&mut dav.id);
+        parse_principal_id(&found.text)?.clone_into(&mut dav.id);
         Ok(dav)
     }
 
@@ -88,24 +88,30 @@ impl Dav {
     }
 
     /// Sends a request.
-    pub fn send(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Result<Answer> {
-        let mut words = self.enter.clone();
-        words.extend(["curl", "-sS", "-i", "--http1.1", "--max-time", "60"].map(str::to_owned));
-        words.push("--cacert".to_owned());
-        words.push(self.ca.display().to_string());
+    pub fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[&str],
+        body: &str,
+    ) -> Result<DavResponse> {
+        let mut args = self.command_prefix.clone();
+        args.extend(["curl", "-sS", "-i", "--http1.1", "--max-time", "60"].map(str::to_owned));
+        args.push("--cacert".to_owned());
+        args.push(self.ca.display().to_string());
         if !self.user.is_empty() {
-            words.extend(["-u".to_owned(), format!("{}:{PASSWORD}", self.user)]);
+            args.extend(["-u".to_owned(), format!("{}:{PASSWORD}", self.user)]);
         }
-        words.extend(["-X".to_owned(), method.to_owned(), "-H".to_owned(), "Expect:".to_owned()]);
+        args.extend(["-X".to_owned(), method.to_owned(), "-H".to_owned(), "Expect:".to_owned()]);
         for header in headers {
-            words.extend(["-H".to_owned(), (*header).to_owned()]);
+            args.extend(["-H".to_owned(), (*header).to_owned()]);
         }
         if !body.is_empty() {
-            words.extend(["--data-binary", "@-"].map(str::to_owned));
+            args.extend(["--data-binary", "@-"].map(str::to_owned));
         }
-        words.push(format!("{}{path}", self.base));
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        args.push(format!("{}{path}", self.base));
+        let mut command = Command::new(&args[0]);
+        command.args(&args[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.stderr(Stdio::piped()).spawn()?;
         if let Some(mut stdin) = child.stdin.take() {
             std::io::Write::write_all(&mut stdin, body.as_bytes())?;
@@ -115,21 +121,21 @@ impl Dav {
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let (head, body) = text.split_once("\r\n\r\n").context("no answer")?;
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
-        let tag = head.lines().find_map(|line| {
+        let etag = head.lines().find_map(|line| {
             let (name, value) = line.split_once(": ")?;
             name.eq_ignore_ascii_case("etag").then(|| value.trim().to_owned())
         });
-        let tag = tag.unwrap_or_default();
-        Ok(Answer {
+        let etag = etag.unwrap_or_default();
+        Ok(DavResponse {
             status: status.context("no status")?,
             head: head.to_owned(),
-            tag,
+            etag,
             text: body.to_owned(),
         })
     }
 
     /// Stores an event in the default calendar.
-    pub fn put(&self, name: &str, text: &str) -> Result<Answer> {
+    pub fn put(&self, name: &str, text: &str) -> Result<DavResponse> {
         let kind = ["Content-Type: text/calendar; charset=utf-8"];
         let stored = self.send("PUT", &self.event_path(name), &kind, text)?;
         ensure!(matches!(stored.status, 201 | 204), "{name}: {stored:?}");
@@ -139,7 +145,7 @@ impl Dav {
     /// Waits until an event in the default calendar contains all of `parts`, and returns it
     /// unfolded.
     pub fn wait_for(&self, name: &str, parts: &[&str]) -> Result<String> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let found = self.send("GET", &self.event_path(name), &[], "");
             let text = found.as_ref().map(|one| one.text.replace("\r\n ", "")).unwrap_or_default();
@@ -155,17 +161,17 @@ impl Dav {
 
     /// Returns the busy periods of `attendee` between two dates, in the form
     /// `20270104T090000Z/20270104T100000Z`.
-    pub fn busy(&self, whose: &str, from: &str, to: &str) -> Result<Vec<String>> {
-        let asked = format!(
+    pub fn busy(&self, attendee: &str, from: &str, to: &str) -> Result<Vec<String>> {
+        let query = format!(
             "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:x\r\nDTSTAMP:20260101T000000Z\r\n\
-             DTSTART:{from}T000000Z\r\nDTEND:{to}T000000Z\r\nORGANIZER:mailto:{}\r\nATTENDEE:mailto:{whose}@example.test\r\n\
+             DTSTART:{from}T000000Z\r\nDTEND:{to}T000000Z\r\nORGANIZER:mailto:{}\r\nATTENDEE:mailto:{attendee}@example.test\r\n\
              END:VFREEBUSY\r\nEND:VCALENDAR\r\n",
             self.user
         );
         let outbox = format!("/dav/cal/{}/outbox/", self.id);
-        let answer = self.send("POST", &outbox, &["Content-Type: text/calendar"], &asked)?;
-        ensure!(answer.text.contains("2.0;"), "{answer:?}");
-        let text = answer.text.replace("&#13;", "\r").replace("\r\n ", "");
+        let response = self.send("POST", &outbox, &["Content-Type: text/calendar"], &query)?;
+        ensure!(response.text.contains("2.0;"), "{response:?}");
+        let text = response.text.replace("&#13;", "\r").replace("\r\n ", "");
         let times = text.lines().filter_map(|line| line.strip_prefix("FREEBUSY")?.split_once(':'));
         Ok(times.flat_map(|(_, times)| times.split(',')).map(str::to_owned).collect())
     }

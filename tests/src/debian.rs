@@ -17,45 +17,47 @@ use nix::{
     unistd::Pid,
 };
 
-use crate::netns::Hosts;
+use crate::netns::NetnsHosts;
 
 /// The timeout for the container to start, including the creation of its files.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running container. Dropping it stops and removes the container.
-pub struct Debian {
+pub struct DebianContainer {
     process: Child,
     folder: tempfile::TempDir,
-    group: PathBuf,
+    cgroup: PathBuf,
     pid: String,
-    hosts: Hosts,
+    hosts: NetnsHosts,
 }
 
-impl Debian {
+impl DebianContainer {
     /// Starts a container in its own network namespace. It uses the base archive of the appliance
     /// image, which the first start on a machine builds.
     pub fn start() -> Result<Self> {
         let base = base()?;
-        let hosts = Hosts::new(1, 4041)?;
+        let hosts = NetnsHosts::new(1, 4041)?;
         let folder = tempfile::tempdir()?;
-        let groups = ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].map(Path::new);
-        let groups = groups.into_iter().find(|groups| groups.join("cgroup.procs").exists());
-        let group = groups.context("there are no control groups of version 2")?;
-        let group = group.join(format!("posthouse-debian-{}", std::process::id()));
+        let cgroup_roots = ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].map(Path::new);
+        let cgroup_roots = cgroup_roots
+            .into_iter()
+            .find(|cgroup_roots| cgroup_roots.join("cgroup.procs").exists());
+        let cgroup = cgroup_roots.context("there are no control groups of version 2")?;
+        let cgroup = cgroup.join(format!("posthouse-debian-{}", std::process::id()));
         let log = fs::File::create(folder.path().join("log"))?;
-        let mut words = hosts.enter(1).into_iter();
-        let mut command = Command::new(words.next().unwrap_or_default());
-        command.args(words).arg("bash").arg("-c").arg(include_str!("debian.sh")).arg("debian");
-        command.arg(folder.path()).arg(&group).arg(&base);
+        let mut args = hosts.command_prefix(1).into_iter();
+        let mut command = Command::new(args.next().unwrap_or_default());
+        command.args(args).arg("bash").arg("-c").arg(include_str!("debian.sh")).arg("debian");
+        command.arg(folder.path()).arg(&cgroup).arg(&base);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0);
         let process = command.spawn()?;
-        let mut debian = Self { process, folder, group, pid: String::new(), hosts };
+        let mut debian = Self { process, folder, cgroup, pid: String::new(), hosts };
         debian.wait()?;
         Ok(debian)
     }
 
     fn wait(&mut self) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Ok(pid) = fs::read_to_string(self.folder.path().join("pid")) {
                 self.pid = pid.trim().to_owned();
@@ -82,9 +84,11 @@ impl Debian {
         arguments: impl IntoIterator<Item = I>,
     ) -> Result<Output> {
         let mut command = Command::new("nsenter");
-        let space = |name: &str| format!("--{name}");
+        let namespace_flag = |name: &str| format!("--{name}");
         command.args(["--target", &self.pid]);
-        command.args(["mount", "pid", "ipc", "uts", "net", "cgroup", "root", "wd"].map(space));
+        command.args(
+            ["mount", "pid", "ipc", "uts", "net", "cgroup", "root", "wd"].map(namespace_flag),
+        );
         command.args([
             "env",
             "-i",
@@ -120,7 +124,7 @@ impl Debian {
     }
 }
 
-impl Drop for Debian {
+impl Drop for DebianContainer {
     fn drop(&mut self) {
         let _ = killpg(Pid::from_raw(self.process.id() as i32), Signal::SIGKILL);
         let _ = self.process.wait();
@@ -128,7 +132,7 @@ impl Drop for Debian {
         // exiting.
         let remove = format!(
             "for _ in $(seq 50); do find {0} -depth -type d -exec rmdir {{}} + && break; sleep 0.1; done",
-            self.group.display()
+            self.cgroup.display()
         );
         let _ = Command::new("sh").args(["-c", &remove]).stderr(Stdio::null()).status();
     }

@@ -6,7 +6,7 @@ use std::{future::Future, ops::Deref, path::PathBuf};
 use anyhow::Result;
 use serde::Deserialize;
 
-use crate::holder::{self, Holder, feed};
+use crate::lab_process::{self, LabProcess, run_with_stdin};
 
 /// The names, addresses and files of a lab, read from its `lab.json`.
 #[derive(Clone, Debug, Deserialize)]
@@ -35,7 +35,7 @@ pub struct DsInfo {
 #[derive(Debug)]
 pub struct DsLab {
     info: DsInfo,
-    holder: Holder,
+    process: LabProcess,
 }
 
 impl Deref for DsLab {
@@ -52,7 +52,7 @@ pub const MANAGER: &str = "cn=Directory Manager";
 impl DsLab {
     /// Returns the DN of a read-only bind account. `posthouse-read` is set up as the guide
     /// describes, and `half-read` lacks one of the limit settings.
-    pub fn reader(&self, name: &str) -> String {
+    pub fn reader_dn(&self, name: &str) -> String {
         format!("cn={name},ou=services,{}", self.base)
     }
 
@@ -63,10 +63,10 @@ impl DsLab {
 
     /// Applies LDIF in `ldapmodify` syntax as the Directory Manager.
     pub async fn modify(&self, ldif: &str) -> Result<()> {
-        let mut command = self.holder.exec("mail", "ldapmodify");
+        let mut command = self.process.exec("mail", "ldapmodify");
         command.args(["-x", "-H", &format!("ldap://{}", self.ip)]);
         command.args(["-D", MANAGER, "-w", &self.manager_password]);
-        feed(command, ldif.as_bytes()).await?;
+        run_with_stdin(command, ldif.as_bytes()).await?;
         Ok(())
     }
 }
@@ -81,6 +81,6 @@ where
     F: FnOnce(DsLab) -> Fut + Send + 'static,
     Fut: Future<Output = Result<()>>,
 {
-    let lab = Holder::start("ds-up", &[]).map(|(holder, info)| DsLab { info, holder });
-    holder::run(lab, |lab| lab.folder.clone(), test);
+    let lab = LabProcess::start("ds-up", &[]).map(|(process, info)| DsLab { info, process });
+    lab_process::run(lab, |lab| lab.folder.clone(), test);
 }

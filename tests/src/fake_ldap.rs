@@ -24,16 +24,16 @@ use tokio_util::codec::Framed;
 
 /// How the server responds to searches below the root DSE.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
+pub enum LdapBehaviour {
     /// The server responds correctly.
     #[default]
-    Good,
+    Normal,
     /// The server reports success but returns no entries.
     Empty,
     /// The server closes the connection after this many entries.
     CutAfter(usize),
     /// The server returns the result code `unavailable`.
-    HalfUp,
+    Unavailable,
     /// The server never responds.
     Silent,
     /// The server answers every search with a referral.
@@ -41,7 +41,7 @@ pub enum Mood {
     /// The server returns all entries and a continuation reference to another server.
     References(String),
     /// The server returns this many entries and then `sizeLimitExceeded`.
-    Limit(usize),
+    SizeLimit(usize),
     /// The server sends bytes that are not LDAP.
     Garbage,
 }
@@ -107,8 +107,8 @@ pub const PASSWORD: &str = "Fake-Reader-2026";
 
 /// The contents of the fake directory, and the requests that it has received.
 #[derive(Debug, Default)]
-pub struct State {
-    pub mood: Mood,
+pub struct FakeLdapState {
+    pub behaviour: LdapBehaviour,
     pub entries: Vec<FakeEntry>,
     /// The passwords of accounts other than the reader, by DN.
     pub passwords: BTreeMap<String, String>,
@@ -125,7 +125,7 @@ pub struct FakeLdap {
     pub controller: String,
     /// The CA certificate for the server's certificate (PEM).
     pub ca: String,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<FakeLdapState>>,
     task: tokio::task::JoinHandle<()>,
 }
 
@@ -138,17 +138,17 @@ impl Drop for FakeLdap {
 impl FakeLdap {
     /// Starts a server with these entries.
     pub async fn start(entries: Vec<FakeEntry>) -> Result<Self> {
-        let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()])?;
-        let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+        let certified_key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()])?;
+        let key = PrivatePkcs8KeyDer::from(certified_key.signing_key.serialize_der());
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = rustls::ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key.into())?;
+            .with_single_cert(vec![certified_key.cert.der().clone()], key.into())?;
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let controller = format!("localhost:{}", listener.local_addr()?.port());
-        let state = Arc::new(Mutex::new(State { entries, ..State::default() }));
+        let state = Arc::new(Mutex::new(FakeLdapState { entries, ..FakeLdapState::default() }));
         let shared = state.clone();
         let task = tokio::spawn(async move {
             let mut open = tokio::task::JoinSet::new();
@@ -156,7 +156,7 @@ impl FakeLdap {
                 open.spawn(serve(stream, acceptor.clone(), shared.clone()));
             }
         });
-        Ok(Self { controller, ca: made.cert.pem(), state, task })
+        Ok(Self { controller, ca: certified_key.cert.pem(), state, task })
     }
 
     /// Returns the file contents with which `posthouse source add` maps accounts from this server.
@@ -169,18 +169,22 @@ impl FakeLdap {
     }
 
     /// Calls `act` with the server's state locked.
-    pub fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
+    pub fn with<T>(&self, act: impl FnOnce(&mut FakeLdapState) -> T) -> T {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn mood(&self, mood: Mood) {
-        self.with(|state| state.mood = mood);
+    pub fn set_behaviour(&self, behaviour: LdapBehaviour) {
+        self.with(|state| state.behaviour = behaviour);
     }
 }
 
 type Connection = Framed<tokio_rustls::server::TlsStream<TcpStream>, LdapCodec>;
 
-async fn serve(stream: TcpStream, acceptor: TlsAcceptor, state: Arc<Mutex<State>>) -> Option<()> {
+async fn serve(
+    stream: TcpStream,
+    acceptor: TlsAcceptor,
+    state: Arc<Mutex<FakeLdapState>>,
+) -> Option<()> {
     let tls = acceptor.accept(stream).await.ok()?;
     let mut connection = Framed::new(tls, LdapCodec::default());
     loop {
@@ -239,14 +243,14 @@ async fn search(
     connection: &mut Connection,
     message: &LdapMsg,
     request: &LdapSearchRequest,
-    state: &Arc<Mutex<State>>,
+    state: &Arc<Mutex<FakeLdapState>>,
 ) -> Option<()> {
     let id = message.msgid;
     if request.base.is_empty() {
         let mut root = FakeEntry::default();
         root.set("namingContexts", &[BASE]);
         root.set("supportedControl", &["1.2.840.113556.1.4.319"]);
-        send(connection, id, sent(&root, request), Vec::new()).await?;
+        send(connection, id, search_result_entry(&root, request), Vec::new()).await?;
         let done = LdapOp::SearchResultDone(result(LdapResultCode::Success, &[]));
         return send(connection, id, done, Vec::new()).await;
     }
@@ -261,12 +265,12 @@ async fn search(
         ),
         None => (usize::MAX, 0),
     };
-    let (mood, page, more) = {
+    let (behaviour, page, more) = {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
         if start == 0 {
             state.filters.push(request.filter.clone());
         }
-        let there = |entry: &&FakeEntry| {
+        let is_match = |entry: &&FakeEntry| {
             let inside = match request.scope {
                 LdapSearchScope::Base => entry.dn.eq_ignore_ascii_case(&request.base),
                 _ => entry.dn.to_lowercase().ends_with(&request.base.to_lowercase()),
@@ -275,41 +279,43 @@ async fn search(
         };
         // A page ends when it is full. The cookie holds the number of directory entries scanned so
         // far.
-        let (mut page, mut looked) = (Vec::new(), start);
+        let (mut page, mut scanned) = (Vec::new(), start);
         for entry in state.entries.iter().skip(start) {
             if page.len() >= size {
                 break;
             }
-            looked += 1;
-            if there(&entry) {
-                page.push(sent(entry, request));
+            scanned += 1;
+            if is_match(&entry) {
+                page.push(search_result_entry(entry, request));
             }
         }
-        (state.mood.clone(), page, (looked < state.entries.len()).then_some(looked))
+        (state.behaviour.clone(), page, (scanned < state.entries.len()).then_some(scanned))
     };
     let mut code = LdapResultCode::Success;
     let mut referral = Vec::new();
     let mut rest = page.len();
-    match mood {
-        Mood::Good => {}
-        Mood::Empty => rest = 0,
-        Mood::Silent => std::future::pending().await,
-        Mood::HalfUp => (rest, code) = (0, LdapResultCode::Unavailable),
-        Mood::Referral(url) => {
+    match behaviour {
+        LdapBehaviour::Normal => {}
+        LdapBehaviour::Empty => rest = 0,
+        LdapBehaviour::Silent => std::future::pending().await,
+        LdapBehaviour::Unavailable => (rest, code) = (0, LdapResultCode::Unavailable),
+        LdapBehaviour::Referral(url) => {
             (rest, code) = (0, LdapResultCode::Referral);
             referral.push(url);
         }
-        Mood::References(url) => {
+        LdapBehaviour::References(url) => {
             let reference = LdapSearchResultReference { uris: vec![url] };
             send(connection, id, LdapOp::SearchResultReference(reference), Vec::new()).await?;
         }
-        Mood::Limit(limit) => (rest, code) = (limit, LdapResultCode::SizeLimitExceeded),
-        Mood::Garbage => {
+        LdapBehaviour::SizeLimit(limit) => {
+            (rest, code) = (limit, LdapResultCode::SizeLimitExceeded)
+        }
+        LdapBehaviour::Garbage => {
             use tokio::io::AsyncWriteExt;
             connection.get_mut().write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.ok()?;
             return None;
         }
-        Mood::CutAfter(count) => {
+        LdapBehaviour::CutAfter(count) => {
             for op in page.into_iter().take(count) {
                 send(connection, id, op, Vec::new()).await?;
             }
@@ -321,7 +327,7 @@ async fn search(
         connection.feed(LdapMsg { msgid: id, op, ctrl: Vec::new() }).await.ok()?;
     }
     let cookie = match more {
-        Some(looked) if !nothing => looked.to_string().into_bytes(),
+        Some(scanned) if !nothing => scanned.to_string().into_bytes(),
         _ => Vec::new(),
     };
     let controls = paging.map(|_| LdapControl::SimplePagedResults { size: 0, cookie });
@@ -329,7 +335,7 @@ async fn search(
     send(connection, id, done, controls.into_iter().collect()).await
 }
 
-fn sent(entry: &FakeEntry, request: &LdapSearchRequest) -> LdapOp {
+fn search_result_entry(entry: &FakeEntry, request: &LdapSearchRequest) -> LdapOp {
     let wanted = |name: &String| {
         request.attrs.is_empty() || request.attrs.iter().any(|attr| attr.eq_ignore_ascii_case(name))
     };
@@ -355,12 +361,10 @@ fn matches(filter: &LdapFilter, entry: &FakeEntry) -> bool {
             entry.values(name).any(|value| value.eq_ignore_ascii_case(wanted))
         }
         LdapFilter::Present(name) => entry.values(name).next().is_some(),
-        LdapFilter::GreaterOrEqual(name, least) => {
-            entry.values(name).any(|value| value >= least.as_str())
+        LdapFilter::GreaterOrEqual(name, min) => {
+            entry.values(name).any(|value| value >= min.as_str())
         }
-        LdapFilter::LessOrEqual(name, most) => {
-            entry.values(name).any(|value| value <= most.as_str())
-        }
+        LdapFilter::LessOrEqual(name, max) => entry.values(name).any(|value| value <= max.as_str()),
         LdapFilter::Substring(name, parts) => entry.values(name).any(|value| {
             let start = parts.initial.as_ref().is_none_or(|text| value.starts_with(text.as_str()));
             let end = parts.final_.as_ref().is_none_or(|text| value.ends_with(text.as_str()));

@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, future::Future, ops::Deref, path::PathBuf};
 use anyhow::{Result, bail};
 use serde::{Deserialize, Serialize};
 
-use crate::holder::{self, Holder, feed};
+use crate::lab_process::{self, LabProcess, run_with_stdin};
 
 /// An account in the lab's directory.
 #[derive(Clone, Debug, Deserialize)]
@@ -146,7 +146,7 @@ pub enum AdminOp {
 #[derive(Debug)]
 pub struct AdLab {
     info: LabInfo,
-    holder: Holder,
+    process: LabProcess,
 }
 
 impl Deref for AdLab {
@@ -169,8 +169,8 @@ impl AdLab {
     }
 
     fn start_kind(kind: &str) -> Result<Self> {
-        let (holder, info) = Holder::start("ad-up", &[("LAB_KIND", kind)])?;
-        Ok(Self { info, holder })
+        let (process, info) = LabProcess::start("ad-up", &[("LAB_KIND", kind)])?;
+        Ok(Self { info, process })
     }
 
     /// Returns the account with this sAMAccountName.
@@ -189,7 +189,7 @@ impl AdLab {
         host: &str,
         command: impl AsRef<std::ffi::OsStr>,
     ) -> tokio::process::Command {
-        let mut prepared = self.holder.exec(host, command);
+        let mut prepared = self.process.exec(host, command);
         prepared.env("KRB5CCNAME", self.ccache("default"));
         prepared
     }
@@ -225,14 +225,14 @@ impl AdLab {
         let ccache = self.ccache(&principal.replace(['@', '/'], "-"));
         let mut kinit = self.exec("mail", "kinit");
         kinit.args(["-E", "-C", "-c", &ccache, principal]);
-        feed(kinit, format!("{password}\n").as_bytes()).await?;
+        run_with_stdin(kinit, format!("{password}\n").as_bytes()).await?;
         Ok(ccache)
     }
 
     /// Applies operations to the directory.
     pub async fn admin(&self, operations: &[AdminOp]) -> Result<()> {
-        let command = self.exec("dc1", holder::scripts().join("ad-admin"));
-        feed(command, &serde_json::to_vec(operations)?).await?;
+        let command = self.exec("dc1", lab_process::scripts_dir().join("ad-admin"));
+        run_with_stdin(command, &serde_json::to_vec(operations)?).await?;
         Ok(())
     }
 
@@ -249,23 +249,23 @@ file.modify(change)
 ";
         let mut python = self.exec("dc1", "/usr/bin/python3");
         python.args(["-c", SCRIPT, &self.base_dn, dn, attribute, value]);
-        feed(python, b"").await?;
+        run_with_stdin(python, b"").await?;
         Ok(())
     }
 
     /// Stops the controller, so that connections to it are reset.
     pub async fn dc_stop(&self) -> Result<()> {
-        self.holder.script("dc-stop", &[]).await
+        self.process.script("dc-stop", &[]).await
     }
 
     /// Restarts the controller and waits until it responds.
     pub async fn dc_start(&self) -> Result<()> {
-        self.holder.script("dc-start", &[]).await
+        self.process.script("dc-start", &[]).await
     }
 
     /// Disconnects the controller from the network, so that packets are dropped, or reconnects it.
-    pub async fn dc_cut(&self, cut: bool) -> Result<()> {
-        let state = if cut { "down" } else { "up" };
+    pub async fn set_dc_disconnected(&self, disconnected: bool) -> Result<()> {
+        let state = if disconnected { "down" } else { "up" };
         let status = self.exec("dc1", "ip").args(["link", "set", "eth0", state]).status().await?;
         if !status.success() {
             bail!("ip link set eth0 {state}: {status}");
@@ -284,7 +284,7 @@ where
     F: FnOnce(AdLab) -> Fut + Send + 'static,
     Fut: Future<Output = Result<()>>,
 {
-    holder::run(AdLab::start_blocking(), |lab| lab.folder.clone(), test);
+    lab_process::run(AdLab::start_blocking(), |lab| lab.folder.clone(), test);
 }
 
 /// Works like [`run`], but with a directory in which Exchange has been in use for ten years.
@@ -298,5 +298,5 @@ where
     F: FnOnce(AdLab) -> Fut + Send + 'static,
     Fut: Future<Output = Result<()>>,
 {
-    holder::run(AdLab::start_kind("exchange"), |lab| lab.folder.clone(), test);
+    lab_process::run(AdLab::start_kind("exchange"), |lab| lab.folder.clone(), test);
 }

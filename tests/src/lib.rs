@@ -1,29 +1,29 @@
 //! The harness that the system tests and benchmarks share.
 #![allow(clippy::unwrap_used)]
 
+pub mod auth_fixture;
 pub mod checker;
 pub mod clients;
 pub mod cluster;
-pub mod company;
 pub mod dav;
 pub mod debian;
+pub mod directory_checks;
 pub mod ds;
+pub mod fake_appliance;
 pub mod fake_ldap;
-mod holder;
+pub mod history;
 pub mod lab;
-pub mod ledger;
+mod lab_process;
+pub mod link_proxy;
 pub mod load;
-pub mod machine;
 pub mod nemesis;
 pub mod netns;
-pub mod no_names;
 pub mod node;
 pub mod npm;
+pub mod nxdomain_server;
 pub mod od;
-pub mod relay;
 pub mod sasl;
 pub mod scorecard;
-pub mod site;
 pub mod wire;
 
 /// Returns full copies of all accounts of a directory source.

@@ -18,30 +18,30 @@ use rustls::ClientConfig;
 
 use crate::{
     cluster::{TestCluster, wait},
-    ledger::{Ledger, Op, Outcome, Record, View},
+    history::{HistoryRecorder, MailboxView, Op, OpOutcome, OpRecord},
     node::PASSWORD,
-    wire::{Imap, Lines, Smtp, tls_config},
+    wire::{Imap, LineStream, Smtp, tls_config},
 };
 
+mod api;
 mod calendar;
 mod clients;
 mod content;
 mod mailbox;
-mod web;
 
-pub use calendar::{GUEST, ORGANIZER, last_meetings};
+pub use api::ApiClient;
+pub use calendar::{ATTENDEE, ORGANIZER, read_final_meetings};
 pub use content::{body, message};
 pub use mailbox::{append, view};
-pub use web::Web;
 
 /// The setting that the clients use as a register. None of their other operations depends on it.
-pub const SETTING: &str = "ldap.size_limit";
+pub const REGISTER_SETTING: &str = "ldap.size_limit";
 /// The value of the setting that represents an empty register.
 pub const SETTING_EMPTY: u64 = 10;
 
 /// The addresses and TLS configuration with which clients reach a node.
 #[derive(Clone)]
-pub struct Endpoint {
+pub struct NodeEndpoint {
     smtp: SocketAddr,
     imaps: SocketAddr,
     admin: SocketAddr,
@@ -49,8 +49,8 @@ pub struct Endpoint {
     tls: Arc<ClientConfig>,
 }
 
-impl Endpoint {
-    pub fn of(cluster: &TestCluster, number: usize) -> Result<Self> {
+impl NodeEndpoint {
+    pub fn for_node(cluster: &TestCluster, number: usize) -> Result<Self> {
         let node = cluster.node(number);
         let port = |name: &str| {
             node.ports.get(name).copied().with_context(|| format!("node {number} has no {name}"))
@@ -65,18 +65,22 @@ impl Endpoint {
     }
 
     /// Connects an SMTP client.
-    pub fn smtp(&self, patience: Duration) -> Result<Smtp> {
-        Smtp::greet(Lines::plain_within(self.smtp, patience)?)
+    pub fn smtp(&self, timeout: Duration) -> Result<Smtp> {
+        Smtp::greet(LineStream::plain_with_timeout(self.smtp, timeout)?)
     }
 
     /// Connects an IMAP client and logs in.
-    pub fn imap(&self, user: &str, patience: Duration) -> Result<Imap> {
-        Imap::enter(Lines::tls_within(self.imaps, &self.tls, patience)?, user, PASSWORD)
+    pub fn imap(&self, user: &str, timeout: Duration) -> Result<Imap> {
+        Imap::login_over(
+            LineStream::tls_with_timeout(self.imaps, &self.tls, timeout)?,
+            user,
+            PASSWORD,
+        )
     }
 
     /// Logs in to the admin API as the administrator.
-    pub fn web(&self, patience: Duration) -> Result<Web> {
-        Web::sign_on(self.admin, self.tls.clone(), patience)
+    pub fn web(&self, timeout: Duration) -> Result<ApiClient> {
+        ApiClient::login(self.admin, self.tls.clone(), timeout)
     }
 }
 
@@ -92,16 +96,16 @@ pub struct LoadOptions {
     /// The number of clients that read the mailboxes.
     pub readers: usize,
     /// The number of clients that write and read the flags of one message.
-    pub flaggers: usize,
+    pub flag_clients: usize,
     /// The number of clients that write and read one setting.
-    pub settings: usize,
+    pub setting_clients: usize,
     /// The number of clients that create events with an attendee. [`read_final_meetings`] returns
     /// the results.
-    pub planners: usize,
+    pub organizers: usize,
     /// How long each client sleeps after an operation.
-    pub rest: Duration,
+    pub think_time: Duration,
     /// How long a client waits for a response.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Every nth message is too large to be stored inline in the Raft log. Zero disables large
     /// messages.
     pub large_every: u64,
@@ -116,11 +120,11 @@ impl Default for LoadOptions {
             senders: 3,
             appenders: 2,
             readers: 2,
-            flaggers: 2,
-            settings: 2,
-            planners: 0,
-            rest: Duration::from_millis(15),
-            patience: Duration::from_secs(5),
+            flag_clients: 2,
+            setting_clients: 2,
+            organizers: 0,
+            think_time: Duration::from_millis(15),
+            timeout: Duration::from_secs(5),
             large_every: 8,
             tag: "m".to_owned(),
         }
@@ -128,27 +132,27 @@ impl Default for LoadOptions {
 }
 
 /// The state that all clients share.
-struct Shared {
+struct LoadState {
     options: LoadOptions,
-    ledger: Ledger,
-    nodes: RwLock<Vec<Option<Endpoint>>>,
+    recorder: HistoryRecorder,
+    nodes: RwLock<Vec<Option<NodeEndpoint>>>,
     stop: AtomicBool,
     number: AtomicU64,
-    register: Mutex<Option<Register>>,
+    register: Mutex<Option<FlagRegister>>,
     /// The process id of each node at the last refresh.
     pids: Mutex<BTreeMap<usize, u32>>,
 }
 
 /// A message whose flags serve as a register.
 #[derive(Clone)]
-struct Register {
+struct FlagRegister {
     uid: u32,
     name: String,
     written: u64,
 }
 
-impl Shared {
-    fn stopped(&self) -> bool {
+impl LoadState {
+    fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 
@@ -157,7 +161,7 @@ impl Shared {
     }
 
     /// Returns the endpoint of a node, unless the node was down at the last refresh.
-    fn endpoint(&self, node: usize) -> Option<Endpoint> {
+    fn endpoint(&self, node: usize) -> Option<NodeEndpoint> {
         let nodes = self.nodes.read().unwrap_or_else(PoisonError::into_inner);
         nodes.get(node - 1).cloned().flatten()
     }
@@ -168,19 +172,19 @@ impl Shared {
 }
 
 /// The loop that a client runs until the load is stopped.
-type Work = fn(&Shared, clients::Place);
+type ClientLoop = fn(&LoadState, clients::ClientSlot);
 
 /// The running load clients. Dropping this value stops them.
 pub struct Load {
-    shared: Arc<Shared>,
+    shared: Arc<LoadState>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Load {
     /// Starts the clients.
     pub fn start(cluster: &TestCluster, options: LoadOptions) -> Result<Self> {
-        let shared = Arc::new(Shared {
-            ledger: Ledger::new(None)?,
+        let shared = Arc::new(LoadState {
+            recorder: HistoryRecorder::new(None)?,
             nodes: RwLock::default(),
             stop: AtomicBool::new(false),
             number: AtomicU64::new(0),
@@ -190,24 +194,24 @@ impl Load {
         });
         let mut load = Self { shared, threads: Vec::new() };
         load.refresh(cluster);
-        if load.shared.options.settings > 0 {
-            load.empty_setting(cluster)?;
+        if load.shared.options.setting_clients > 0 {
+            load.reset_setting(cluster)?;
         }
         let options = load.shared.options.clone();
-        let kinds: [(usize, Work); 6] = [
+        let kinds: [(usize, ClientLoop); 6] = [
             (options.senders, clients::send),
             (options.appenders, clients::append),
             (options.readers, clients::read),
-            (options.flaggers, clients::flag),
-            (options.settings, clients::set),
-            (options.planners, clients::plan),
+            (options.flag_clients, clients::flag),
+            (options.setting_clients, clients::set),
+            (options.organizers, clients::invite),
         ];
         for (count, work) in kinds {
             for number in 0..count {
                 let shared = load.shared.clone();
                 let client = load.threads.len() as u32 + 1;
-                let place = clients::Place { client, number };
-                load.threads.push(std::thread::spawn(move || work(&shared, place)));
+                let slot = clients::ClientSlot { client, number };
+                load.threads.push(std::thread::spawn(move || work(&shared, slot)));
             }
         }
         Ok(load)
@@ -219,28 +223,28 @@ impl Load {
         for number in cluster.running() {
             let pid = cluster.node(number).pid();
             if pids.insert(number, pid).is_some_and(|before| before != pid) {
-                self.ledger().record(0, number, Op::Start, || Outcome::Done);
+                self.recorder().record(0, number, Op::Start, || OpOutcome::Done);
             }
         }
-        let of = |number: usize| {
+        let endpoint_for = |number: usize| {
             let running = cluster.node(number).is_running();
-            running.then(|| Endpoint::of(cluster, number).ok()).flatten()
+            running.then(|| NodeEndpoint::for_node(cluster, number).ok()).flatten()
         };
-        let found = (1..=cluster.count()).map(of).collect();
+        let found = (1..=cluster.count()).map(endpoint_for).collect();
         *self.shared.nodes.write().unwrap_or_else(PoisonError::into_inner) = found;
     }
 
     /// Resets the setting to its empty value, and waits until all nodes report that value.
-    fn empty_setting(&self, cluster: &TestCluster) -> Result<()> {
-        let patience = Duration::from_secs(20);
+    fn reset_setting(&self, cluster: &TestCluster) -> Result<()> {
+        let timeout = Duration::from_secs(20);
         for (position, number) in cluster.running().into_iter().enumerate() {
-            let web = wait(patience, || Endpoint::of(cluster, number)?.web(patience))?;
-            wait(patience, || {
+            let web = wait(timeout, || NodeEndpoint::for_node(cluster, number)?.web(timeout))?;
+            wait(timeout, || {
                 if position == 0 {
-                    let (status, text) = web.set(SETTING, SETTING_EMPTY)?;
+                    let (status, text) = web.set(REGISTER_SETTING, SETTING_EMPTY)?;
                     ensure!(status == 200, "{status} {text}");
                 }
-                let value = web.setting(SETTING)?;
+                let value = web.setting(REGISTER_SETTING)?;
                 ensure!(value == SETTING_EMPTY, "node {number} shows {value}");
                 Ok(())
             })?;
@@ -248,15 +252,15 @@ impl Load {
         Ok(())
     }
 
-    pub fn ledger(&self) -> &Ledger {
-        &self.shared.ledger
+    pub fn recorder(&self) -> &HistoryRecorder {
+        &self.shared.recorder
     }
 
     /// Waits until `more` further operations have been acknowledged.
-    pub fn wait_for(&self, more: usize, patience: Duration) -> Result<()> {
-        let done = || self.ledger().history().iter().filter(|r| r.outcome.is_done()).count();
+    pub fn wait_for(&self, more: usize, timeout: Duration) -> Result<()> {
+        let done = || self.recorder().history().iter().filter(|r| r.outcome.is_done()).count();
         let begin = done();
-        wait(patience, || {
+        wait(timeout, || {
             let now = done() - begin;
             ensure!(now >= more, "{now} of {more} operations were acknowledged");
             std::thread::sleep(Duration::from_millis(20));
@@ -265,12 +269,12 @@ impl Load {
     }
 
     /// Stops the clients and returns the history.
-    pub fn finish(mut self) -> Vec<Record> {
+    pub fn finish(mut self) -> Vec<OpRecord> {
         self.shared.stop.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
-        self.shared.ledger.history()
+        self.shared.recorder.history()
     }
 }
 
@@ -285,19 +289,19 @@ impl Drop for Load {
 
 /// Waits until the queue is empty and reads the mailboxes through one node. Also returns the
 /// Message-IDs whose content differs from what was sent.
-pub fn last_views(
+pub fn read_final_views(
     cluster: &TestCluster,
     number: usize,
     mailboxes: &[String],
-) -> Result<(BTreeMap<String, View>, Vec<String>)> {
+) -> Result<(BTreeMap<String, MailboxView>, Vec<String>)> {
     cluster.wait_until_delivered()?;
-    let patience = Duration::from_secs(30);
+    let timeout = Duration::from_secs(30);
     let (mut views, mut damaged) = (BTreeMap::new(), Vec::new());
     for mailbox in mailboxes {
-        let mut imap = Endpoint::of(cluster, number)?.imap(mailbox, patience)?;
+        let mut imap = NodeEndpoint::for_node(cluster, number)?.imap(mailbox, timeout)?;
         let seen = view(&mut imap, 1)?;
         for (uid, id) in &seen.messages {
-            let text = mailbox::text(&mut imap, *uid)?;
+            let text = mailbox::fetch_body(&mut imap, *uid)?;
             if text.trim_end() != body(id).trim_end() {
                 damaged.push(format!("{id} ({} bytes)", text.len()));
             }
@@ -309,9 +313,10 @@ pub fn last_views(
 
 /// Expunges all messages from the INBOX of each user, so that the next round starts with empty
 /// ones.
-pub fn empty(cluster: &TestCluster, number: usize, mailboxes: &[String]) -> Result<()> {
+pub fn empty_inboxes(cluster: &TestCluster, number: usize, mailboxes: &[String]) -> Result<()> {
     for mailbox in mailboxes {
-        let mut imap = Endpoint::of(cluster, number)?.imap(mailbox, Duration::from_secs(60))?;
+        let mut imap =
+            NodeEndpoint::for_node(cluster, number)?.imap(mailbox, Duration::from_secs(60))?;
         imap.ok("SELECT INBOX")?;
         if imap.command("UID STORE 1:* +FLAGS.SILENT (\\Deleted)")?.is_empty() {
             bail!("no answer");
@@ -327,18 +332,18 @@ fn register_name(mailbox: &str, uid: u32) -> String {
 }
 
 /// Returns the outcome of a rejected operation.
-fn refused(temporary: bool, text: String) -> Outcome {
-    if temporary { Outcome::Temporary(text) } else { Outcome::Permanent(text) }
+fn rejection(temporary: bool, text: String) -> OpOutcome {
+    if temporary { OpOutcome::Temporary(text) } else { OpOutcome::Permanent(text) }
 }
 
 /// Returns the register name for the setting.
 pub fn setting_register() -> String {
-    format!("{}{SETTING}", crate::checker::register::LOCAL_READS)
+    format!("{}{REGISTER_SETTING}", crate::checker::register::LOCAL_READ_PREFIX)
 }
 
 /// Sends a message to one mailbox. Returns the outcome according to the reply code, and whether the
 /// connection can be reused.
-fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (Outcome, bool) {
+fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (OpOutcome, bool) {
     let begin = [
         "MAIL FROM:<sender@remote.example>".to_owned(),
         format!("RCPT TO:<{mailbox}@example.test>"),
@@ -348,39 +353,39 @@ fn deliver(smtp: &mut Smtp, mailbox: &str, text: &str) -> (Outcome, bool) {
         match smtp.command(&line) {
             Ok(reply) if reply.starts_with(['2', '3']) => {}
             Ok(reply) => {
-                let again = !reply.starts_with("421") && smtp.command("RSET").is_ok();
-                return (refused(reply.starts_with('4'), reply), again);
+                let reusable = !reply.starts_with("421") && smtp.command("RSET").is_ok();
+                return (rejection(reply.starts_with('4'), reply), reusable);
             }
             // The message data has not been sent, so it cannot have been accepted.
-            Err(error) => return (Outcome::Temporary(format!("{error:#}")), false),
+            Err(error) => return (OpOutcome::Temporary(format!("{error:#}")), false),
         }
     }
     match smtp.command(&format!("{}\r\n.", text.trim_end_matches("\r\n"))) {
-        Ok(reply) if reply.starts_with('2') => (Outcome::Done, true),
+        Ok(reply) if reply.starts_with('2') => (OpOutcome::Done, true),
         Ok(reply) => {
-            let again = !reply.starts_with("421");
-            (refused(reply.starts_with('4'), reply), again)
+            let reusable = !reply.starts_with("421");
+            (rejection(reply.starts_with('4'), reply), reusable)
         }
-        Err(error) => (Outcome::Unknown(format!("{error:#}")), false),
+        Err(error) => (OpOutcome::Unknown(format!("{error:#}")), false),
     }
 }
 
 /// Sends one message through a node and records the operation. Also returns whether the connection
 /// can be reused.
 pub fn send_one(
-    ledger: &Ledger,
+    recorder: &HistoryRecorder,
     client: u32,
     node: usize,
     smtp: &mut Smtp,
     mailbox: &str,
     id: &str,
-) -> (Outcome, bool) {
+) -> (OpOutcome, bool) {
     let op = Op::Deliver { mailbox: mailbox.to_owned(), id: id.to_owned() };
-    let mut again = true;
-    let outcome = ledger.record(client, node, op, || {
+    let mut reusable = true;
+    let outcome = recorder.record(client, node, op, || {
         let (outcome, usable) = deliver(smtp, mailbox, &message(id));
-        again = usable;
+        reusable = usable;
         outcome
     });
-    (outcome, again)
+    (outcome, reusable)
 }

@@ -16,13 +16,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster::{TestCluster, wait},
+    link_proxy::LinkConditions,
     load::Load,
-    relay::Link,
 };
 
 pub mod disk;
 
-use disk::Disk;
+use disk::LoopDisk;
 
 /// The kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -102,7 +102,7 @@ impl Fault {
     ];
 
     /// Returns whether the fault only affects links, so that another fault can overlap with it.
-    pub fn is_about_links(self) -> bool {
+    pub fn is_link_fault(self) -> bool {
         use Fault::{Bridge, Delay, Loss, Narrow, OneWay, Partition};
         matches!(self, Partition | OneWay | Bridge | Delay | Loss | Narrow)
     }
@@ -110,9 +110,9 @@ impl Fault {
 
 /// A deterministic pseudo-random number generator.
 #[derive(Clone, Debug)]
-pub struct Dice(u64);
+pub struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     /// Creates a generator. The same seed produces the same sequence.
     pub fn new(seed: u64) -> Self {
         Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x5851_f42d_4c95_7f2d)
@@ -126,13 +126,13 @@ impl Dice {
     }
 
     /// Returns a random element.
-    pub fn pick<T: Copy>(&mut self, some: &[T]) -> T {
-        some[self.below(some.len())]
+    pub fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())]
     }
 
-    pub fn shuffle<T>(&mut self, some: &mut [T]) {
-        for at in (1..some.len()).rev() {
-            some.swap(at, self.below(at + 1));
+    pub fn shuffle<T>(&mut self, items: &mut [T]) {
+        for at in (1..items.len()).rev() {
+            items.swap(at, self.below(at + 1));
         }
     }
 
@@ -148,17 +148,17 @@ pub struct Nemesis<'a> {
     pub load: &'a Load,
     /// The file systems of the nodes, starting with node 1. Empty if the nodes have none of their
     /// own.
-    pub disks: &'a mut [Disk],
+    pub disks: &'a mut [LoopDisk],
     /// The nodes whose clock can be shifted, each with the file that holds its offset.
     pub clocks: &'a [(usize, PathBuf)],
-    pub dice: Dice,
+    pub rng: SeededRng,
 }
 
 impl Nemesis<'_> {
     /// Injects one fault and ends it again. Returns a description for the report.
     pub fn inject(&mut self, fault: Fault) -> Result<String> {
-        let node = 1 + self.dice.below(self.cluster.count());
-        let other = 1 + (node + self.dice.below(self.cluster.count() - 1)) % self.cluster.count();
+        let node = 1 + self.rng.below(self.cluster.count());
+        let other = 1 + (node + self.rng.below(self.cluster.count() - 1)) % self.cluster.count();
         match fault {
             Fault::Kill => self.kill(node),
             Fault::KillLeader => {
@@ -177,35 +177,35 @@ impl Nemesis<'_> {
             | Fault::Delay
             | Fault::Loss
             | Fault::Narrow => {
-                let text = self.begin(fault)?;
-                self.rest(600, 1800);
-                self.mend()?;
+                let text = self.begin_link_fault(fault)?;
+                self.sleep_between(600, 1800);
+                self.heal_links()?;
                 Ok(text)
             }
-            Fault::HostLost | Fault::PacketsOneWay => self.packets(fault, node, other),
+            Fault::HostLost | Fault::PacketsOneWay => self.drop_packets(fault, node, other),
             Fault::Swizzle => self.swizzle(),
             Fault::Reset => self.reset(node),
             Fault::DiskFull => self.disk_full(node),
             Fault::ReadOnly => self.read_only(node),
             Fault::SyncError => self.sync_error(node),
-            Fault::Clock => self.clock(),
+            Fault::Clock => self.shift_clock(),
             Fault::KillAll => self.kill_all(),
-            Fault::Rolling => self.rolling(),
-            Fault::FlipBody => self.flip(node),
+            Fault::Rolling => self.rolling_restart(),
+            Fault::FlipBody => self.corrupt_body(node),
         }
     }
 
-    fn rest(&mut self, from: u64, to: u64) {
-        let time = self.dice.millis(from, to);
+    fn sleep_between(&mut self, from: u64, to: u64) {
+        let time = self.rng.millis(from, to);
         std::thread::sleep(time);
     }
 
     /// Returns the leader of the store that holds the mailboxes, as a random node reports it. Falls
     /// back to that node if no running leader is known.
     fn leader(&mut self) -> usize {
-        let asked = self.dice.pick(&self.cluster.running());
-        let leader = self.cluster.leader(asked, 1).ok().flatten();
-        leader.filter(|leader| self.cluster.node(*leader).is_running()).unwrap_or(asked)
+        let queried_node = self.rng.pick(&self.cluster.running());
+        let leader = self.cluster.leader(queried_node, 1).ok().flatten();
+        leader.filter(|leader| self.cluster.node(*leader).is_running()).unwrap_or(queried_node)
     }
 
     fn start(&mut self, node: usize) -> Result<()> {
@@ -217,66 +217,67 @@ impl Nemesis<'_> {
     fn kill(&mut self, node: usize) -> Result<String> {
         self.cluster.kill(node)?;
         self.load.refresh(self.cluster);
-        self.rest(50, 900);
+        self.sleep_between(50, 900);
         self.start(node)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("killed node {node}"))
     }
 
     fn stop(&mut self, node: usize) -> Result<String> {
         self.cluster.stop(node)?;
         self.load.refresh(self.cluster);
-        self.rest(50, 400);
+        self.sleep_between(50, 400);
         self.start(node)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("stopped node {node}"))
     }
 
     fn pause(&mut self, node: usize) -> Result<String> {
         self.cluster.pause(node, true)?;
-        self.rest(300, 1800);
+        self.sleep_between(300, 1800);
         self.cluster.pause(node, false)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("paused node {node}"))
     }
 
     /// Starts a link fault that lasts until [`Nemesis::heal_links`] is called.
-    pub fn begin(&mut self, fault: Fault) -> Result<String> {
+    pub fn begin_link_fault(&mut self, fault: Fault) -> Result<String> {
         let count = self.cluster.count();
-        let node = 1 + self.dice.below(count);
+        let node = 1 + self.rng.below(count);
         let others: Vec<_> = (1..=count).filter(|other| *other != node).collect();
-        let other = self.dice.pick(&others);
-        let (delay, jitter) = (self.dice.millis(10, 150), self.dice.millis(1, 100));
-        let relay = &self.cluster.relay;
-        let all = |link: Link| {
+        let other = self.rng.pick(&others);
+        let (delay, jitter) = (self.rng.millis(10, 150), self.rng.millis(1, 100));
+        let proxy = &self.cluster.proxy;
+        let all = |link: LinkConditions| {
             for one in 1..=count {
-                (1..one).for_each(|other| relay.set_both(one, other, link));
+                (1..one).for_each(|other| proxy.set_both(one, other, link));
             }
         };
-        let links = |link: Link| others.iter().for_each(|to| relay.set_both(node, *to, link));
+        let links =
+            |link: LinkConditions| others.iter().for_each(|to| proxy.set_both(node, *to, link));
         Ok(match fault {
             Fault::Partition => {
-                links(Link::DARK);
+                links(LinkConditions::BLACKHOLE);
                 format!("node {node} cut off")
             }
             Fault::OneWay => {
-                others.iter().for_each(|to| relay.set(node, *to, Link::DARK));
+                others.iter().for_each(|to| proxy.set(node, *to, LinkConditions::BLACKHOLE));
                 format!("nothing from node {node} arrives")
             }
             Fault::Bridge => {
-                relay.set_both(node, other, Link::DARK);
+                proxy.set_both(node, other, LinkConditions::BLACKHOLE);
                 format!("nodes {node} and {other} do not see each other")
             }
             Fault::Delay => {
-                all(Link::slow(delay, jitter));
+                all(LinkConditions::slow(delay, jitter));
                 format!("all links take {} ms and more", delay.as_millis())
             }
             Fault::Loss => {
-                all(Link { stall: 0.05, ..Link::default() });
+                all(LinkConditions { stall: 0.05, ..LinkConditions::default() });
                 "all links lossy".to_owned()
             }
             Fault::Narrow => {
-                links(Link { rate: 200_000, ..Link::default() });
+                links(LinkConditions { rate: 200_000, ..LinkConditions::default() });
                 format!("links of node {node} narrow")
             }
             _ => bail!("{fault:?} is not about links"),
@@ -284,23 +285,23 @@ impl Nemesis<'_> {
     }
 
     /// Removes all link faults.
-    pub fn mend(&mut self) -> Result<()> {
+    pub fn heal_links(&mut self) -> Result<()> {
         self.cluster.heal()?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(())
     }
 
-    fn packets(&mut self, fault: Fault, node: usize, other: usize) -> Result<String> {
+    fn drop_packets(&mut self, fault: Fault, node: usize, other: usize) -> Result<String> {
         let hosts = self.cluster.hosts.as_ref().context("there are no hosts")?;
         let text = if fault == Fault::HostLost {
-            hosts.lose(node)?;
+            hosts.isolate(node)?;
             format!("host {node} is lost")
         } else {
             hosts.block(node, other)?;
             format!("packets from host {node} to {other} are dropped")
         };
-        self.rest(600, 1800);
-        self.mend()?;
+        self.sleep_between(600, 1800);
+        self.heal_links()?;
         Ok(text)
     }
 
@@ -308,91 +309,91 @@ impl Nemesis<'_> {
         let count = self.cluster.count();
         let mut links: Vec<_> =
             (1..=count).flat_map(|one| (1..one).map(move |other| (one, other))).collect();
-        for link in [Link::DARK, Link::default()] {
-            self.dice.shuffle(&mut links);
+        for link in [LinkConditions::BLACKHOLE, LinkConditions::default()] {
+            self.rng.shuffle(&mut links);
             for (one, other) in &links {
-                self.cluster.relay.set_both(*one, *other, link);
-                self.rest(20, 250);
+                self.cluster.proxy.set_both(*one, *other, link);
+                self.sleep_between(20, 250);
             }
         }
-        self.mend()?;
+        self.heal_links()?;
         Ok("links cut and mended one by one".to_owned())
     }
 
     fn reset(&mut self, node: usize) -> Result<String> {
         for _ in 0..5 {
             for other in (1..=self.cluster.count()).filter(|other| *other != node) {
-                self.cluster.relay.reset(node, other);
+                self.cluster.proxy.reset(node, other);
             }
-            self.rest(20, 150);
+            self.sleep_between(20, 150);
         }
         Ok(format!("connections of node {node} reset"))
     }
 
-    fn disk(&mut self, node: usize) -> Result<&mut Disk> {
+    fn disk(&mut self, node: usize) -> Result<&mut LoopDisk> {
         self.disks.get_mut(node - 1).context("nodes have no disks of their own")
     }
 
     fn disk_full(&mut self, node: usize) -> Result<String> {
         let before = self.cluster.node(node).log().len();
         self.disk(node)?.fill()?;
-        self.rest(500, 1500);
+        self.sleep_between(500, 1500);
         self.disk(node)?.free()?;
-        self.rest(200, 600);
+        self.sleep_between(200, 600);
         let log = self.cluster.node(node).log();
         let mut text = format!("disk of node {node} full");
         // Like a failed sync, a failed database write lasts until the process is restarted.
         if log.get(before..).is_some_and(|new| new.contains("applies nothing more")) {
-            self.end(node)?;
+            self.ensure_killed(node)?;
             self.start(node)?;
-            self.rest(100, 400);
+            self.sleep_between(100, 400);
             text += ", which had to be started anew";
         }
         Ok(text)
     }
 
     fn read_only(&mut self, node: usize) -> Result<String> {
-        self.disk(node)?.freeze_writes(true)?;
-        self.rest(400, 1200);
+        self.disk(node)?.set_read_only(true)?;
+        self.sleep_between(400, 1200);
         // A failed log write lasts until the process is restarted.
-        self.end(node)?;
-        self.disk(node)?.freeze_writes(false)?;
+        self.ensure_killed(node)?;
+        self.disk(node)?.set_read_only(false)?;
         self.start(node)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("disk of node {node} read-only"))
     }
 
     /// Kills a node unless it has already exited.
-    fn end(&mut self, node: usize) -> Result<()> {
+    fn ensure_killed(&mut self, node: usize) -> Result<()> {
         self.cluster.kill(node)?;
         self.load.refresh(self.cluster);
         Ok(())
     }
 
     fn sync_error(&mut self, node: usize) -> Result<String> {
-        let when = 1 + self.dice.below(20);
-        let mut strace = inject(self.cluster.node(node).pid(), when)?;
-        self.rest(500, 1200);
+        let when = 1 + self.rng.below(20);
+        let mut strace = inject_sync_error(self.cluster.node(node).pid(), when)?;
+        self.sleep_between(500, 1200);
         // strace exits with the node. If the node still runs, strace has to be terminated.
         let _ = nix::sys::signal::kill(
             nix::unistd::Pid::from_raw(strace.id() as i32),
             nix::sys::signal::Signal::SIGTERM,
         );
         let _ = strace.wait();
-        self.end(node)?;
+        self.ensure_killed(node)?;
         self.start(node)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("sync {when} of node {node} failed"))
     }
 
-    fn clock(&mut self) -> Result<String> {
+    fn shift_clock(&mut self) -> Result<String> {
         ensure!(!self.clocks.is_empty(), "clocks cannot be moved");
-        let (node, file) = self.clocks[self.dice.below(self.clocks.len())].clone();
-        let offset: &str = self.dice.pick(&["+1h", "-1h", "+1y", "-3d", "+47", "-9"]);
+        let (node, file) = self.clocks[self.rng.below(self.clocks.len())].clone();
+        let offset: &str = self.rng.pick(&["+1h", "-1h", "+1y", "-3d", "+47", "-9"]);
         fs::write(&file, offset)?;
-        self.rest(1100, 1800);
+        self.sleep_between(1100, 1800);
         fs::write(&file, "+0")?;
-        self.rest(200, 600);
+        self.sleep_between(200, 600);
         Ok(format!("clock of node {node} {offset}"))
     }
 
@@ -405,37 +406,37 @@ impl Nemesis<'_> {
             self.cluster.restart(node)?;
         }
         self.load.refresh(self.cluster);
-        self.rest(200, 600);
+        self.sleep_between(200, 600);
         Ok("all nodes killed".to_owned())
     }
 
-    fn rolling(&mut self) -> Result<String> {
+    fn rolling_restart(&mut self) -> Result<String> {
         for node in 1..=self.cluster.count() {
             self.cluster.stop(node)?;
             self.load.refresh(self.cluster);
             self.start(node)?;
-            self.rest(200, 500);
+            self.sleep_between(200, 500);
         }
         Ok("all nodes stopped and started in turn".to_owned())
     }
 
-    fn flip(&mut self, node: usize) -> Result<String> {
-        self.end(node)?;
-        let flipped = flip_body(self.cluster.node(node).data(), &mut self.dice)?;
+    fn corrupt_body(&mut self, node: usize) -> Result<String> {
+        self.ensure_killed(node)?;
+        let flipped = flip_body(self.cluster.node(node).data(), &mut self.rng)?;
         let flipped = flipped.map_or("nothing".to_owned(), |path| path.display().to_string());
         self.start(node)?;
-        self.rest(100, 400);
+        self.sleep_between(100, 400);
         Ok(format!("a bit of {flipped} of node {node} flipped"))
     }
 
     /// Removes all faults and restarts every stopped node.
-    pub fn mend_all(&mut self) -> Result<()> {
+    pub fn heal_all(&mut self) -> Result<()> {
         self.cluster.heal()?;
         for (_, file) in self.clocks {
             fs::write(file, "+0")?;
         }
         for disk in &mut *self.disks {
-            disk.freeze_writes(false)?;
+            disk.set_read_only(false)?;
             disk.free()?;
         }
         for node in 1..=self.cluster.count() {
@@ -452,20 +453,20 @@ impl Nemesis<'_> {
 
 /// Returns a command prefix that shifts a program's wall clock by the offset in `file`, such as
 /// `+1h`. The monotonic clock is unaffected.
-pub fn moved_clock(file: &Path) -> Vec<String> {
+pub fn faketime_wrapper(file: &Path) -> Vec<String> {
     let folder = format!("/usr/lib/{}-linux-gnu/faketime", std::env::consts::ARCH);
-    let words = [
+    let prefix = [
         "env".to_owned(),
         format!("LD_PRELOAD={folder}/libfaketime.so.1"),
         format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
         "FAKETIME_CACHE_DURATION=1".to_owned(),
         "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
     ];
-    words.to_vec()
+    prefix.to_vec()
 }
 
 /// Makes the `when`th sync call of a process, counted from now, fail.
-fn inject(pid: u32, when: usize) -> Result<Child> {
+fn inject_sync_error(pid: u32, when: usize) -> Result<Child> {
     let rule = format!("inject=fsync,fdatasync,sync_file_range:error=EIO:when={when}");
     let child = Command::new("strace")
         .args(["-f", "-q", "-e", "trace=fsync,fdatasync,sync_file_range", "-e", &rule, "-p"])
@@ -485,7 +486,7 @@ fn inject(pid: u32, when: usize) -> Result<Child> {
 }
 
 /// Flips one bit in a message body file, if there is one.
-fn flip_body(data: &Path, dice: &mut Dice) -> Result<Option<PathBuf>> {
+fn flip_body(data: &Path, rng: &mut SeededRng) -> Result<Option<PathBuf>> {
     let mut files = Vec::new();
     for store in fs::read_dir(data)?.flatten() {
         let bodies = store.path().join("bodies");
@@ -493,17 +494,19 @@ fn flip_body(data: &Path, dice: &mut Dice) -> Result<Option<PathBuf>> {
             files.extend(entries.flatten().map(|entry| entry.path()));
         }
     }
-    files.retain(|path| fs::metadata(path).is_ok_and(|of| of.is_file() && of.len() > 4096));
+    files.retain(|path| {
+        fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 4096)
+    });
     files.sort();
     if files.is_empty() {
         return Ok(None);
     }
-    let path = files.swap_remove(dice.below(files.len()));
+    let path = files.swap_remove(rng.below(files.len()));
     let mut bytes = fs::read(&path)?;
     // The bit is chosen from the written data, not from preallocated space.
     let end = bytes.iter().rposition(|byte| *byte != 0).context("an empty file")?;
-    let at = dice.below(end.max(1));
-    bytes[at] ^= 1 << dice.below(8);
+    let at = rng.below(end.max(1));
+    bytes[at] ^= 1 << rng.below(8);
     fs::write(&path, bytes)?;
     Ok(Some(path.strip_prefix(data).unwrap_or(&path).to_owned()))
 }

@@ -24,32 +24,32 @@ use nix::sched::{CloneFlags, setns};
 /// The name prefix of all interfaces and namespaces created here. The process id follows it.
 const PREFIX: &str = "phf";
 /// The packet mark of the proxy's own connections, which exempts them from redirection.
-const MARK: u32 = 0x77;
+const PROXY_MARK: u32 = 0x77;
 /// On each host, the proxy for another node listens on this port plus that node's number.
-const RELAY_PORT: u16 = 5000;
+const PROXY_BASE_PORT: u16 = 5000;
 
 /// The number of networks that this process has created.
-static MADE: AtomicU8 = AtomicU8::new(0);
+static NETWORK_COUNT: AtomicU8 = AtomicU8::new(0);
 
 /// A bridge with hosts that are numbered from 1. Dropping it removes the bridge and the namespaces.
-pub struct Hosts {
+pub struct NetnsHosts {
     tag: String,
     subnet: [u8; 3],
     count: usize,
     nodes_port: u16,
-    drops: Mutex<BTreeSet<Drop>>,
+    drops: Mutex<BTreeSet<DropRule>>,
 }
 
 /// A rule in the packet filter of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Drop {
+enum DropRule {
     /// Drops the packets from the first host to the second.
     From(usize, usize),
     /// Drops all packets to and from the host.
     All(usize),
 }
 
-impl Drop {
+impl DropRule {
     fn host(self) -> usize {
         match self {
             Self::From(_, to) => to,
@@ -58,38 +58,38 @@ impl Drop {
     }
 }
 
-fn ip(words: &[&str]) -> Result<String> {
-    let output = Command::new("ip").args(words).output().context("ip: install iproute2")?;
+fn ip(args: &[&str]) -> Result<String> {
+    let output = Command::new("ip").args(args).output().context("ip: install iproute2")?;
     let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "ip {}: {}", words.join(" "), error.trim());
+    ensure!(output.status.success(), "ip {}: {}", args.join(" "), error.trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Checks that this process can create network namespaces.
-pub fn possible() -> Result<()> {
+pub fn check_prerequisites() -> Result<()> {
     ensure!(nix::unistd::geteuid().is_root(), "network namespaces need root");
     for program in ["ip", "nft"] {
-        let there = Command::new(program)
+        let installed = Command::new(program)
             .arg("-V")
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .status()
             .is_ok();
-        ensure!(there, "{program} is missing: install iproute2 and nftables");
+        ensure!(installed, "{program} is missing: install iproute2 and nftables");
     }
     Ok(())
 }
 
 /// Removes the namespaces and interfaces of processes that have exited.
-fn sweep() -> Result<()> {
+fn remove_stale() -> Result<()> {
     let links = ip(&["-o", "link", "show"])?;
-    let spaces = ip(&["netns", "list"])?;
+    let namespaces = ip(&["netns", "list"])?;
     let dead = |name: &str| {
         let rest = name.strip_prefix(PREFIX)?;
         let pid: u32 = rest.split('x').next()?.parse().ok()?;
         (!PathBuf::from(format!("/proc/{pid}")).exists()).then(|| name.to_owned())
     };
-    for name in spaces.split_whitespace().filter_map(dead) {
+    for name in namespaces.split_whitespace().filter_map(dead) {
         let _ = ip(&["netns", "del", &name]);
     }
     for line in links.lines() {
@@ -101,13 +101,13 @@ fn sweep() -> Result<()> {
     Ok(())
 }
 
-impl Hosts {
+impl NetnsHosts {
     /// Creates `count` hosts. Connections to `nodes_port` on other hosts are redirected to the
     /// proxy; see [`NetnsHosts::proxy_sockets`].
     pub fn new(count: usize, nodes_port: u16) -> Result<Self> {
-        possible()?;
-        sweep()?;
-        let number = MADE.fetch_add(1, Ordering::Relaxed);
+        check_prerequisites()?;
+        remove_stale()?;
+        let number = NETWORK_COUNT.fetch_add(1, Ordering::Relaxed);
         let pid = std::process::id();
         let subnet = [10, 128 + (pid >> 3 & 0x7f) as u8, ((pid & 7) as u8) << 5 | number & 31];
         let drops = Mutex::default();
@@ -148,10 +148,10 @@ impl Hosts {
         );
         for other in (1..=self.count).filter(|other| *other != host) {
             rules += &format!(
-                "add rule ip relay out meta mark != {MARK} ip daddr {} tcp dport {} redirect to :{}\n",
+                "add rule ip relay out meta mark != {PROXY_MARK} ip daddr {} tcp dport {} redirect to :{}\n",
                 self.ip(other),
                 self.nodes_port,
-                RELAY_PORT + other as u16
+                PROXY_BASE_PORT + other as u16
             );
         }
         self.filter(host, &rules)
@@ -177,49 +177,60 @@ impl Hosts {
     }
 
     /// Returns the command prefix that runs a program on a host. The program keeps the process id.
-    pub fn enter(&self, host: usize) -> Vec<String> {
+    pub fn command_prefix(&self, host: usize) -> Vec<String> {
         vec!["nsenter".into(), format!("--net=/run/netns/{}", self.name(host)), "--".into()]
     }
 
     /// Returns the listener to which a host's connections to node `to` are redirected, and a
     /// factory for the proxy's outgoing sockets.
-    pub fn relay(&self, host: usize, to: usize) -> Result<(TcpListener, crate::relay::MakeSocket)> {
+    pub fn proxy_sockets(
+        &self,
+        host: usize,
+        to: usize,
+    ) -> Result<(TcpListener, crate::link_proxy::SocketFactory)> {
         let name = self.name(host);
-        let listener = inside(&name, || {
-            TcpListener::bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, RELAY_PORT + to as u16)))
+        let listener = run_in_namespace(&name, || {
+            TcpListener::bind(SocketAddr::from((
+                Ipv4Addr::UNSPECIFIED,
+                PROXY_BASE_PORT + to as u16,
+            )))
         })??;
-        let make = move || inside(&name, marked).map_err(std::io::Error::other)?;
+        let make = move || run_in_namespace(&name, marked_socket).map_err(std::io::Error::other)?;
         Ok((listener, Arc::new(make)))
     }
 
     /// Drops the packets from `from` to `to`.
     pub fn block(&self, from: usize, to: usize) -> Result<()> {
-        self.change(|drops| drops.insert(Drop::From(from, to)), to)
+        self.change(|drops| drops.insert(DropRule::From(from, to)), to)
     }
 
     /// Silently drops all packets to and from a host, including client traffic.
-    pub fn lose(&self, host: usize) -> Result<()> {
-        self.change(|drops| drops.insert(Drop::All(host)), host)
+    pub fn isolate(&self, host: usize) -> Result<()> {
+        self.change(|drops| drops.insert(DropRule::All(host)), host)
     }
 
     /// Removes all drop rules.
     pub fn heal(&self) -> Result<()> {
         let all = std::mem::take(&mut *self.drops.lock().unwrap_or_else(PoisonError::into_inner));
-        let hosts: BTreeSet<_> = all.into_iter().map(Drop::host).collect();
+        let hosts: BTreeSet<_> = all.into_iter().map(DropRule::host).collect();
         hosts.into_iter().try_for_each(|host| self.change(|_| true, host))
     }
 
-    fn change(&self, change: impl FnOnce(&mut BTreeSet<Drop>) -> bool, host: usize) -> Result<()> {
+    fn change(
+        &self,
+        change: impl FnOnce(&mut BTreeSet<DropRule>) -> bool,
+        host: usize,
+    ) -> Result<()> {
         let mut drops = self.drops.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut drops);
         let mut rules = String::from("flush chain ip faults in\nflush chain ip faults out\n");
         for drop in drops.iter().filter(|drop| drop.host() == host) {
             match drop {
-                Drop::From(from, _) => {
+                DropRule::From(from, _) => {
                     let from = self.ip(*from);
                     rules += &format!("add rule ip faults in iifname eth0 ip saddr {from} drop\n");
                 }
-                Drop::All(_) => {
+                DropRule::All(_) => {
                     rules += "add rule ip faults in iifname eth0 drop\n\
                               add rule ip faults out oifname eth0 drop\n";
                 }
@@ -229,7 +240,7 @@ impl Hosts {
     }
 }
 
-impl std::ops::Drop for Hosts {
+impl std::ops::Drop for NetnsHosts {
     fn drop(&mut self) {
         for host in 1..=self.count {
             let _ = ip(&["netns", "del", &self.name(host)]);
@@ -239,7 +250,7 @@ impl std::ops::Drop for Hosts {
 }
 
 /// Runs `act` on a new thread in a network namespace. Sockets that it opens stay in that namespace.
-fn inside<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> Result<T> {
+fn run_in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> Result<T> {
     let file = File::open(format!("/run/netns/{name}")).context("the namespace is gone")?;
     std::thread::scope(|scope| {
         let entered = scope.spawn(move || {
@@ -251,12 +262,12 @@ fn inside<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> Result<T> {
 }
 
 /// Creates a socket with `PROXY_MARK`.
-fn marked() -> std::io::Result<TcpStream> {
+fn marked_socket() -> std::io::Result<TcpStream> {
     use nix::sys::socket::{AddressFamily, SockFlag, SockType, setsockopt, socket, sockopt::Mark};
     let flags = SockFlag::SOCK_CLOEXEC;
-    let made = socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
-    setsockopt(&made, Mark, &MARK)?;
-    Ok(TcpStream::from(made))
+    let fd = socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
+    setsockopt(&fd, Mark, &PROXY_MARK)?;
+    Ok(TcpStream::from(fd))
 }
 
 #[cfg(test)]
@@ -264,18 +275,18 @@ mod tests {
     use std::{io::Read, time::Duration};
 
     use super::*;
-    use crate::relay::{Link, Relay, Source};
+    use crate::link_proxy::{ConnectionSource, LinkConditions, LinkProxy};
 
     const PORT: u16 = 4041;
     /// The timeout of a connection that is expected to fail.
-    const SHORT: Duration = Duration::from_millis(300);
+    const SHORT_TIMEOUT: Duration = Duration::from_millis(300);
     /// The timeout of a connection that is expected to succeed.
-    const LONG: Duration = Duration::from_secs(20);
+    const LONG_TIMEOUT: Duration = Duration::from_secs(20);
 
     /// Connects from host 1 to host 2 and returns the greeting.
-    fn hello(hosts: &Hosts, timeout: Duration) -> Result<String> {
+    fn hello(hosts: &NetnsHosts, timeout: Duration) -> Result<String> {
         let address = SocketAddr::from((hosts.ip(2), PORT));
-        inside(&hosts.name(1), || {
+        run_in_namespace(&hosts.name(1), || {
             let mut stream = TcpStream::connect_timeout(&address, timeout)?;
             stream.set_read_timeout(Some(timeout))?;
             let mut text = String::new();
@@ -285,33 +296,34 @@ mod tests {
     }
 
     #[test]
-    fn packets_between_hosts_pass_the_relay_and_are_dropped_as_told() {
-        let hosts = Hosts::new(2, PORT).unwrap();
-        let server = inside(&hosts.name(2), || TcpListener::bind(("0.0.0.0", PORT))).unwrap();
+    fn packets_between_hosts_pass_the_proxy_and_obey_drop_rules() {
+        let hosts = NetnsHosts::new(2, PORT).unwrap();
+        let server =
+            run_in_namespace(&hosts.name(2), || TcpListener::bind(("0.0.0.0", PORT))).unwrap();
         let server = server.unwrap();
         std::thread::spawn(move || {
             for mut stream in server.incoming().flatten() {
                 let _ = stream.write_all(b"hello");
             }
         });
-        assert!(hello(&hosts, SHORT).is_err(), "there is no relay yet");
-        let relay = Relay::new().unwrap();
-        let (listener, socket) = hosts.relay(1, 2).unwrap();
+        assert!(hello(&hosts, SHORT_TIMEOUT).is_err(), "there is no relay yet");
+        let relay = LinkProxy::new().unwrap();
+        let (listener, socket) = hosts.proxy_sockets(1, 2).unwrap();
         let target = SocketAddr::from((hosts.ip(2), PORT));
-        relay.serve(listener, Source::Node(1), 2, target, Some(socket)).unwrap();
-        assert_eq!(hello(&hosts, LONG).unwrap(), "hello");
-        relay.set(1, 2, Link::DARK);
-        assert!(hello(&hosts, SHORT).is_err(), "the relay is dark");
+        relay.serve(listener, ConnectionSource::Node(1), 2, target, Some(socket)).unwrap();
+        assert_eq!(hello(&hosts, LONG_TIMEOUT).unwrap(), "hello");
+        relay.set(1, 2, LinkConditions::BLACKHOLE);
+        assert!(hello(&hosts, SHORT_TIMEOUT).is_err(), "the relay is dark");
         relay.heal();
         for way in [(1, 2), (2, 1)] {
             hosts.block(way.0, way.1).unwrap();
-            assert!(hello(&hosts, SHORT).is_err(), "{way:?} is dropped");
+            assert!(hello(&hosts, SHORT_TIMEOUT).is_err(), "{way:?} is dropped");
             hosts.heal().unwrap();
-            assert_eq!(hello(&hosts, LONG).unwrap(), "hello");
+            assert_eq!(hello(&hosts, LONG_TIMEOUT).unwrap(), "hello");
         }
-        hosts.lose(2).unwrap();
-        assert!(TcpStream::connect_timeout(&target, SHORT).is_err());
+        hosts.isolate(2).unwrap();
+        assert!(TcpStream::connect_timeout(&target, SHORT_TIMEOUT).is_err());
         hosts.heal().unwrap();
-        TcpStream::connect_timeout(&target, LONG).unwrap();
+        TcpStream::connect_timeout(&target, LONG_TIMEOUT).unwrap();
     }
 }

@@ -14,7 +14,7 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 
 /// The timeout for a node to start serving or to stop.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The password of all users of a [`TestNode`].
 pub const PASSWORD: &str = "Correct-Horse-9-Battery";
@@ -28,7 +28,7 @@ pub const USERS: &[&str] = &["admin", "anna", "bob", "chen"];
 /// # Panics
 ///
 /// Panics if `POSTHOUSE_BINARY` is not set, because a binary found by other means may be out of date.
-pub fn program() -> PathBuf {
+pub fn server_binary() -> PathBuf {
     let path = std::env::var_os("POSTHOUSE_BINARY");
     path.expect("POSTHOUSE_BINARY is not set: run system tests with `cargo nextest run`").into()
 }
@@ -39,11 +39,11 @@ pub struct NodeOptions {
     /// A command that wraps the server process, such as `faketime -f +10m` or `lab-exec mail`.
     pub wrapper: Vec<String>,
     /// A prefix for both the wrapped server and CLI commands, which determines where they run.
-    pub enter: Vec<String>,
+    pub command_prefix: Vec<String>,
     /// Additional environment variables.
     pub environment: Vec<(String, String)>,
     /// Text to append to the answers file.
-    pub more_answers: String,
+    pub extra_answers: String,
     /// The initial contents of `node.toml`.
     pub node_toml: Option<String>,
     /// The data directory. Defaults to a new temporary directory.
@@ -107,7 +107,7 @@ impl TestNode {
         }
         if self.options.join.is_some() {
             let links = self.options.link.iter().map(|link| format!("links = ['{link}']\n"));
-            return text + &links.collect::<String>() + &self.options.more_answers;
+            return text + &links.collect::<String>() + &self.options.extra_answers;
         }
         text += "domain = 'example.test'\n";
         for name in USERS {
@@ -119,7 +119,7 @@ impl TestNode {
         }
         text += "[[groups]]\nname = 'team'\naddress = 'team'\nmembers = ['anna', 'bob', 'chen']\n";
         text += "[[aliases]]\nname = 'info*'\ntargets = ['anna', 'bob']\n";
-        text + &self.options.more_answers
+        text + &self.options.extra_answers
     }
 
     /// The response body of an unauthenticated `GET` on the administration port, such as `/metrics`.
@@ -131,7 +131,7 @@ impl TestNode {
 
     /// Waits until `posthouse status` lists `problem`, or no longer lists it, and `/metrics` contains the line `metric`.
     pub fn wait_for_health(&self, problem: &str, listed: bool, metric: &str) -> Result<()> {
-        crate::cluster::wait(crate::cluster::PATIENCE, || {
+        crate::cluster::wait(crate::cluster::TIMEOUT, || {
             let status = self.json(["status"])?;
             let mut problems = status["problems"].as_array().into_iter().flatten();
             let found = problems.find(|one| one["message"] == problem);
@@ -153,11 +153,11 @@ impl TestNode {
     pub(crate) fn launch(&mut self) -> Result<()> {
         ensure!(self.child.is_none(), "the node runs already");
         let _ = fs::remove_file(self.data.join("addresses.json"));
-        let program = program();
-        let mut words = [self.options.enter.clone(), self.options.wrapper.clone()].concat();
-        words.push(program.display().to_string());
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).arg("run").arg("--data").arg(&self.data);
+        let binary = server_binary();
+        let mut args = [self.options.command_prefix.clone(), self.options.wrapper.clone()].concat();
+        args.push(binary.display().to_string());
+        let mut command = Command::new(&args[0]);
+        command.args(&args[1..]).arg("run").arg("--data").arg(&self.data);
         command.arg("--listen").arg(self.options.listen.unwrap_or("free"));
         if !self.options.no_answers && !self.is_set_up() {
             command.arg("--answers").arg(self.answers());
@@ -165,7 +165,7 @@ impl TestNode {
         command.envs(self.options.environment.iter().map(|(k, v)| (k, v)));
         let log = fs::OpenOptions::new().create(true).append(true).open(self.log_path())?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        self.child = Some(command.spawn().with_context(|| format!("{words:?} cannot be started"))?);
+        self.child = Some(command.spawn().with_context(|| format!("{args:?} cannot be started"))?);
         Ok(())
     }
 
@@ -175,7 +175,7 @@ impl TestNode {
     }
 
     pub(crate) fn wait_until_serving(&mut self) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let wanted = if self.options.no_answers && !self.is_set_up() { 1 } else { 2 };
         loop {
             if let Some(status) =
@@ -198,7 +198,7 @@ impl TestNode {
 
     /// Waits until the services that start after set-up are listening, and reads their addresses.
     pub fn wait_for_services(&mut self) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.ports.len() < 2 {
             ensure!(Instant::now() < deadline, "the node does not serve:\n{}", self.log());
             let text = fs::read_to_string(self.data.join("addresses.json")).unwrap_or_default();
@@ -209,7 +209,7 @@ impl TestNode {
     }
 
     /// Rereads the listen addresses, because a restarted node may use other ports.
-    pub fn find_services(&mut self) -> Result<()> {
+    pub fn reload_ports(&mut self) -> Result<()> {
         self.ports.clear();
         self.wait_for_services()
     }
@@ -258,14 +258,14 @@ impl TestNode {
     }
 
     /// Sends a signal that does not terminate the process.
-    pub fn send(&self, signal: nix::sys::signal::Signal) -> Result<()> {
+    pub fn send_signal(&self, signal: nix::sys::signal::Signal) -> Result<()> {
         ensure!(self.is_running(), "the node does not run");
         Ok(nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.pid() as i32), signal)?)
     }
 
     /// Waits until the log has a line that contains all of `parts`, and returns it.
     pub fn wait_for_log(&self, parts: &[&str]) -> Result<String> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let log = self.log();
             if let Some(line) =
@@ -280,18 +280,18 @@ impl TestNode {
 
     /// Kills the node with SIGKILL.
     pub fn kill(&mut self) -> Result<ExitStatus> {
-        self.signal(nix::sys::signal::Signal::SIGKILL)
+        self.terminate_with(nix::sys::signal::Signal::SIGKILL)
     }
 
     /// Stops the node with SIGTERM, as systemd does, and waits for it to exit.
     pub fn stop(&mut self) -> Result<ExitStatus> {
-        self.signal(nix::sys::signal::Signal::SIGTERM)
+        self.terminate_with(nix::sys::signal::Signal::SIGTERM)
     }
 
-    fn signal(&mut self, signal: nix::sys::signal::Signal) -> Result<ExitStatus> {
+    fn terminate_with(&mut self, signal: nix::sys::signal::Signal) -> Result<ExitStatus> {
         let mut child = self.child.take().context("the node does not run")?;
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(child.id() as i32), signal)?;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Some(status) = child.try_wait()? {
                 return Ok(status);
@@ -307,7 +307,7 @@ impl TestNode {
 
     /// Simulates a disk replacement on a stopped node. Only the machine's network settings in
     /// `node.toml` are preserved.
-    pub fn empty(&self) -> Result<()> {
+    pub fn wipe_data(&self) -> Result<()> {
         let text = std::fs::read_to_string(self.data.join("node.toml"))?;
         let machine =
             |line: &&str| !["id =", "host =", "site ="].iter().any(|key| line.starts_with(key));
@@ -323,10 +323,10 @@ impl TestNode {
         I: IntoIterator<Item = S>,
         S: AsRef<OsStr>,
     {
-        let mut words = self.options.enter.clone();
-        words.push(program().display().to_string());
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).args(arguments).arg("--data").arg(&self.data);
+        let mut args = self.options.command_prefix.clone();
+        args.push(server_binary().display().to_string());
+        let mut command = Command::new(&args[0]);
+        command.args(&args[1..]).args(arguments).arg("--data").arg(&self.data);
         Ok(command.stdin(Stdio::null()).output()?)
     }
 
@@ -336,11 +336,11 @@ impl TestNode {
         I: IntoIterator<Item = S>,
         S: AsRef<OsStr>,
     {
-        let words: Vec<_> = arguments.into_iter().map(|word| word.as_ref().to_owned()).collect();
+        let args: Vec<_> = arguments.into_iter().map(|word| word.as_ref().to_owned()).collect();
         let output =
-            self.command(words.iter().map(AsRef::<OsStr>::as_ref).chain([OsStr::new("--json")]))?;
+            self.command(args.iter().map(AsRef::<OsStr>::as_ref).chain([OsStr::new("--json")]))?;
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(output.status.success(), "{words:?}: {errors}");
+        ensure!(output.status.success(), "{args:?}: {errors}");
         Ok(serde_json::from_slice(&output.stdout)?)
     }
 }
@@ -356,7 +356,8 @@ impl Drop for TestNode {
             // Not all wrappers forward SIGTERM, and killing only the wrapper would leave the server
             // running.
             let pid = nix::unistd::Pid::from_raw(child.id() as i32);
-            let below = if self.options.wrapper.is_empty() { vec![] } else { below(pid) };
+            let descendant_pids =
+                if self.options.wrapper.is_empty() { vec![] } else { descendants(pid) };
             if !self.options.wrapper.is_empty() {
                 let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
                 let deadline = Instant::now() + Duration::from_secs(5);
@@ -368,7 +369,7 @@ impl Drop for TestNode {
             }
             let _ = child.kill();
             let _ = child.wait();
-            for pid in below {
+            for pid in descendant_pids {
                 let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL);
             }
         }
@@ -376,12 +377,12 @@ impl Drop for TestNode {
 }
 
 /// Returns all descendants of a process.
-fn below(pid: nix::unistd::Pid) -> Vec<nix::unistd::Pid> {
+fn descendants(pid: nix::unistd::Pid) -> Vec<nix::unistd::Pid> {
     let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
     let children = children.unwrap_or_default();
     let children = children.split_whitespace().filter_map(|pid| pid.parse().ok());
     let each = children.map(nix::unistd::Pid::from_raw).flat_map(|pid| {
-        let mut all = below(pid);
+        let mut all = descendants(pid);
         all.push(pid);
         all
     });

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Result, bail};
 use serde::Deserialize;
 
-use crate::holder::{self, Holder, feed};
+use crate::lab_process::{self, LabProcess, run_with_stdin};
 
 /// One of the lab's two directories.
 #[derive(Clone, Debug, Deserialize)]
@@ -65,7 +65,7 @@ pub struct OdInfo {
 #[derive(Debug)]
 pub struct OdLab {
     info: OdInfo,
-    holder: Holder,
+    process: LabProcess,
 }
 
 impl Deref for OdLab {
@@ -79,14 +79,14 @@ impl Deref for OdLab {
 impl OdLab {
     /// Starts a lab. Requires root and the packages in `tests/lab/packages.txt`.
     pub fn start_blocking() -> Result<Self> {
-        let (holder, info) = Holder::start("od-up", &[])?;
-        Ok(Self { info, holder })
+        let (process, info) = LabProcess::start("od-up", &[])?;
+        Ok(Self { info, process })
     }
 
     /// Prepares a command that runs in the lab's host. The process is killed when its handle is
     /// dropped.
     pub fn exec(&self, command: impl AsRef<std::ffi::OsStr>) -> tokio::process::Command {
-        self.holder.exec("mail", command)
+        self.process.exec("mail", command)
     }
 
     /// Applies LDIF in `ldapmodify` syntax as the directory's administrator.
@@ -94,7 +94,7 @@ impl OdLab {
         let mut command = self.exec("ldapmodify");
         command.args(["-c", "-x", "-H", &format!("ldap://{}", self.ip)]);
         command.args(["-D", &directory.admin, "-w", &self.admin_password]);
-        feed(command, ldif.as_bytes()).await?;
+        run_with_stdin(command, ldif.as_bytes()).await?;
         Ok(())
     }
 
@@ -104,7 +104,7 @@ impl OdLab {
         shell.args(["-c", line]).current_dir(folder);
         let output = shell.env("KRB5_KDC_PROFILE", self.folder.join("kdc.conf")).output().await?;
         if !output.status.success() {
-            bail!("{line}: {}", crate::clients::text(&output));
+            bail!("{line}: {}", crate::clients::output_to_string(&output));
         }
         Ok(())
     }
@@ -115,13 +115,13 @@ impl OdLab {
         let ccache = format!("FILE:{}", self.folder.join("cc").join(name).display());
         let mut kinit = self.exec("kinit");
         kinit.args(["-c", &ccache, principal]);
-        feed(kinit, format!("{password}\n").as_bytes()).await?;
+        run_with_stdin(kinit, format!("{password}\n").as_bytes()).await?;
         Ok(ccache)
     }
 
     /// Starts or stops slapd. While it is stopped, connections are refused.
-    pub async fn slapd(&self, up: bool) -> Result<()> {
-        self.holder.script("od-slapd", &[if up { "start" } else { "stop" }]).await
+    pub async fn set_slapd_running(&self, up: bool) -> Result<()> {
+        self.process.script("od-slapd", &[if up { "start" } else { "stop" }]).await
     }
 }
 
@@ -135,5 +135,5 @@ where
     F: FnOnce(OdLab) -> Fut + Send + 'static,
     Fut: Future<Output = Result<()>>,
 {
-    holder::run(OdLab::start_blocking(), |lab| lab.folder.clone(), test);
+    lab_process::run(OdLab::start_blocking(), |lab| lab.folder.clone(), test);
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    checker::{Kind, Verdict, Violation},
+    checker::{CheckReport, Violation, ViolationKind},
     nemesis::Fault,
 };
 
@@ -51,8 +51,9 @@ pub struct Scorecard {
 impl Scorecard {
     /// Loads the saved scorecard if it has this seed, and creates a new one otherwise.
     pub fn load(path: &Path, seed: u64) -> Self {
-        let kept = fs::read_to_string(path).ok().and_then(|text| serde_json::from_str(&text).ok());
-        kept.filter(|kept: &Self| kept.seed == seed)
+        let saved = fs::read_to_string(path).ok().and_then(|text| serde_json::from_str(&text).ok());
+        saved
+            .filter(|saved: &Self| saved.seed == seed)
             .unwrap_or_else(|| Self { seed, ..Self::default() })
     }
 
@@ -64,22 +65,22 @@ impl Scorecard {
     }
 
     /// Adds the results of a round.
-    pub fn add(&mut self, seed: u64, faults: &[Fault], seconds: f64, verdict: Verdict) {
+    pub fn add(&mut self, seed: u64, faults: &[Fault], seconds: f64, report: CheckReport) {
         self.rounds += 1;
         self.seconds += seconds;
         for fault in faults {
             *self.faults.entry(*fault).or_default() += 1;
         }
-        self.operations += verdict.operations;
-        self.acknowledged += verdict.acknowledged;
-        self.meetings += verdict.meetings;
-        add(&mut self.unknown, verdict.unknown);
-        add(&mut self.refused, verdict.refused);
-        add(&mut self.registers, verdict.registers);
-        self.errors.0 += verdict.errors.0;
-        self.errors.1 += verdict.errors.1;
-        self.errors.2 += verdict.errors.2;
-        self.violations.extend(verdict.violations.into_iter().map(|found| (seed, found)));
+        self.operations += report.operations;
+        self.acknowledged += report.acknowledged;
+        self.meetings += report.meetings;
+        add(&mut self.unknown, report.unknown);
+        add(&mut self.refused, report.refused);
+        add(&mut self.registers, report.registers);
+        self.errors.0 += report.errors.0;
+        self.errors.1 += report.errors.1;
+        self.errors.2 += report.errors.2;
+        self.violations.extend(report.violations.into_iter().map(|found| (seed, found)));
     }
 
     /// Returns the total number of injected faults.
@@ -87,7 +88,7 @@ impl Scorecard {
         self.faults.values().sum()
     }
 
-    fn count(&self, kind: Kind) -> usize {
+    fn count(&self, kind: ViolationKind) -> usize {
         self.violations.iter().filter(|(_, found)| found.kind == kind).count()
     }
 
@@ -109,9 +110,12 @@ impl Scorecard {
             ),
             ("operations", self.operations.to_string()),
             ("messages acknowledged", self.acknowledged.to_string()),
-            ("acknowledged messages lost", self.count(Kind::Lost).to_string()),
-            ("messages doubled", self.count(Kind::Duplicated).to_string()),
-            ("messages that nobody sent, or not as sent", self.count(Kind::Phantom).to_string()),
+            ("acknowledged messages lost", self.count(ViolationKind::Lost).to_string()),
+            ("messages doubled", self.count(ViolationKind::Duplicated).to_string()),
+            (
+                "messages that nobody sent, or not as sent",
+                self.count(ViolationKind::Phantom).to_string(),
+            ),
             (
                 "without a known outcome; of these delivered",
                 format!("{}; {}", self.unknown.0, self.unknown.1),
@@ -122,22 +126,37 @@ impl Scorecard {
             ),
             (
                 "events with a guest acknowledged; events lost, or not with one invitation",
-                format!("{}; {}", self.meetings, self.count(Kind::Meeting)),
+                format!("{}; {}", self.meetings, self.count(ViolationKind::Meeting)),
             ),
-            ("UIDs reused or going back, UIDVALIDITY changed", self.count(Kind::Uid).to_string()),
-            ("reads that missed something acknowledged", self.count(Kind::Stale).to_string()),
-            ("expunged messages that came back", self.count(Kind::Resurrected).to_string()),
+            (
+                "UIDs reused or going back, UIDVALIDITY changed",
+                self.count(ViolationKind::Uid).to_string(),
+            ),
+            (
+                "reads that missed something acknowledged",
+                self.count(ViolationKind::Stale).to_string(),
+            ),
+            (
+                "expunged messages that came back",
+                self.count(ViolationKind::Resurrected).to_string(),
+            ),
             (
                 "registers; operations on them",
                 format!("{}; {}", self.registers.1, self.registers.0),
             ),
-            ("registers without a linear order", self.count(Kind::Linearizability).to_string()),
-            ("settings that went back on a node", self.count(Kind::Monotonicity).to_string()),
+            (
+                "registers without a linear order",
+                self.count(ViolationKind::Linearizability).to_string(),
+            ),
+            (
+                "settings that went back on a node",
+                self.count(ViolationKind::Monotonicity).to_string(),
+            ),
             (
                 "longest time without an accepted message, by round: p50, p99, max",
-                spread(&self.gaps),
+                format_percentiles(&self.gaps),
             ),
-            ("whole again after a round: p50, p99, max", spread(&self.healing)),
+            ("whole again after a round: p50, p99, max", format_percentiles(&self.healing)),
             ("operations with a temporary error", percent(self.errors.0)),
             ("operations with a permanent error", percent(self.errors.1)),
             ("operations without an answer", percent(self.errors.2)),
@@ -167,7 +186,7 @@ fn add(sum: &mut (u64, u64), more: (u64, u64)) {
 }
 
 /// Formats the median, 99th percentile and maximum of millisecond values as seconds.
-pub fn spread(millis: &[u64]) -> String {
+pub fn format_percentiles(millis: &[u64]) -> String {
     let mut sorted = millis.to_vec();
     sorted.sort_unstable();
     let at = |part: f64| {
@@ -189,13 +208,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_is_resumed_with_the_same_seed_and_begun_anew_with_another() {
+    fn run_resumes_with_same_seed_and_restarts_with_another() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("run.json");
         let mut card = Scorecard::load(&path, 7);
-        let found = Violation { kind: Kind::Lost, text: "m-1".into() };
-        let verdict = Verdict { acknowledged: 5, violations: vec![found], ..Verdict::default() };
-        card.add(70, &[Fault::Kill, Fault::Kill, Fault::Pause], 2.0, verdict);
+        let found = Violation { kind: ViolationKind::Lost, text: "m-1".into() };
+        let report =
+            CheckReport { acknowledged: 5, violations: vec![found], ..CheckReport::default() };
+        card.add(70, &[Fault::Kill, Fault::Kill, Fault::Pause], 2.0, report);
         card.save(&path).unwrap();
         let resumed = Scorecard::load(&path, 7);
         assert_eq!((resumed.rounds, resumed.total(), resumed.acknowledged), (1, 3, 5));
@@ -206,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_replaces_what_stood_between_its_marks() {
+    fn report_replaces_text_between_markers() {
         let text = "a\n<!-- b -->\nold\n<!-- e -->\nz\n";
         let new = replace_between(text, "<!-- b -->", "<!-- e -->", "new").unwrap();
         assert_eq!(new, "a\n<!-- b -->\n\nnew\n\n<!-- e -->\nz\n");
@@ -214,9 +234,9 @@ mod tests {
     }
 
     #[test]
-    fn spreads_are_taken_from_the_sorted_values() {
+    fn percentiles_use_sorted_values() {
         let millis: Vec<u64> = (1..=100).rev().map(|n| n * 10).collect();
-        assert_eq!(spread(&millis), "0.51 s, 0.99 s, 1.00 s");
-        assert_eq!(spread(&[]), "0.00 s, 0.00 s, 0.00 s");
+        assert_eq!(format_percentiles(&millis), "0.51 s, 0.99 s, 1.00 s");
+        assert_eq!(format_percentiles(&[]), "0.00 s, 0.00 s, 0.00 s");
     }
 }

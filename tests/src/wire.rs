@@ -15,14 +15,14 @@ use rustls::{
 };
 
 /// The default timeout for connecting, reading and writing.
-const PATIENCE: Duration = Duration::from_secs(20);
+const IO_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A cleartext or TLS stream.
 pub trait Stream: Read + Write + Send {}
 impl<T: Read + Write + Send> Stream for T {}
 
 /// A connection for a line-based protocol.
-pub struct Lines {
+pub struct LineStream {
     stream: BufReader<Box<dyn Stream>>,
 }
 
@@ -50,39 +50,39 @@ pub fn free_dns_address() -> Result<SocketAddr> {
     }
 }
 
-fn connect(address: SocketAddr, patience: Duration) -> Result<TcpStream> {
-    let stream = TcpStream::connect_timeout(&address, patience)?;
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))?;
+fn connect(address: SocketAddr, timeout: Duration) -> Result<TcpStream> {
+    let stream = TcpStream::connect_timeout(&address, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
 
-impl Lines {
+impl LineStream {
     /// Connects without TLS.
     pub fn plain(address: SocketAddr) -> Result<Self> {
-        Self::plain_within(address, PATIENCE)
+        Self::plain_with_timeout(address, IO_TIMEOUT)
     }
 
     /// Works like [`LineStream::plain`], with a custom I/O timeout.
-    pub fn plain_within(address: SocketAddr, patience: Duration) -> Result<Self> {
-        let stream: Box<dyn Stream> = Box::new(connect(address, patience)?);
+    pub fn plain_with_timeout(address: SocketAddr, timeout: Duration) -> Result<Self> {
+        let stream: Box<dyn Stream> = Box::new(connect(address, timeout)?);
         Ok(Self { stream: BufReader::new(stream) })
     }
 
     /// Connects with implicit TLS and verifies the certificate for `localhost`.
     pub fn tls(address: SocketAddr, ca: &Path) -> Result<Self> {
-        Self::tls_within(address, &tls_config(ca)?, PATIENCE)
+        Self::tls_with_timeout(address, &tls_config(ca)?, IO_TIMEOUT)
     }
 
     /// Works like [`LineStream::tls`], with a custom I/O timeout.
-    pub fn tls_within(
+    pub fn tls_with_timeout(
         address: SocketAddr,
         config: &Arc<ClientConfig>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self> {
         let connection = ClientConnection::new(config.clone(), ServerName::try_from("localhost")?)?;
-        let stream = connect(address, patience)?;
+        let stream = connect(address, timeout)?;
         let stream: Box<dyn Stream> = Box::new(StreamOwned::new(connection, stream));
         Ok(Self { stream: BufReader::new(stream) })
     }
@@ -115,16 +115,16 @@ impl Lines {
 }
 
 /// An SMTP client.
-pub struct Smtp(pub Lines);
+pub struct Smtp(pub LineStream);
 
 impl Smtp {
     /// Connects without TLS and sends EHLO.
     pub fn connect(address: SocketAddr) -> Result<Self> {
-        Self::greet(Lines::plain(address)?)
+        Self::greet(LineStream::plain(address)?)
     }
 
     /// Waits for the greeting and sends EHLO.
-    pub fn greet(lines: Lines) -> Result<Self> {
+    pub fn greet(lines: LineStream) -> Result<Self> {
         let mut smtp = Self(lines);
         let greeting = smtp.reply()?;
         ensure!(greeting.starts_with("220"), "{greeting}");
@@ -166,16 +166,16 @@ impl Smtp {
 }
 
 /// An IMAP client.
-pub struct Imap(pub Lines);
+pub struct Imap(pub LineStream);
 
 impl Imap {
     /// Connects with implicit TLS and logs in.
-    pub fn sign_on(address: SocketAddr, ca: &Path, user: &str, password: &str) -> Result<Self> {
-        Self::enter(Lines::tls(address, ca)?, user, password)
+    pub fn login(address: SocketAddr, ca: &Path, user: &str, password: &str) -> Result<Self> {
+        Self::login_over(LineStream::tls(address, ca)?, user, password)
     }
 
     /// Waits for the greeting on an open connection and logs in.
-    pub fn enter(lines: Lines, user: &str, password: &str) -> Result<Self> {
+    pub fn login_over(lines: LineStream, user: &str, password: &str) -> Result<Self> {
         let mut imap = Self(lines);
         let greeting = imap.0.line()?;
         ensure!(greeting.starts_with("* OK"), "{greeting}");

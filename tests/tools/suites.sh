@@ -10,7 +10,7 @@ system_tests() {
 # Simulations, crash loops and other tests that take minutes.
 long="test(new_seeds_of_faults) | test(mbsync_carries_ten_thousand) \
     | (package(posthouse-cluster) & test(/^sim::tests::many::/)) \
-    | (package(posthouse-store) & test(/^(crash|power_cut|simulated|tests::moving)::/))"
+    | (package(posthouse-store) & test(/^(crash|power_cut|simulated|tests::mailbox_move)::/))"
 
 # `make test` runs these, and `make test-system` runs all others.
 standard="not ($long) & (not binary_id(posthouse-tests::it) | $(system_tests \
@@ -24,7 +24,7 @@ mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sour
 # These create namespaces, mount file systems or change their user.
 needs_root="test(/^(power_cut::|netns::tests::packets)/) | $(system_tests \
     ad_ appliance:: directory_server:: domain_user:: exchange:: explanations:: kdc_proxy:: kerberos:: lab:: leavers:: \
-    mechanisms:: ntlm:: od_ package:: places:: renamed_branch:: sites:: tickets:: \
-    browser::two_colleagues browser::a_new_domain_joins cluster::what_root faults::a_store_whose_leader_has_no_room \
+    mechanisms:: ntlm:: od_ package:: remote_storage:: renamed_branch:: sites:: tickets:: \
+    browser::two_colleagues browser::a_new_domain_joins cluster::join_as_root faults::full_disk_moves_store_leadership \
     node::a_full_disk pop3_clients::a_domain_user)"
-needs_minio=$(system_tests places::a_bucket_of_minio)
+needs_minio=$(system_tests places::s3_backend_works_with_minio)

@@ -24,11 +24,11 @@ impl Drop for Cfb8 {
 }
 
 impl Cfb8 {
-    pub(crate) fn new(key: &Key, start: [u8; 16]) -> Self {
-        Self { cipher: Aes128::new((&**key).into()), register: start }
+    pub(crate) fn new(key: &Key, iv: [u8; 16]) -> Self {
+        Self { cipher: Aes128::new((&**key).into()), register: iv }
     }
 
-    fn next(&self) -> u8 {
+    fn keystream_byte(&self) -> u8 {
         let mut block = self.register;
         self.cipher.encrypt_block((&mut block).into());
         block[0]
@@ -41,7 +41,7 @@ impl Cfb8 {
 
     pub(crate) fn encrypt(&mut self, data: &mut [u8]) {
         for byte in data {
-            *byte ^= self.next();
+            *byte ^= self.keystream_byte();
             self.shift(*byte);
         }
     }
@@ -49,7 +49,7 @@ impl Cfb8 {
     pub(crate) fn decrypt(&mut self, data: &mut [u8]) {
         for byte in data {
             let encrypted = *byte;
-            *byte ^= self.next();
+            *byte ^= self.keystream_byte();
             self.shift(encrypted);
         }
     }
@@ -67,9 +67,9 @@ pub(crate) fn hmac_sha256(key: &Key, parts: &[&[u8]]) -> Zeroizing<[u8; 32]> {
 /// Derives the session key from the two challenges. `secret` is the NT hash of the machine
 /// account's password.
 pub(crate) fn session_key(secret: &Key, client: &[u8; 8], server: &[u8; 8]) -> Key {
-    let long = hmac_sha256(secret, &[client, server]);
+    let mac = hmac_sha256(secret, &[client, server]);
     let mut key = Key::default();
-    key.iter_mut().zip(long.iter()).for_each(|(to, from)| *to = *from);
+    key.iter_mut().zip(mac.iter()).for_each(|(to, from)| *to = *from);
     key
 }
 
@@ -85,16 +85,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cfb8_is_that_of_nist() {
+    fn cfb8_matches_nist_test_vector() {
         // The test vector is from NIST SP 800-38A §F.3.7.
         let key = Key::new(*b"\x2b\x7e\x15\x16\x28\xae\xd2\xa6\xab\xf7\x15\x88\x09\xcf\x4f\x3c");
-        let start = std::array::from_fn(|at| at as u8);
+        let iv = std::array::from_fn(|at| at as u8);
         let plain = *b"\x6b\xc1\xbe\xe2\x2e\x40\x9f\x96\xe9\x3d\x7e\x11\x73\x93\x17\x2a\xae\x2d";
         let mut data = plain;
-        Cfb8::new(&key, start).encrypt(&mut data);
+        Cfb8::new(&key, iv).encrypt(&mut data);
         let want = b"\x3b\x79\x42\x4c\x9c\x0d\xd4\x36\xba\xce\x9e\x0e\xd4\x58\x6a\x4f\x32\xb9";
         assert_eq!(&data, want);
-        Cfb8::new(&key, start).decrypt(&mut data);
+        Cfb8::new(&key, iv).decrypt(&mut data);
         assert_eq!(data, plain);
     }
 }

@@ -6,30 +6,32 @@ use crate::messages::ACCESS_DENIED;
 
 /// The reason why a logon was not validated.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum Failure {
+pub enum LogonError {
     /// The controller refused the logon with this NTSTATUS (MS-ERREF §2.3.1).
     #[error("the domain controller says NTSTATUS 0x{0:08x}")]
     Refused(u32),
     /// No controller has evaluated the request, so it can be retried here or elsewhere.
     #[error("{0}")]
-    NotAsked(String),
+    #[serde(rename = "NotAsked")]
+    NotSent(String),
     /// A controller may have evaluated the response and counted a failure, so the request must not
     /// be retried.
     #[error("{0}")]
-    Lost(String),
+    #[serde(rename = "Lost")]
+    OutcomeUnknown(String),
 }
 
 /// An error in the exchange with one controller.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Problem {
+pub(crate) enum ProtocolError {
     #[error("the connection broke: {0}")]
-    Broken(#[from] std::io::Error),
+    Io(#[from] std::io::Error),
     /// The response is malformed, or is not sealed with the session key.
     #[error("the answer is not one of a domain controller: {0}")]
     Malformed(&'static str),
     /// The controller rejected the bind.
     #[error("the service is refused (reason {0})")]
-    NotBound(u32),
+    BindRejected(u32),
     /// The controller returned a fault PDU (C706 §12.6.4.7).
     #[error("the call was refused (0x{status:08x})")]
     Fault {
@@ -45,10 +47,10 @@ pub(crate) enum Problem {
     TooLong,
 }
 
-impl Problem {
+impl ProtocolError {
     /// Returns whether the controller rejected the session without evaluating the request, so that
     /// a new session may succeed.
-    pub(crate) fn is_of_session(&self) -> bool {
+    pub(crate) fn is_session_error(&self) -> bool {
         match self {
             // Errors about the user's account have their own status codes. This one refers to the
             // secure channel.
@@ -56,7 +58,7 @@ impl Problem {
             Self::Fault { executed, .. } => !executed,
             // A new session would not help.
             Self::TooLong => false,
-            Self::Broken(_) | Self::Malformed(_) | Self::NotBound(_) => false,
+            Self::Io(_) | Self::Malformed(_) | Self::BindRejected(_) => false,
         }
     }
 }

@@ -15,34 +15,34 @@ use tokio::{
 };
 
 use crate::{
-    Controller, Key,
+    DomainController, Key,
     crypto::{credential, session_key},
-    endpoint,
-    messages::{ACCESS_DENIED, call},
-    ndr::{Writer, wide},
-    pdu::{self, FIRST, Frame, HEAD, LAST, MAX_FRAGMENT, Trailer, kind},
-    seal::{Seal, Side},
+    endpoint_mapper,
+    messages::{ACCESS_DENIED, opnum},
+    ndr::{NdrWriter, utf16le},
+    pdu::{self, FIRST_FRAG, HEADER_LEN, LAST_FRAG, MAX_FRAGMENT, Pdu, SecurityTrailer, kind},
+    seal::{SealContext, Side},
 };
 
 /// The scripted reply to one logon request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Reply {
+pub(crate) enum LogonReply {
     /// The logon succeeds as Alice.
-    Proven,
+    Success,
     Status(u32),
     Fault(u32),
     /// The controller closes the connection.
-    Gone,
+    Disconnect,
     /// The controller never responds.
-    Silent,
+    Hang,
 }
 
 /// The fake controller's script and counters.
-pub(crate) struct Fake {
+pub(crate) struct FakeController {
     pub(crate) secret: Key,
     /// The replies to the next logon requests. If the queue is empty, the reply is
     /// [`LogonReply::Success`].
-    pub(crate) replies: Mutex<VecDeque<Reply>>,
+    pub(crate) replies: Mutex<VecDeque<LogonReply>>,
     /// The number of sessions established.
     pub(crate) sessions: AtomicUsize,
     /// The number of connections to the Netlogon port.
@@ -50,28 +50,30 @@ pub(crate) struct Fake {
     /// The number of logon requests.
     pub(crate) logons: AtomicUsize,
     /// Whether the controller returns an invalid server credential.
-    pub(crate) stranger: bool,
+    pub(crate) impostor: bool,
     key: Mutex<Key>,
 }
 
-impl Fake {
+impl FakeController {
     /// Starts a controller that knows `secret`, the hash of the machine account's password.
-    pub(crate) async fn start(secret: [u8; 16], stranger: bool) -> (Arc<Self>, Controller) {
+    pub(crate) async fn start(secret: [u8; 16], impostor: bool) -> (Arc<Self>, DomainController) {
         let fake = Arc::new(Self {
             secret: Key::new(secret),
             replies: Mutex::default(),
             sessions: AtomicUsize::new(0),
             connections: AtomicUsize::new(0),
             logons: AtomicUsize::new(0),
-            stranger,
+            impostor,
             key: Mutex::default(),
         });
         let [mapper, netlogon] =
             [TcpListener::bind("127.0.0.1:0").await, TcpListener::bind("127.0.0.1:0").await]
                 .map(|listener| listener.unwrap());
         let port = netlogon.local_addr().unwrap().port();
-        let controller =
-            Controller { host: "127.0.0.1".into(), port: mapper.local_addr().unwrap().port() };
+        let controller = DomainController {
+            host: "127.0.0.1".into(),
+            port: mapper.local_addr().unwrap().port(),
+        };
         for (listener, port) in [(mapper, Some(port)), (netlogon, None)] {
             let fake = fake.clone();
             tokio::spawn(async move {
@@ -84,29 +86,33 @@ impl Fake {
     }
 
     /// Discards the session key, as if another client had replaced the session.
-    pub(crate) fn forget(&self) {
+    pub(crate) fn invalidate_session(&self) {
         *self.key.lock() = Key::default();
     }
 
-    async fn serve(self: Arc<Self>, mut stream: TcpStream, mapped: Option<u16>) -> Option<()> {
-        let (mut seal, mut challenges): (Option<Seal>, _) = (None, [[0; 8]; 2]);
-        if mapped.is_none() {
+    async fn serve(
+        self: Arc<Self>,
+        mut stream: TcpStream,
+        netlogon_port: Option<u16>,
+    ) -> Option<()> {
+        let (mut seal, mut challenges): (Option<SealContext>, _) = (None, [[0; 8]; 2]);
+        if netlogon_port.is_none() {
             self.connections.fetch_add(1, SeqCst);
         }
         loop {
-            let message = read(&mut stream).await?;
-            let frame = Frame::parse(&message)?;
+            let message = read_pdu(&mut stream).await?;
+            let frame = Pdu::parse(&message)?;
             if frame.kind == kind::BIND {
                 let mut reply = frame;
                 (reply.kind, reply.trailer) = (kind::BIND_ACK, None);
-                let body = bound();
+                let body = bind_ack_body();
                 reply.body = &body;
                 if frame.trailer.is_some() {
                     let key = self.key.lock().clone();
                     if *key == [0; 16] {
                         reply.kind = kind::BIND_NAK;
                     }
-                    seal = Some(Seal::new(key, Side::Controller));
+                    seal = Some(SealContext::new(key, Side::Controller));
                 }
                 stream.write_all(&reply.encode(MAX_FRAGMENT)?).await.ok()?;
                 continue;
@@ -117,37 +123,37 @@ impl Fake {
                 assert!(seal.unseal(&mut data, trailer.value));
                 data.truncate(data.len() - trailer.padding);
             }
-            let results = match (mapped, u16::from_le_bytes([head[6], head[7]])) {
-                (Some(port), endpoint::MAP) => towers(port),
-                (None, call::SERVER_REQ_CHALLENGE) => {
+            let results = match (netlogon_port, u16::from_le_bytes([head[6], head[7]])) {
+                (Some(port), endpoint_mapper::EPT_MAP) => map_response(port),
+                (None, opnum::SERVER_REQ_CHALLENGE) => {
                     challenges = [*data.last_chunk()?, rand::random()];
                     [&challenges[1][..], &[0; 4]].concat()
                 }
-                (None, call::SERVER_AUTHENTICATE3) => self.authenticate(&data, challenges)?,
-                (None, call::LOGON_SAM_LOGON_EX) => {
+                (None, opnum::SERVER_AUTHENTICATE3) => self.authenticate(&data, challenges)?,
+                (None, opnum::LOGON_SAM_LOGON_EX) => {
                     self.logons.fetch_add(1, SeqCst);
                     let reply = self.replies.lock().pop_front();
-                    match reply.unwrap_or(Reply::Proven) {
-                        Reply::Proven => validation(300),
-                        Reply::Status(status) => [
+                    match reply.unwrap_or(LogonReply::Success) {
+                        LogonReply::Success => validation(300),
+                        LogonReply::Status(status) => [
                             &[6, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0],
                             &status.to_le_bytes()[..],
                         ]
                         .concat(),
-                        Reply::Fault(status) => {
+                        LogonReply::Fault(status) => {
                             let body = [&[0; 8], &status.to_le_bytes()[..], &[0; 4]].concat();
                             let fault =
-                                Frame { kind: kind::FAULT, body: &body, trailer: None, ..frame };
+                                Pdu { kind: kind::FAULT, body: &body, trailer: None, ..frame };
                             stream.write_all(&fault.encode(MAX_FRAGMENT)?).await.ok()?;
                             continue;
                         }
-                        Reply::Gone => return None,
-                        Reply::Silent => std::future::pending().await,
+                        LogonReply::Disconnect => return None,
+                        LogonReply::Hang => std::future::pending().await,
                     }
                 }
                 other => panic!("{other:?}"),
             };
-            for part in respond(&frame, &results, &mut seal)? {
+            for part in response_fragments(&frame, &results, &mut seal)? {
                 stream.write_all(&part).await.ok()?;
             }
         }
@@ -159,10 +165,10 @@ impl Fake {
         // The credential lies between the computer name and the aligned flags, so it is found by
         // searching.
         let proof = credential(&key, &client);
-        let right = rest.windows(8).any(|found| found == proof);
-        let status = if right { 0 } else { ACCESS_DENIED };
-        let own = if self.stranger { [9; 8] } else { credential(&key, &server) };
-        if right {
+        let valid = rest.windows(8).any(|found| found == proof);
+        let status = if valid { 0 } else { ACCESS_DENIED };
+        let own = if self.impostor { [9; 8] } else { credential(&key, &server) };
+        if valid {
             self.sessions.fetch_add(1, SeqCst);
             *self.key.lock() = key;
         }
@@ -170,17 +176,17 @@ impl Fake {
     }
 }
 
-async fn read(stream: &mut TcpStream) -> Option<Vec<u8>> {
-    let mut message = vec![0; HEAD];
+async fn read_pdu(stream: &mut TcpStream) -> Option<Vec<u8>> {
+    let mut message = vec![0; HEADER_LEN];
     stream.read_exact(&mut message).await.ok()?;
-    let length = pdu::length(message.first_chunk()?)?;
+    let length = pdu::fragment_length(message.first_chunk()?)?;
     message.resize(length, 0);
-    stream.read_exact(&mut message[HEAD..]).await.ok()?;
+    stream.read_exact(&mut message[HEADER_LEN..]).await.ok()?;
     Some(message)
 }
 
-fn bound() -> Vec<u8> {
-    let mut body = Writer::default();
+fn bind_ack_body() -> Vec<u8> {
+    let mut body = NdrWriter::default();
     body.u16(MAX_FRAGMENT);
     body.u16(MAX_FRAGMENT);
     body.u32(1);
@@ -193,9 +199,9 @@ fn bound() -> Vec<u8> {
 }
 
 /// Builds the endpoint mapper's response.
-pub(crate) fn towers(port: u16) -> Vec<u8> {
-    let tower = endpoint::tower(port);
-    let mut writer = Writer::default();
+pub(crate) fn map_response(port: u16) -> Vec<u8> {
+    let tower = endpoint_mapper::tower(port);
+    let mut writer = NdrWriter::default();
     writer.raw(&[0; 20]);
     for value in [1, 4, 0, 1] {
         writer.u32(value);
@@ -209,7 +215,11 @@ pub(crate) fn towers(port: u16) -> Vec<u8> {
 }
 
 /// Splits a response into fragments of at most 2,000 bytes of data.
-fn respond(asked: &Frame<'_>, results: &[u8], seal: &mut Option<Seal>) -> Option<Vec<Vec<u8>>> {
+fn response_fragments(
+    request: &Pdu<'_>,
+    results: &[u8],
+    seal: &mut Option<SealContext>,
+) -> Option<Vec<Vec<u8>>> {
     let parts: Vec<&[u8]> = results.chunks(2_000).collect();
     let mut messages = Vec::new();
     for (at, part) in parts.iter().enumerate() {
@@ -217,9 +227,11 @@ fn respond(asked: &Frame<'_>, results: &[u8], seal: &mut Option<Seal>) -> Option
         let mut data = [part, &vec![0; padding][..]].concat();
         let signature = seal.as_mut().map(|seal| seal.seal(&mut data, [3; 8]));
         let body = [&[0; 8], &data[..]].concat();
-        let trailer = signature.as_ref().map(|value| Trailer { padding, value });
-        let flags = if at == 0 { FIRST } else { 0 } | if at + 1 == parts.len() { LAST } else { 0 };
-        let frame = Frame { kind: kind::RESPONSE, flags, call: asked.call, body: &body, trailer };
+        let trailer = signature.as_ref().map(|value| SecurityTrailer { padding, value });
+        let flags = if at == 0 { FIRST_FRAG } else { 0 }
+            | if at + 1 == parts.len() { LAST_FRAG } else { 0 };
+        let frame =
+            Pdu { kind: kind::RESPONSE, flags, call_id: request.call_id, body: &body, trailer };
         messages.push(frame.encode(MAX_FRAGMENT)?);
     }
     Some(messages)
@@ -237,7 +249,7 @@ pub(crate) fn sid(rid: u32) -> Vec<u8> {
 
 /// Builds a successful logon response for `EXAMPLE\alice` with the given number of groups.
 pub(crate) fn validation(groups: usize) -> Vec<u8> {
-    let mut writer = Writer::default();
+    let mut writer = NdrWriter::default();
     writer.u16(6);
     user_info(&mut writer, ALICE_RID, groups, 12 * 8);
     for value in [1, 0, 0] {
@@ -248,27 +260,27 @@ pub(crate) fn validation(groups: usize) -> Vec<u8> {
 
 /// Returns the `KERB_VALIDATION_INFO` buffer of a PAC.
 pub(crate) fn logon_info(rid: u32, groups: usize) -> Vec<u8> {
-    let mut writer = Writer::default();
+    let mut writer = NdrWriter::default();
     writer.raw(&[1, 0x10, 8, 0, 0xcc, 0xcc, 0xcc, 0xcc]);
     writer.raw(&[0; 8]);
     user_info(&mut writer, rid, groups, 12);
     writer.finish()
 }
 
-fn user_info(writer: &mut Writer, rid: u32, groups: usize, trailer: usize) {
-    let texts = ["alice", "Alice Liddell", "", "", "", ""].map(wide);
-    let [server, domain] = ["DC1", "EXAMPLE"].map(wide);
+fn user_info(writer: &mut NdrWriter, rid: u32, groups: usize, trailer: usize) {
+    let texts = ["alice", "Alice Liddell", "", "", "", ""].map(utf16le);
+    let [server, domain] = ["DC1", "EXAMPLE"].map(utf16le);
     writer.pointer();
     writer.raw(&[0xff; 48]);
-    texts.iter().for_each(|text| writer.head(text));
+    texts.iter().for_each(|text| writer.string_header(text));
     for value in [0, rid, 513, groups as u32] {
         writer.u32(value);
     }
     writer.pointer();
     writer.u32(0x120);
     writer.raw(&[0x5e; 16]);
-    writer.head(&server);
-    writer.head(&domain);
+    writer.string_header(&server);
+    writer.string_header(&domain);
     writer.pointer();
     writer.raw(&[0; 8]);
     writer.u32(0x10);
@@ -276,11 +288,11 @@ fn user_info(writer: &mut Writer, rid: u32, groups: usize, trailer: usize) {
     writer.u32(1);
     writer.pointer();
     writer.raw(&vec![0; trailer]);
-    texts.iter().for_each(|text| writer.tail(text, 2));
+    texts.iter().for_each(|text| writer.string_body(text, 2));
     writer.u32(groups as u32);
     writer.raw(&vec![1; groups * 8]);
-    writer.tail(&server, 2);
-    writer.tail(&domain, 2);
+    writer.string_body(&server, 2);
+    writer.string_body(&domain, 2);
     // The domain SID is followed by the array of extra SIDs.
     writer.u32(2);
     writer.raw(&[1, 2, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, 7, 0, 0, 0]);

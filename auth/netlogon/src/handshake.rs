@@ -4,56 +4,60 @@
 use subtle::ConstantTimeEq;
 
 use crate::{
-    channel::Account,
+    channel::ComputerAccount,
     crypto::{self, Key},
-    error::Problem,
+    error::ProtocolError,
     messages,
 };
 
 /// The first handshake state, in which the client challenge is sent.
-pub(crate) struct Challenged<'a> {
+pub(crate) struct AwaitingChallenge<'a> {
     pub(crate) server: Option<&'a str>,
-    pub(crate) account: &'a Account,
+    pub(crate) account: &'a ComputerAccount,
     /// The client challenge, which must be random.
     pub(crate) challenge: [u8; 8],
 }
 
 /// The second handshake state, in which the client credential is sent.
-pub(crate) struct Proven {
+pub(crate) struct AwaitingCredential {
     key: Key,
     expected: [u8; 8],
 }
 
-impl Challenged<'_> {
+impl AwaitingChallenge<'_> {
     /// Encodes the parameters of `NetrServerReqChallenge`.
-    pub(crate) fn question(&self) -> Vec<u8> {
-        messages::req_challenge(self.server, self.account.computer(), &self.challenge)
+    pub(crate) fn challenge_request(&self) -> Vec<u8> {
+        messages::encode_req_challenge(self.server, self.account.computer(), &self.challenge)
     }
 
     /// Processes the server challenge and encodes the parameters of `NetrServerAuthenticate3`.
     /// `secret` is the NT hash of the machine account's password.
-    pub(crate) fn prove(self, answer: &[u8], secret: &Key) -> Result<(Vec<u8>, Proven), Problem> {
-        let challenged = messages::challenged(answer);
-        let server = challenged.ok_or(Problem::Malformed("there is no challenge"))?;
-        let server = server.map_err(Problem::Status)?;
+    pub(crate) fn authenticate_request(
+        self,
+        response: &[u8],
+        secret: &Key,
+    ) -> Result<(Vec<u8>, AwaitingCredential), ProtocolError> {
+        let challenged = messages::decode_challenge(response);
+        let server = challenged.ok_or(ProtocolError::Malformed("there is no challenge"))?;
+        let server = server.map_err(ProtocolError::Status)?;
         let key = crypto::session_key(secret, &self.challenge, &server);
         let credential = crypto::credential(&key, &self.challenge);
         let expected = crypto::credential(&key, &server);
-        let Account { name, .. } = self.account;
-        let question =
-            messages::authenticate(self.server, name, self.account.computer(), &credential);
-        Ok((question, Proven { key, expected }))
+        let ComputerAccount { name, .. } = self.account;
+        let request =
+            messages::encode_authenticate(self.server, name, self.account.computer(), &credential);
+        Ok((request, AwaitingCredential { key, expected }))
     }
 }
 
-impl Proven {
+impl AwaitingCredential {
     /// Verifies the server credential and returns the session key.
-    pub(crate) fn finish(self, answer: &[u8]) -> Result<Key, Problem> {
-        let authenticated = messages::authenticated(answer);
-        let credential = authenticated.ok_or(Problem::Malformed("there is no proof"))?;
-        let credential = credential.map_err(Problem::Status)?;
-        let fits: bool = credential.ct_eq(&self.expected).into();
-        let stranger = "it does not know the machine's password itself";
-        fits.then_some(self.key).ok_or(Problem::Malformed(stranger))
+    pub(crate) fn finish(self, response: &[u8]) -> Result<Key, ProtocolError> {
+        let authenticated = messages::decode_authenticate(response);
+        let credential = authenticated.ok_or(ProtocolError::Malformed("there is no proof"))?;
+        let credential = credential.map_err(ProtocolError::Status)?;
+        let valid: bool = credential.ct_eq(&self.expected).into();
+        let mismatch = "it does not know the machine's password itself";
+        valid.then_some(self.key).ok_or(ProtocolError::Malformed(mismatch))
     }
 }

@@ -11,10 +11,11 @@
 #![forbid(unsafe_code)]
 
 mod association;
+mod backoff;
 mod channel;
 mod client;
 mod crypto;
-mod endpoint;
+mod endpoint_mapper;
 mod error;
 #[cfg(test)]
 mod fake;
@@ -25,13 +26,12 @@ mod messages;
 mod ndr;
 pub mod pac;
 mod pdu;
-mod resting;
 mod seal;
 #[cfg(test)]
 mod tests;
 
-pub use channel::{Account, Controller};
-pub use client::{Boxed, Client, Limits, Way};
+pub use channel::{ComputerAccount, DomainController};
+pub use client::{BoxFuture, ChannelConfig, LogonDeadlines, NetlogonClient};
 pub use crypto::Key;
-pub use error::Failure;
-pub use messages::{Logon, Validation};
+pub use error::LogonError;
+pub use messages::{NetworkLogon, ValidationInfo};

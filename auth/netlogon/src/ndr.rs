@@ -3,12 +3,12 @@
 
 /// Encodes the parameters of a call.
 #[derive(Default)]
-pub(crate) struct Writer {
+pub(crate) struct NdrWriter {
     bytes: Vec<u8>,
     pointers: u32,
 }
 
-impl Writer {
+impl NdrWriter {
     pub(crate) fn finish(self) -> Vec<u8> {
         self.bytes
     }
@@ -46,13 +46,13 @@ impl Writer {
 
     /// Writes a `[string] wchar_t*`, including the terminating NUL.
     pub(crate) fn string(&mut self, text: &str) {
-        let data = wide(&format!("{text}\0"));
-        self.elements(&data, 2);
+        let data = utf16le(&format!("{text}\0"));
+        self.varying_array(&data, 2);
     }
 
     /// Writes a complete conformant varying array whose elements have `unit` bytes
     /// (C706 §14.3.3.4).
-    pub(crate) fn elements(&mut self, data: &[u8], unit: usize) {
+    pub(crate) fn varying_array(&mut self, data: &[u8], unit: usize) {
         let count = data.len() / unit;
         self.count(count);
         self.u32(0);
@@ -62,7 +62,7 @@ impl Writer {
 
     /// Writes the header of a counted string or byte array (MS-DTYP §2.3.10). Unless it is empty,
     /// its elements follow the enclosing structure.
-    pub(crate) fn head(&mut self, data: &[u8]) {
+    pub(crate) fn string_header(&mut self, data: &[u8]) {
         let length = u16::try_from(data.len()).unwrap_or(u16::MAX);
         self.align(4);
         self.u16(length);
@@ -74,40 +74,40 @@ impl Writer {
     }
 
     /// Writes the deferred elements to which a header points.
-    pub(crate) fn tail(&mut self, data: &[u8], unit: usize) {
+    pub(crate) fn string_body(&mut self, data: &[u8], unit: usize) {
         if !data.is_empty() {
-            self.elements(data, unit);
+            self.varying_array(data, unit);
         }
     }
 }
 
-pub(crate) fn wide(text: &str) -> Vec<u8> {
+pub(crate) fn utf16le(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
 /// Decodes the results of a call. It never reads beyond the end of the input.
 #[derive(Clone)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct NdrReader<'a> {
     bytes: &'a [u8],
-    at: usize,
+    position: usize,
 }
 
 /// The header of a counted string.
 #[derive(Clone, Copy)]
-pub(crate) struct Head {
+pub(crate) struct StringHeader {
     length: usize,
     present: bool,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> NdrReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0 }
+        Self { bytes, position: 0 }
     }
 
     pub(crate) fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        let end = self.at.checked_add(count)?;
-        let taken = self.bytes.get(self.at..end)?;
-        self.at = end;
+        let end = self.position.checked_add(count)?;
+        let taken = self.bytes.get(self.position..end)?;
+        self.position = end;
         Some(taken)
     }
 
@@ -116,7 +116,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn align(&mut self, unit: usize) {
-        self.at = self.at.next_multiple_of(unit);
+        self.position = self.position.next_multiple_of(unit);
     }
 
     pub(crate) fn u16(&mut self) -> Option<u16> {
@@ -134,17 +134,17 @@ impl<'a> Reader<'a> {
         self.u32().map(|referent| referent != 0)
     }
 
-    pub(crate) fn head(&mut self) -> Option<Head> {
+    pub(crate) fn string_header(&mut self) -> Option<StringHeader> {
         self.align(4);
         let length = usize::from(self.u16()?);
         self.u16()?;
-        Some(Head { length, present: self.pointer()? })
+        Some(StringHeader { length, present: self.pointer()? })
     }
 
     /// Skips the body of a counted string without decoding it.
-    pub(crate) fn skip_text(&mut self, head: Head) -> Option<()> {
-        if head.present {
-            let (_room, _offset, count) = (self.u32()?, self.u32()?, self.u32()?);
+    pub(crate) fn skip_text(&mut self, header: StringHeader) -> Option<()> {
+        if header.present {
+            let (_max_count, _offset, count) = (self.u32()?, self.u32()?, self.u32()?);
             self.take(usize::try_from(count).ok()?.checked_mul(2)?)?;
         }
         Some(())
@@ -158,16 +158,16 @@ impl<'a> Reader<'a> {
 
     /// Reads the body of a counted string, which is empty for a null pointer. Returns `None` if it
     /// is malformed or is not valid UTF-16.
-    pub(crate) fn text(&mut self, head: Head) -> Option<String> {
-        if !head.present {
+    pub(crate) fn text(&mut self, header: StringHeader) -> Option<String> {
+        if !header.present {
             return Some(String::new());
         }
-        let (_room, offset, count) = (self.u32()?, self.u32()?, self.u32()?);
+        let (_max_count, offset, count) = (self.u32()?, self.u32()?, self.u32()?);
         let data = self.take(usize::try_from(count).ok()?.checked_mul(2)?)?;
-        if offset != 0 || data.len() < head.length {
+        if offset != 0 || data.len() < header.length {
             return None;
         }
-        let units = data.get(..head.length)?.chunks_exact(2);
+        let units = data.get(..header.length)?.chunks_exact(2);
         let units = units.map(|unit| u16::from_le_bytes([unit[0], unit[1]]));
         char::decode_utf16(units).collect::<Result<String, _>>().ok()
     }
@@ -178,23 +178,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counted_texts_come_back() {
+    fn counted_strings_round_trip() {
         let texts = ["alice", "", "zoë", "x"];
-        let mut writer = Writer::default();
-        let wide: Vec<_> = texts.iter().map(|text| wide(text)).collect();
-        wide.iter().for_each(|data| writer.head(data));
-        wide.iter().for_each(|data| writer.tail(data, 2));
+        let mut writer = NdrWriter::default();
+        let wide: Vec<_> = texts.iter().map(|text| utf16le(text)).collect();
+        wide.iter().for_each(|data| writer.string_header(data));
+        wide.iter().for_each(|data| writer.string_body(data, 2));
         let bytes = writer.finish();
-        let mut reader = Reader::new(&bytes);
-        let heads = texts.map(|_| reader.head().unwrap());
+        let mut reader = NdrReader::new(&bytes);
+        let heads = texts.map(|_| reader.string_header().unwrap());
         let read = heads.map(|head| reader.text(head).unwrap());
         assert_eq!(read, texts);
         assert!(reader.u16().is_none());
     }
 
     #[test]
-    fn a_string_has_its_end_and_its_alignment() {
-        let mut writer = Writer::default();
+    fn string_is_terminated_and_aligned() {
+        let mut writer = NdrWriter::default();
         writer.u16(7);
         writer.string("A");
         let want = b"\x07\0\0\0\x02\0\0\0\0\0\0\0\x02\0\0\0A\0\0\0";
@@ -202,15 +202,15 @@ mod tests {
     }
 
     #[test]
-    fn lengths_that_lie_lead_nowhere() {
+    fn inconsistent_lengths_are_rejected() {
         for bytes in [
             &b"\x02\0\x02\0\x01\0\0\0\x01\0\0\0\0\0\0\0\xff\xff\xff\xff"[..],
             b"\x04\0\x04\0\x01\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0A\0",
             b"\x02\0\x02\0\x01\0\0\0\x01\0\0\0\x01\0\0\0\x01\0\0\0A\0",
             b"\x02\0\x02\0\x01\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\0\xd8",
         ] {
-            let mut reader = Reader::new(bytes);
-            let head = reader.head().unwrap();
+            let mut reader = NdrReader::new(bytes);
+            let head = reader.string_header().unwrap();
             assert!(reader.text(head).is_none(), "{}", bytes.escape_ascii());
         }
     }

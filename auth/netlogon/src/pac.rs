@@ -2,7 +2,7 @@
 //!
 //! The caller must have verified the PAC's signature. SIDs are returned in binary format (MS-DTYP §2.4.2.2).
 
-use crate::{messages::user_info, ndr::Reader};
+use crate::{messages::read_user_info, ndr::NdrReader};
 
 /// The `S` flag of `UPN_DNS_INFO`: the structure contains the `sAMAccountName` and the SID.
 const HAS_SID: u32 = 2;
@@ -11,7 +11,7 @@ const SERIALIZATION_HEADER: [u8; 4] = [1, 0x10, 8, 0];
 
 /// Returns the SID in a `UPN_DNS_INFO` buffer (MS-PAC §2.10). Domain controllers without the updates of November 2021 omit it.
 pub fn sid_in_upn_dns_info(buffer: &[u8]) -> Option<Vec<u8>> {
-    let mut reader = Reader::new(buffer);
+    let mut reader = NdrReader::new(buffer);
     // The lengths and offsets of the UPN and the DNS domain name.
     reader.take(8)?;
     if reader.u32()? & HAS_SID == 0 {
@@ -25,13 +25,13 @@ pub fn sid_in_upn_dns_info(buffer: &[u8]) -> Option<Vec<u8>> {
 
 /// Returns the SID in a `KERB_VALIDATION_INFO` buffer (MS-PAC §2.5).
 pub fn sid_in_logon_info(buffer: &[u8]) -> Option<Vec<u8>> {
-    let mut reader = Reader::new(buffer);
+    let mut reader = NdrReader::new(buffer);
     let headers: [u8; 16] = reader.array()?;
     if !headers.starts_with(&SERIALIZATION_HEADER) || !reader.pointer()? {
         return None;
     }
     // The structure ends with three fields that describe resource groups.
-    user_info(&mut reader, 12)?.sid
+    read_user_info(&mut reader, 12)?.sid
 }
 
 #[cfg(test)]
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_netlogon_validation_has_the_sid() {
-        let validation = messages::validated(&fake::validation(3)).unwrap().unwrap();
+        let validation = messages::decode_logon(&fake::validation(3)).unwrap().unwrap();
         assert_eq!(validation.sid, Some(fake::sid(fake::ALICE_RID)));
     }
 
@@ -120,7 +120,7 @@ mod tests {
                 data[at] = value;
             }
             data.truncate(data.len() - cut.index(data.len()) / 4);
-            fuzz::answer(&data);
+            fuzz::parse_response(&data);
         }
     }
 }

@@ -2,9 +2,9 @@
 //! MS-RPCE §2.2.2.11.
 
 /// The length of the common header.
-pub(crate) const HEAD: usize = 16;
+pub(crate) const HEADER_LEN: usize = 16;
 /// The length of the security trailer, excluding the authentication value.
-const TRAILER: usize = 8;
+const TRAILER_LEN: usize = 8;
 /// The maximum fragment size in both directions. It is the value that Windows uses over TCP.
 pub(crate) const MAX_FRAGMENT: u16 = 5840;
 /// Protocol version 5.0, with little-endian integers (C706 §14.1).
@@ -21,30 +21,30 @@ pub(crate) mod kind {
     pub(crate) const BIND_NAK: u8 = 13;
 }
 
-pub(crate) const FIRST: u8 = 0x01;
-pub(crate) const LAST: u8 = 0x02;
+pub(crate) const FIRST_FRAG: u8 = 0x01;
+pub(crate) const LAST_FRAG: u8 = 0x02;
 /// The fault flag that indicates that the call was not executed.
 pub(crate) const NOT_EXECUTED: u8 = 0x20;
 
 /// The Netlogon security provider, and the packet privacy level, which signs and encrypts
 /// (MS-RPCE §2.2.1.1).
-pub(crate) const NETLOGON: u8 = 68;
-pub(crate) const PRIVACY: u8 = 6;
+pub(crate) const AUTH_TYPE_NETLOGON: u8 = 68;
+pub(crate) const AUTH_LEVEL_PRIVACY: u8 = 6;
 
 /// One protocol data unit.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Frame<'a> {
+pub(crate) struct Pdu<'a> {
     pub(crate) kind: u8,
     pub(crate) flags: u8,
-    pub(crate) call: u32,
+    pub(crate) call_id: u32,
     /// The bytes between the header and the trailer, including the padding before the trailer.
     pub(crate) body: &'a [u8],
-    pub(crate) trailer: Option<Trailer<'a>>,
+    pub(crate) trailer: Option<SecurityTrailer<'a>>,
 }
 
 /// The security trailer with its authentication value.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Trailer<'a> {
+pub(crate) struct SecurityTrailer<'a> {
     /// The number of padding bytes at the end of the body.
     pub(crate) padding: usize,
     pub(crate) value: &'a [u8],
@@ -52,39 +52,40 @@ pub(crate) struct Trailer<'a> {
 
 /// Returns the fragment length from a header, or `None` if the header is invalid or the length
 /// exceeds the advertised maximum.
-pub(crate) fn length(head: &[u8; HEAD]) -> Option<usize> {
-    let [major, minor, _, _, order, _, _, _, low, high, ..] = *head;
+pub(crate) fn fragment_length(header: &[u8; HEADER_LEN]) -> Option<usize> {
+    let [major, minor, _, _, order, _, _, _, low, high, ..] = *header;
     let length = u16::from_le_bytes([low, high]);
-    let sound = [major, minor] == VERSION
+    let valid = [major, minor] == VERSION
         && order == LITTLE_ENDIAN
-        && (HEAD..=usize::from(MAX_FRAGMENT)).contains(&usize::from(length));
-    sound.then_some(length.into())
+        && (HEADER_LEN..=usize::from(MAX_FRAGMENT)).contains(&usize::from(length));
+    valid.then_some(length.into())
 }
 
-impl<'a> Frame<'a> {
+impl<'a> Pdu<'a> {
     /// Parses a complete PDU.
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let (head, rest) = bytes.split_first_chunk::<HEAD>()?;
-        if length(head)? != bytes.len() {
+        let (header, rest) = bytes.split_first_chunk::<HEADER_LEN>()?;
+        if fragment_length(header)? != bytes.len() {
             return None;
         }
-        let [_, _, kind, flags, _, _, _, _, _, _, low, high, call @ ..] = *head;
-        let call = u32::from_le_bytes(call);
+        let [_, _, kind, flags, _, _, _, _, _, _, low, high, call_id @ ..] = *header;
+        let call_id = u32::from_le_bytes(call_id);
         let value = usize::from(u16::from_le_bytes([low, high]));
         if value == 0 {
-            return Some(Self { kind, flags, call, body: rest, trailer: None });
+            return Some(Self { kind, flags, call_id, body: rest, trailer: None });
         }
-        let (body, trailer) = rest.split_at_checked(rest.len().checked_sub(value + TRAILER)?)?;
-        let (trailer, value) = trailer.split_first_chunk::<TRAILER>()?;
-        let [NETLOGON, PRIVACY, padding, ..] = *trailer else { return None };
-        let trailer = Trailer { padding: padding.into(), value };
-        Some(Self { kind, flags, call, body, trailer: Some(trailer) })
+        let (body, trailer) =
+            rest.split_at_checked(rest.len().checked_sub(value + TRAILER_LEN)?)?;
+        let (trailer, value) = trailer.split_first_chunk::<TRAILER_LEN>()?;
+        let [AUTH_TYPE_NETLOGON, AUTH_LEVEL_PRIVACY, padding, ..] = *trailer else { return None };
+        let trailer = SecurityTrailer { padding: padding.into(), value };
+        Some(Self { kind, flags, call_id, body, trailer: Some(trailer) })
     }
 
     /// Encodes the PDU. Returns `None` if it is longer than `limit`.
     pub(crate) fn encode(&self, limit: u16) -> Option<Vec<u8>> {
-        let trailer = self.trailer.map_or(0, |trailer| TRAILER + trailer.value.len());
-        let length = u16::try_from(HEAD + self.body.len() + trailer).ok()?;
+        let trailer = self.trailer.map_or(0, |trailer| TRAILER_LEN + trailer.value.len());
+        let length = u16::try_from(HEADER_LEN + self.body.len() + trailer).ok()?;
         if length > limit {
             return None;
         }
@@ -94,10 +95,10 @@ impl<'a> Frame<'a> {
         out.extend([self.kind, self.flags, LITTLE_ENDIAN, 0, 0, 0]);
         out.extend(length.to_le_bytes());
         out.extend(value.to_le_bytes());
-        out.extend(self.call.to_le_bytes());
+        out.extend(self.call_id.to_le_bytes());
         out.extend(self.body);
-        if let Some(Trailer { padding, value }) = self.trailer {
-            out.extend([NETLOGON, PRIVACY, padding as u8, 0, 0, 0, 0, 0]);
+        if let Some(SecurityTrailer { padding, value }) = self.trailer {
+            out.extend([AUTH_TYPE_NETLOGON, AUTH_LEVEL_PRIVACY, padding as u8, 0, 0, 0, 0, 0]);
             out.extend(value);
         }
         Some(out)
@@ -109,23 +110,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_come_back_and_damaged_ones_do_not() {
-        let trailer = Some(Trailer { padding: 3, value: b"signature" });
-        let frame =
-            Frame { kind: kind::REQUEST, flags: FIRST | LAST, call: 9, body: b"body", trailer };
+    fn pdus_round_trip_and_corrupt_ones_are_rejected() {
+        let trailer = Some(SecurityTrailer { padding: 3, value: b"signature" });
+        let frame = Pdu {
+            kind: kind::REQUEST,
+            flags: FIRST_FRAG | LAST_FRAG,
+            call_id: 9,
+            body: b"body",
+            trailer,
+        };
         let bytes = frame.encode(MAX_FRAGMENT).unwrap();
-        let read = Frame::parse(&bytes).unwrap();
-        assert_eq!((read.kind, read.flags, read.call, read.body), (0, 3, 9, &b"body"[..]));
+        let read = Pdu::parse(&bytes).unwrap();
+        assert_eq!((read.kind, read.flags, read.call_id, read.body), (0, 3, 9, &b"body"[..]));
         assert_eq!(read.trailer.map(|t| (t.padding, t.value)), Some((3, &b"signature"[..])));
         assert!(frame.encode(30).is_none(), "longer than the other side takes");
         for (at, value) in [(0, 4), (1, 1), (4, 0), (8, 1), (9, 0xff), (10, 0xff), (20, 9), (21, 5)]
         {
             let mut damaged = bytes.clone();
             damaged[at] = value;
-            assert!(Frame::parse(&damaged).is_none(), "byte {at}");
+            assert!(Pdu::parse(&damaged).is_none(), "byte {at}");
         }
         for length in 0..bytes.len() {
-            assert!(Frame::parse(&bytes[..length]).is_none(), "{length} bytes");
+            assert!(Pdu::parse(&bytes[..length]).is_none(), "{length} bytes");
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::crypto::{Cfb8, Key, hmac_sha256};
 const ALGORITHMS: [u8; 8] = [0x13, 0, 0x1a, 0, 0xff, 0xff, 0, 0];
 /// The length of a signature. The checksum field is specified as 32 bytes, but controllers write 8
 /// bytes and place the next field directly after them.
-pub(crate) const SIGNATURE: usize = 56;
+pub(crate) const SIGNATURE_LEN: usize = 56;
 /// The bit that marks the client's sequence numbers.
 const INITIATOR: u64 = 1 << 63;
 
@@ -23,21 +23,21 @@ pub(crate) enum Side {
 }
 
 /// The security context of one connection.
-pub(crate) struct Seal {
+pub(crate) struct SealContext {
     key: Key,
     side: Side,
     /// The sequence number, which counts the messages in both directions.
     sequence: u64,
 }
 
-impl Seal {
+impl SealContext {
     pub(crate) fn new(key: Key, side: Side) -> Self {
         Self { key, side, sequence: 0 }
     }
 
     /// Returns the next sequence number for a message from `side`. The low half comes first, and
     /// each half is big-endian.
-    fn next(&mut self, side: Side) -> [u8; 8] {
+    fn next_sequence(&mut self, side: Side) -> [u8; 8] {
         let marked = if side == Side::Client { self.sequence | INITIATOR } else { self.sequence };
         self.sequence = self.sequence.wrapping_add(1) & !INITIATOR;
         marked.rotate_left(32).to_be_bytes()
@@ -53,18 +53,18 @@ impl Seal {
     fn cipher(&self, sequence: [u8; 8]) -> Cfb8 {
         let mut key = self.key.clone();
         key.iter_mut().for_each(|byte| *byte ^= 0xf0);
-        Cfb8::new(&key, twice(sequence))
+        Cfb8::new(&key, repeat_to_iv(sequence))
     }
 
     /// Encrypts `data` in place and returns its signature. `confounder` must be random.
-    pub(crate) fn seal(&mut self, data: &mut [u8], mut confounder: [u8; 8]) -> [u8; SIGNATURE] {
-        let mut sequence = self.next(self.side);
+    pub(crate) fn seal(&mut self, data: &mut [u8], mut confounder: [u8; 8]) -> [u8; SIGNATURE_LEN] {
+        let mut sequence = self.next_sequence(self.side);
         let checksum = self.checksum(&confounder, data);
         let mut cipher = self.cipher(sequence);
         cipher.encrypt(&mut confounder);
         cipher.encrypt(data);
-        Cfb8::new(&self.key, twice(checksum)).encrypt(&mut sequence);
-        let mut signature = [0; SIGNATURE];
+        Cfb8::new(&self.key, repeat_to_iv(checksum)).encrypt(&mut sequence);
+        let mut signature = [0; SIGNATURE_LEN];
         let parts = [ALGORITHMS, sequence, checksum, confounder];
         signature.iter_mut().zip(parts.as_flattened()).for_each(|(to, from)| *to = *from);
         signature
@@ -78,19 +78,19 @@ impl Seal {
         let [algorithms, sequence, checksum, confounder, ..] = parts else { return false };
         let (mut sequence, mut confounder) = (*sequence, *confounder);
         let other = if self.side == Side::Client { Side::Controller } else { Side::Client };
-        let expected = self.next(other);
-        Cfb8::new(&self.key, twice(*checksum)).decrypt(&mut sequence);
+        let expected = self.next_sequence(other);
+        Cfb8::new(&self.key, repeat_to_iv(*checksum)).decrypt(&mut sequence);
         let mut cipher = self.cipher(expected);
         cipher.decrypt(&mut confounder);
         cipher.decrypt(data);
-        let fits = self.checksum(&confounder, data).ct_eq(checksum)
+        let valid = self.checksum(&confounder, data).ct_eq(checksum)
             & sequence.ct_eq(&expected)
             & algorithms.ct_eq(&ALGORITHMS);
-        fits.into()
+        valid.into()
     }
 }
 
-fn twice(half: [u8; 8]) -> [u8; 16] {
+fn repeat_to_iv(half: [u8; 8]) -> [u8; 16] {
     let mut whole = [0; 16];
     whole.iter_mut().zip(half.iter().cycle()).for_each(|(to, from)| *to = *from);
     whole
@@ -100,14 +100,14 @@ fn twice(half: [u8; 8]) -> [u8; 16] {
 mod tests {
     use super::*;
 
-    fn pair() -> [Seal; 2] {
-        [Side::Client, Side::Controller].map(|side| Seal::new(Key::new([7; 16]), side))
+    fn pair() -> [SealContext; 2] {
+        [Side::Client, Side::Controller].map(|side| SealContext::new(Key::new([7; 16]), side))
     }
 
     #[test]
-    fn what_one_side_seals_the_other_reads_in_this_order_only() {
+    fn sealed_messages_unseal_only_in_order() {
         let [mut client, mut controller] = pair();
-        let pass = |from: &mut Seal, to: &mut Seal, value| {
+        let pass = |from: &mut SealContext, to: &mut SealContext, value| {
             let mut data = [value; 40];
             let signature = from.seal(&mut data, [value; 8]);
             assert_ne!(data, [value; 40]);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bit_that_was_changed_is_noticed() {
+    fn tampering_is_detected() {
         let [mut client, _] = pair();
         let mut data = [5; 24];
         let signature = client.seal(&mut data, [9; 8]);
@@ -142,7 +142,7 @@ mod tests {
         }
         let [_, mut controller] = pair();
         assert!(!controller.unseal(&mut data, &signature[..31]));
-        let mut stranger = Seal::new(Key::new([8; 16]), Side::Controller);
-        assert!(!stranger.unseal(&mut data, &signature));
+        let mut impostor = SealContext::new(Key::new([8; 16]), Side::Controller);
+        assert!(!impostor.unseal(&mut data, &signature));
     }
 }

@@ -5,29 +5,31 @@ use std::collections::HashSet;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, ChangeError};
 
-use crate::{Authenticator, Origin, ProxyGrant, SignedOn, decide::acting, remember::last_sign_on};
+use crate::{
+    Authenticator, LastLogin, LoginOrigin, ProxyGrant, policy::proxy_authz, state::last_login,
+};
 
 impl Authenticator {
     /// Qualifies a login name with the domain that the setting `auth.domain_addresses` assigns to
     /// the local address, if any.
-    pub fn full_name(&self, name: &str, origin: &Origin) -> String {
-        self.inner.full_name(name, origin)
+    pub fn qualify_name(&self, name: &str, origin: &LoginOrigin) -> String {
+        self.inner.qualify_name(name, origin)
     }
 
     /// Returns the user's last login. Returns `None` if no login has been recorded in the last two
     /// years.
-    pub fn last_sign_on(&self, account: AccountId) -> Option<SignedOn> {
-        last_sign_on::of(&*self.inner.people, account)
+    pub fn last_login(&self, account: AccountId) -> Option<LastLogin> {
+        last_login::get(&*self.inner.directory, account)
     }
 
     /// Returns the accounts that have logged in since the given time.
-    pub fn signed_on_since(&self, since: Timestamp) -> HashSet<AccountId> {
-        last_sign_on::since(&*self.inner.people, since)
+    pub fn logged_in_since(&self, since: Timestamp) -> HashSet<AccountId> {
+        last_login::since(&*self.inner.directory, since)
     }
 
     /// Returns all proxy grants.
     pub fn proxies(&self) -> Vec<(AccountId, ProxyGrant)> {
-        acting::all(&*self.inner.people)
+        proxy_authz::list_grants(&*self.inner.directory)
     }
 
     /// Grants the right to act as other users, or revokes it if `grant` is `None`. `account` is a
@@ -38,6 +40,6 @@ impl Authenticator {
         account: AccountId,
         grant: Option<&ProxyGrant>,
     ) -> Result<(), ChangeError> {
-        self.inner.people.change(actor, acting::granting(account, grant)?).await
+        self.inner.directory.change(actor, proxy_authz::grant_change(account, grant)?).await
     }
 }

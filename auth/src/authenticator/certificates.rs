@@ -2,20 +2,18 @@
 
 use posthouse_directory::{AccountId, Actor, ChangeError};
 
-use crate::{
-    Authenticator, CredentialId, RegisteredCertificate, Registrar, ServerTls, TrustedAuthority,
-};
+use crate::{Authenticator, CredentialId, RegisteredCertificate, Registrar, ServerTls, TrustedCa};
 
 impl Authenticator {
     /// Makes the listeners that use `tls` request client certificates whenever the settings enable
     /// them.
-    pub fn follow_with(&self, tls: ServerTls) {
-        self.inner.certificates.follow_with(tls);
+    pub fn register_tls_listener(&self, tls: ServerTls) {
+        self.inner.certificates.register_tls_listener(tls);
     }
 
     /// Returns the registered certificates of an account.
     pub fn certificates(&self, account: AccountId) -> Vec<(CredentialId, RegisteredCertificate)> {
-        self.inner.certificates.of(account)
+        self.inner.certificates.for_account(account)
     }
 
     /// Returns the registered certificates of all accounts.
@@ -48,23 +46,19 @@ impl Authenticator {
     }
 
     /// Returns the CAs that are trusted to issue client certificates.
-    pub fn authorities(&self) -> Vec<TrustedAuthority> {
-        self.inner.certificates.authorities()
+    pub fn trusted_cas(&self) -> Vec<TrustedCa> {
+        self.inner.certificates.trusted_cas()
     }
 
     /// Trusts the CAs in a PEM text to issue client certificates. Anyone who controls one of them
     /// can authenticate as any user.
-    pub async fn trust_authorities(&self, actor: Actor, pem: &str) -> Result<(), ChangeError> {
-        self.inner.certificates.trust_authorities(actor, pem).await
+    pub async fn trust_cas(&self, actor: Actor, pem: &str) -> Result<(), ChangeError> {
+        self.inner.certificates.trust_cas(actor, pem).await
     }
 
     /// Removes a trusted CA. Open sessions are not affected. Returns `false` if the CA was not
     /// trusted.
-    pub async fn distrust_authority(
-        &self,
-        actor: Actor,
-        fingerprint: &str,
-    ) -> Result<bool, ChangeError> {
-        self.inner.certificates.distrust_authority(actor, fingerprint).await
+    pub async fn distrust_ca(&self, actor: Actor, fingerprint: &str) -> Result<bool, ChangeError> {
+        self.inner.certificates.distrust_ca(actor, fingerprint).await
     }
 }

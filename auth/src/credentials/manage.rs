@@ -4,8 +4,8 @@ use posthouse_directory::{Account, AccountId, Actor, ChangeError};
 use zeroize::Zeroizing;
 
 use crate::{
-    AppPassword, Authenticator, CredentialId, Identity, NewTotp, Origin, Reason, TotpState,
-    grant::Epoch,
+    AppPassword, AuthError, Authenticator, CredentialId, Identity, LoginOrigin, TotpEnrolment,
+    TotpState, grant::SessionEpoch,
 };
 
 impl Authenticator {
@@ -16,14 +16,14 @@ impl Authenticator {
 
     /// Creates an app password for the given services, or for all if the list is empty. The
     /// plaintext is returned once and never stored.
-    pub async fn make_app_password(
+    pub async fn create_app_password(
         &self,
         actor: Actor,
         account: AccountId,
         name: &str,
         services: Vec<String>,
     ) -> Result<(CredentialId, Zeroizing<String>), ChangeError> {
-        self.inner.make_app_password(actor, account, name, services).await
+        self.inner.create_app_password(actor, account, name, services).await
     }
 
     /// Revokes an app password and ends the sessions that were authenticated with it. Returns
@@ -49,7 +49,7 @@ impl Authenticator {
         actor: Actor,
         account: &Account,
         name: &str,
-    ) -> Result<NewTotp, ChangeError> {
+    ) -> Result<TotpEnrolment, ChangeError> {
         self.inner.totp_begin(actor, account, name).await
     }
 
@@ -67,27 +67,27 @@ impl Authenticator {
 
     /// Moves an identity to the next session epoch, so that the session that enabled the second
     /// factor survives while all other sessions of the account end.
-    pub fn go_on(&self, identity: Identity) -> Identity {
+    pub fn advance_session_epoch(&self, identity: Identity) -> Identity {
         let mut identity = identity;
-        identity.grant.epoch = Epoch { epoch: identity.grant.epoch }.next().epoch;
+        identity.grant.epoch = SessionEpoch { epoch: identity.grant.epoch }.next().epoch;
         identity
     }
 
     /// Disables the second factor. Returns `false` if the account has none.
     pub async fn remove_totp(&self, actor: Actor, account: AccountId) -> Result<bool, ChangeError> {
-        self.inner.totp_off(actor, account).await
+        self.inner.totp_disable(actor, account).await
     }
 
     /// Verifies a web UI login like [`Authenticator::verify_password`], including the second factor
     /// if the account has one. Returns [`AuthError::SecondFactorWanted`] if the password is correct
     /// and the code is missing.
-    pub async fn web_password(
+    pub async fn verify_web_login(
         &self,
         name: &str,
         password: &str,
         code: Option<&str>,
-        origin: &Origin,
-    ) -> Result<Identity, Reason> {
-        self.password_and_code(name, password, code, origin).await
+        origin: &LoginOrigin,
+    ) -> Result<Identity, AuthError> {
+        self.verify_password_and_code(name, password, code, origin).await
     }
 }

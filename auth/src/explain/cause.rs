@@ -1,11 +1,11 @@
 //! The causes of failed logins, each with a description and a remedy. These texts are defined only
 //! here.
 
-use crate::{DirectoryRefusal, NtlmRefusal, Reason};
+use crate::{AuthError, DirectoryAuthError, NtlmError};
 
 /// The cause of a failed login, in enough detail for an administrator to act on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum FailureCause {
     WrongPassword,
     UnknownUser,
     NotMapped,
@@ -64,7 +64,7 @@ pub(crate) enum Cause {
     Other,
 }
 
-impl Cause {
+impl FailureCause {
     /// All causes, for the guide.
     #[cfg(test)]
     pub(crate) const ALL: &[Self] = &[
@@ -140,7 +140,7 @@ impl Cause {
     }
 
     /// Returns the description of the cause and its remedy.
-    pub(crate) const fn words(self) -> (&'static str, &'static str) {
+    pub(crate) const fn description_and_remedy(self) -> (&'static str, &'static str) {
         match self {
             Self::WrongPassword => (
                 "The password is wrong.",
@@ -364,60 +364,60 @@ impl Cause {
     }
 
     /// Returns the cause that the error alone indicates.
-    pub(crate) fn of(reason: &Reason) -> Self {
+    pub(crate) fn from_error(reason: &AuthError) -> Self {
         match reason {
-            Reason::WrongPassword => Self::WrongPassword,
-            Reason::UnknownUser => Self::UnknownUser,
-            Reason::NotMapped(_) => Self::NotMapped,
-            Reason::SidMismatch(..) => Self::SidMismatch,
-            Reason::NoPac(_) => Self::NoPac,
-            Reason::Disabled(_) => Self::Disabled,
-            Reason::Expired => Self::Expired,
-            Reason::PasswordExpired => Self::PasswordExpired,
-            Reason::LockedOut(_) => Self::LockedOut,
-            Reason::NotAvailable(what) if what == "NTLM" => Self::NtlmOnly,
-            Reason::NotAvailable(_) => Self::NotOffered,
-            Reason::Malformed(_) => Self::Malformed,
-            Reason::ClockSkew(_) => Self::ClockSkew,
-            Reason::WrongService(_) => Self::OtherService,
-            Reason::NoKey(_) => Self::NameNotInKeytab,
-            Reason::TicketTime(_) => Self::TicketTime,
-            Reason::ChannelBinding => Self::ChannelBinding,
-            Reason::Replay => Self::Replay,
-            Reason::DirectoryDown(_) => Self::DirectoryDown,
-            Reason::WeakEncryption(_) => Self::WeakSession,
-            Reason::Certificate(_) => Self::Certificate,
-            Reason::Token(_) => Self::Token,
-            Reason::NotKept(_) => Self::NotKept,
-            Reason::NotAuthorized(_) => Self::NotAuthorized,
-            Reason::NotAllowedHere(_) => Self::NotAllowedHere,
-            Reason::SecondFactorWanted => Self::SecondFactorWanted,
-            Reason::SecondFactorWrong => Self::SecondFactorWrong,
-            Reason::AppPasswordNeeded => Self::AppPasswordNeeded,
-            Reason::NewPassword(_) => Self::NewPassword,
-            Reason::Cancelled => Self::Cancelled,
-            Reason::Busy => Self::Busy,
-            Reason::Ntlm(refusal) => match refusal {
-                NtlmRefusal::OldVersion => Self::NtlmOld,
-                NtlmRefusal::Anonymous => Self::NtlmAnonymous,
-                NtlmRefusal::NoChannelBinding => Self::NtlmUnbound,
-                NtlmRefusal::Altered(_) => Self::NtlmAltered,
-                NtlmRefusal::Stale(_) => Self::NtlmStale,
-                NtlmRefusal::ByController(_) => Self::NtlmByController,
-                NtlmRefusal::SmartcardOnly => Self::SmartcardOnly,
+            AuthError::WrongPassword => Self::WrongPassword,
+            AuthError::UnknownUser => Self::UnknownUser,
+            AuthError::NotMapped(_) => Self::NotMapped,
+            AuthError::SidMismatch(..) => Self::SidMismatch,
+            AuthError::NoPac(_) => Self::NoPac,
+            AuthError::Disabled(_) => Self::Disabled,
+            AuthError::Expired => Self::Expired,
+            AuthError::PasswordExpired => Self::PasswordExpired,
+            AuthError::LockedOut(_) => Self::LockedOut,
+            AuthError::NotAvailable(what) if what == "NTLM" => Self::NtlmOnly,
+            AuthError::NotAvailable(_) => Self::NotOffered,
+            AuthError::Malformed(_) => Self::Malformed,
+            AuthError::ClockSkew(_) => Self::ClockSkew,
+            AuthError::WrongService(_) => Self::OtherService,
+            AuthError::NoKey(_) => Self::NameNotInKeytab,
+            AuthError::TicketTime(_) => Self::TicketTime,
+            AuthError::ChannelBinding => Self::ChannelBinding,
+            AuthError::Replay => Self::Replay,
+            AuthError::DirectoryDown(_) => Self::DirectoryDown,
+            AuthError::WeakEncryption(_) => Self::WeakSession,
+            AuthError::Certificate(_) => Self::Certificate,
+            AuthError::Token(_) => Self::Token,
+            AuthError::NotKept(_) => Self::NotKept,
+            AuthError::NotAuthorized(_) => Self::NotAuthorized,
+            AuthError::NotAllowedHere(_) => Self::NotAllowedHere,
+            AuthError::SecondFactorWanted => Self::SecondFactorWanted,
+            AuthError::SecondFactorWrong => Self::SecondFactorWrong,
+            AuthError::AppPasswordNeeded => Self::AppPasswordNeeded,
+            AuthError::NewPassword(_) => Self::NewPassword,
+            AuthError::Cancelled => Self::Cancelled,
+            AuthError::Busy => Self::Busy,
+            AuthError::Ntlm(refusal) => match refusal {
+                NtlmError::OldVersion => Self::NtlmOld,
+                NtlmError::Anonymous => Self::NtlmAnonymous,
+                NtlmError::NoChannelBinding => Self::NtlmUnbound,
+                NtlmError::Altered(_) => Self::NtlmAltered,
+                NtlmError::Stale(_) => Self::NtlmStale,
+                NtlmError::ByController(_) => Self::NtlmByController,
+                NtlmError::SmartcardOnly => Self::SmartcardOnly,
             },
-            Reason::Directory(refusal) => match refusal {
-                DirectoryRefusal::TicketsOnly => Self::TicketsOnly,
-                DirectoryRefusal::Hours => Self::LogOnHours,
-                DirectoryRefusal::Computer => Self::LogOnComputer,
-                DirectoryRefusal::Right => Self::LogOnRight,
-                DirectoryRefusal::TooManyGroups => Self::TooManyGroups,
-                DirectoryRefusal::NoPassword => Self::NoPassword,
-                DirectoryRefusal::Gone => Self::Gone,
-                DirectoryRefusal::NameOfAnother => Self::NameOfAnother,
-                DirectoryRefusal::NotLookedAt(_) => Self::NotLookedAt,
+            AuthError::Directory(refusal) => match refusal {
+                DirectoryAuthError::TicketsOnly => Self::TicketsOnly,
+                DirectoryAuthError::Hours => Self::LogOnHours,
+                DirectoryAuthError::Computer => Self::LogOnComputer,
+                DirectoryAuthError::Right => Self::LogOnRight,
+                DirectoryAuthError::TooManyGroups => Self::TooManyGroups,
+                DirectoryAuthError::NoPassword => Self::NoPassword,
+                DirectoryAuthError::Gone => Self::Gone,
+                DirectoryAuthError::NameOfAnother => Self::NameOfAnother,
+                DirectoryAuthError::NotLookedAt(_) => Self::NotLookedAt,
             },
-            Reason::Kerberos(_) => Self::Other,
+            AuthError::Kerberos(_) => Self::Other,
         }
     }
 }

@@ -3,7 +3,7 @@
 use kerberos_asn1::{ApOptions, ApReq, Asn1Object, EncryptedData, PrincipalName, Ticket};
 
 use super::*;
-use crate::prove::kerberos::token::{TicketHead, Token};
+use crate::verify::kerberos::token::{GssToken, TicketHeader};
 
 /// Builds an AP-REQ for the given service principal, with dummy ciphertext.
 pub(crate) fn ap_req(principal: &str, kvno: u32, etype: i32) -> Vec<u8> {
@@ -17,96 +17,105 @@ pub(crate) fn ap_req(principal: &str, kvno: u32, etype: i32) -> Vec<u8> {
     ApReq { ap_options, ticket, authenticator: data(None), ..ApReq::default() }.build()
 }
 
-fn entry(principal: &str, kvno: u32, etype: u16) -> Entry {
+fn entry(principal: &str, kvno: u32, etype: u16) -> KeytabEntry {
     let (name, realm) = principal.rsplit_once('@').unwrap();
     let name = name.split('/').map(str::to_owned).collect();
-    Entry { name, realm: realm.to_owned(), kvno, etype }
+    KeytabEntry { name, realm: realm.to_owned(), kvno, etype }
 }
 
 #[test]
-fn a_ticket_that_has_no_key_is_explained_by_what_differs() {
+fn missing_key_is_explained_by_keytab_mismatch() {
     let keytab = [
         entry("imap/mail.example.test@R", 3, 18),
         entry("imap/mail.example.test@R", 4, 18),
         entry("imap/mail.example.test@R", 4, 17),
     ];
-    let scene = Scene { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
-    let no_key = Reason::NoKey("no key".into());
+    let service_ctx =
+        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
+    let no_key = AuthError::NoKey("no key".into());
     for (principal, kvno, etype, cause) in [
-        ("imap/mail.example.test@R", 2, 18, Cause::OldTicket),
-        ("imap/mail.example.test@R", 5, 18, Cause::OldKeytab),
-        ("imap/mail.example.test@R", 4, 20, Cause::EncryptionType),
-        ("imap/mail.example.test@R", 3, 17, Cause::EncryptionType),
-        ("imap/mail.example.test@R", 4, 23, Cause::WeakEncryption),
-        ("imap/mail.example.test@R", 4, 18, Cause::KeyDoesNotFit),
-        ("IMAP/MAIL.example.test@R", 2, 18, Cause::OldTicket),
-        ("imap/mail.example.test@OTHER", 4, 18, Cause::OtherRealm),
-        ("imap/mail.example.test@r", 4, 18, Cause::RealmLetters),
-        ("imap/mx.example.test@R", 4, 18, Cause::NameNotInKeytab),
+        ("imap/mail.example.test@R", 2, 18, FailureCause::OldTicket),
+        ("imap/mail.example.test@R", 5, 18, FailureCause::OldKeytab),
+        ("imap/mail.example.test@R", 4, 20, FailureCause::EncryptionType),
+        ("imap/mail.example.test@R", 3, 17, FailureCause::EncryptionType),
+        ("imap/mail.example.test@R", 4, 23, FailureCause::WeakEncryption),
+        ("imap/mail.example.test@R", 4, 18, FailureCause::KeyDoesNotFit),
+        ("IMAP/MAIL.example.test@R", 2, 18, FailureCause::OldTicket),
+        ("imap/mail.example.test@OTHER", 4, 18, FailureCause::OtherRealm),
+        ("imap/mail.example.test@r", 4, 18, FailureCause::RealmLetters),
+        ("imap/mx.example.test@R", 4, 18, FailureCause::NameNotInKeytab),
     ] {
-        let told = ticket(&no_key, Some(&ap_req(principal, kvno, etype)), &scene);
-        let (sentence, remedy) = cause.words();
-        assert_eq!(told.findings[0], sentence, "{principal} {kvno} {etype}");
-        assert_eq!(told.remedies, [remedy]);
-        assert!(told.findings[1].contains(&format!("{principal}, key version {kvno}, ")));
-        assert!(told.findings[3].contains("key version 4 aes128"), "{:?}", told.findings);
+        let explanation = ticket(&no_key, Some(&ap_req(principal, kvno, etype)), &service_ctx);
+        let (sentence, remedy) = cause.description_and_remedy();
+        assert_eq!(explanation.findings[0], sentence, "{principal} {kvno} {etype}");
+        assert_eq!(explanation.remedies, [remedy]);
+        assert!(explanation.findings[1].contains(&format!("{principal}, key version {kvno}, ")));
+        assert!(
+            explanation.findings[3].contains("key version 4 aes128"),
+            "{:?}",
+            explanation.findings
+        );
     }
 }
 
 #[test]
-fn a_ticket_for_somebody_else_is_told_apart_by_service_and_host() {
-    let scene = Scene { service: Service::Imap, host: "mail.example.test", keytab: &[] };
+fn wrong_service_and_wrong_host_are_distinguished() {
+    let service_ctx =
+        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &[] };
     for (principal, cause) in [
-        ("HTTP/mail.example.test@R", Cause::OtherService),
-        ("imap/mx.example.test@R", Cause::OtherHost),
+        ("HTTP/mail.example.test@R", FailureCause::OtherService),
+        ("imap/mx.example.test@R", FailureCause::OtherHost),
     ] {
-        let reason = Reason::WrongService(principal.into());
-        let told = ticket(&reason, Some(&ap_req(principal, 1, 18)), &scene);
-        assert_eq!(told.findings[0], cause.words().0);
-        assert!(told.findings[1].contains(principal));
-        assert!(told.findings[2].contains("imap/mail.example.test"));
+        let reason = AuthError::WrongService(principal.into());
+        let explanation = ticket(&reason, Some(&ap_req(principal, 1, 18)), &service_ctx);
+        assert_eq!(explanation.findings[0], cause.description_and_remedy().0);
+        assert!(explanation.findings[1].contains(principal));
+        assert!(explanation.findings[2].contains("imap/mail.example.test"));
     }
 }
 
 #[test]
-fn every_reason_has_a_sentence_and_a_remedy() {
+fn every_error_has_description_and_remedy() {
     let text = || "x".to_owned();
     for reason in [
-        Reason::WrongPassword,
-        Reason::UnknownUser,
-        Reason::NotMapped(text()),
-        Reason::SidMismatch(text(), text()),
-        Reason::NoPac(text()),
-        Reason::Disabled(text()),
-        Reason::Expired,
-        Reason::PasswordExpired,
-        Reason::LockedOut(text()),
-        Reason::NotAvailable(text()),
-        Reason::Malformed(text()),
-        Reason::ClockSkew(text()),
-        Reason::WrongService(text()),
-        Reason::NoKey(text()),
-        Reason::TicketTime(text()),
-        Reason::ChannelBinding,
-        Reason::Replay,
-        Reason::DirectoryDown(text()),
-        Reason::NotAuthorized(text()),
-        Reason::Cancelled,
-        Reason::Busy,
-        Reason::Kerberos(text()),
+        AuthError::WrongPassword,
+        AuthError::UnknownUser,
+        AuthError::NotMapped(text()),
+        AuthError::SidMismatch(text(), text()),
+        AuthError::NoPac(text()),
+        AuthError::Disabled(text()),
+        AuthError::Expired,
+        AuthError::PasswordExpired,
+        AuthError::LockedOut(text()),
+        AuthError::NotAvailable(text()),
+        AuthError::Malformed(text()),
+        AuthError::ClockSkew(text()),
+        AuthError::WrongService(text()),
+        AuthError::NoKey(text()),
+        AuthError::TicketTime(text()),
+        AuthError::ChannelBinding,
+        AuthError::Replay,
+        AuthError::DirectoryDown(text()),
+        AuthError::NotAuthorized(text()),
+        AuthError::Cancelled,
+        AuthError::Busy,
+        AuthError::Kerberos(text()),
     ] {
-        let told = super::reason(&reason);
-        assert!(told.findings[0].ends_with('.') && told.remedies[0].ends_with('.'), "{reason:?}");
+        let explanation = super::reason(&reason);
+        assert!(
+            explanation.findings[0].ends_with('.') && explanation.remedies[0].ends_with('.'),
+            "{reason:?}"
+        );
     }
 }
 
 #[test]
-fn both_readers_of_the_ticket_agree() {
+fn both_ticket_parsers_agree() {
     for (principal, kvno, etype) in
         [("imap/mail.example.test@R", 2, 18), ("ldap/a/b@EXAMPLE.TEST", 4_000_000_000, 23)]
     {
         let bytes = ap_req(principal, kvno, etype);
-        let (ours, theirs) = (TicketHead::parse(&bytes).unwrap(), ticket::parse(&bytes).unwrap());
+        let (ours, theirs) = (TicketHeader::parse(&bytes).unwrap(), ticket::parse(&bytes).unwrap());
         assert_eq!(ours.principal(), principal);
         assert_eq!((ours.realm, ours.service), (theirs.realm, theirs.service));
         assert_eq!((ours.etype, ours.kvno), (theirs.etype, theirs.kvno));
@@ -114,27 +123,28 @@ fn both_readers_of_the_ticket_agree() {
 }
 
 #[test]
-fn a_ticket_that_is_not_sound_to_its_end_is_kept_from_the_other_reader() {
+fn malformed_ticket_never_reaches_kerberos_asn1() {
     let mut bytes = ap_req("imap/mail.example.test@R", 2, 18);
-    assert_eq!(ticket::walked(&[bytes.as_slice(), b"\xff"].concat()), Some(bytes.as_slice()));
+    assert_eq!(ticket::prevalidate(&[bytes.as_slice(), b"\xff"].concat()), Some(bytes.as_slice()));
     // An unterminated tag number in the authenticator makes `kerberos_asn1` panic.
     let cipher = bytes.len() - 66;
     bytes[cipher..].fill(0xff);
-    assert!(TicketHead::parse(&bytes).is_some());
-    assert_eq!(ticket::walked(&bytes), None);
+    assert!(TicketHeader::parse(&bytes).is_some());
+    assert_eq!(ticket::prevalidate(&bytes), None);
     // So does a BIT STRING with more than seven unused bits.
     let mut bytes = ap_req("imap/mail.example.test@R", 2, 18);
     let flags = bytes.windows(3).position(|found| found == b"\x03\x05\0").unwrap();
     bytes[flags + 2] = 8;
-    assert_eq!(ticket::walked(&bytes), None);
+    assert_eq!(ticket::prevalidate(&bytes), None);
 }
 
 #[test]
-fn mutated_tickets_are_explained_or_not_but_never_break_anything() {
+fn mutated_tickets_never_panic() {
     use rand::{Rng, SeedableRng, rngs::StdRng};
     let mut random = StdRng::seed_from_u64(7);
     let good = ap_req("imap/mail.example.test@R", 2, 18);
-    let scene = Scene { service: Service::Imap, host: "mail.example.test", keytab: &[] };
+    let service_ctx =
+        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &[] };
     let mut explained = 0;
     for _ in 0..20_000 {
         let mut bytes = good.clone();
@@ -145,9 +155,9 @@ fn mutated_tickets_are_explained_or_not_but_never_break_anything() {
         if random.random_bool(0.25) {
             bytes.truncate(random.random_range(0..=bytes.len()));
         }
-        let told = ticket(&Reason::NoKey(String::new()), Some(&bytes), &scene);
-        explained += usize::from(told.findings.len() > 1);
-        let _ = Token::parse(&bytes);
+        let explanation = ticket(&AuthError::NoKey(String::new()), Some(&bytes), &service_ctx);
+        explained += usize::from(explanation.findings.len() > 1);
+        let _ = GssToken::parse(&bytes);
     }
     assert!(explained > 100, "{explained}");
 }
@@ -157,8 +167,8 @@ fn the_guide_lists_every_cause_by_its_code() {
     let table = causes_markdown();
     let guide = include_str!("../../../docs/guide/troubleshooting-sign-on.md");
     assert!(guide.contains(&table), "put this into the guide:\n{table}");
-    let mut codes: Vec<_> = Cause::ALL.iter().map(|cause| cause.code()).collect();
+    let mut codes: Vec<_> = FailureCause::ALL.iter().map(|cause| cause.code()).collect();
     codes.sort();
     codes.dedup();
-    assert_eq!(codes.len(), Cause::ALL.len());
+    assert_eq!(codes.len(), FailureCause::ALL.len());
 }

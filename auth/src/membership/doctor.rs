@@ -5,22 +5,22 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{SourceKind, SourceSpec, key};
 use posthouse_sources::{
     SourceOptions, Watermark,
-    join::{self, AES_ONLY, AccountState, Look, MAX_SKEW, Machine, Target},
+    join::{self, AES_ONLY, AccountState, DomainProbe, JoinTarget, MAX_SKEW, Machine},
 };
 use serde::Serialize;
 
-use super::{Member, Membership, services, trust};
-use crate::{Service, prove::keytab::Entry};
+use super::{MachineAccount, Membership, services, trust};
+use crate::{Service, verify::keytab::KeytabEntry};
 
 /// The clock skew above which a warning is reported, in seconds.
-const NOTABLE_SKEW: i64 = 60;
+const SKEW_WARNING_SECS: i64 = 60;
 /// The number of days by which a machine password may exceed its maximum age.
-const PASSWORD_GRACE: i64 = 7;
+const PASSWORD_GRACE_DAYS: i64 = 7;
 
 /// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum CheckStatus {
     /// The check passed.
     Ok,
     /// Logins work, but the configuration is wrong or will stop working.
@@ -31,14 +31,14 @@ pub enum Verdict {
 
 /// The finding of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct DoctorFinding {
     /// The name of the check: `controllers`, `clock`, `certificate`, `account`, `key version`,
     /// `names`, `encryption`, `password`, `sign-on`, `reading`, `keytab`, `keys` or `ntlm`.
     pub check: &'static str,
     /// The directory that was checked. It is empty for checks of the node itself.
     pub directory: String,
     /// The result of the check.
-    pub verdict: Verdict,
+    pub verdict: CheckStatus,
     /// A description of the finding.
     pub detail: String,
     /// The suggested remedy. It is empty if the check passed.
@@ -48,7 +48,7 @@ pub struct Finding {
 /// The findings for one directory.
 pub(super) struct Findings {
     directory: String,
-    pub(super) all: Vec<Finding>,
+    pub(super) all: Vec<DoctorFinding>,
 }
 
 impl Findings {
@@ -59,44 +59,46 @@ impl Findings {
     pub(super) fn add(
         &mut self,
         check: &'static str,
-        verdict: Verdict,
+        verdict: CheckStatus,
         detail: String,
         remedy: &str,
     ) {
         let (directory, remedy) = (self.directory.clone(), remedy.to_owned());
-        self.all.push(Finding { check, directory, verdict, detail, remedy });
+        self.all.push(DoctorFinding { check, directory, verdict, detail, remedy });
     }
 
     pub(super) fn ok(&mut self, check: &'static str, detail: String) {
-        self.add(check, Verdict::Ok, detail, "");
+        self.add(check, CheckStatus::Ok, detail, "");
     }
 }
 
 impl Membership {
     /// Checks everything that authentication depends on, and stores the problems for the admin
     /// console.
-    pub async fn doctor(&self) -> Vec<Finding> {
-        let findings = self.look_at_everything().await;
-        self.remember(&findings).await;
+    pub async fn doctor(&self) -> Vec<DoctorFinding> {
+        let findings = self.run_checks().await;
+        self.store_findings(&findings).await;
         findings
     }
 
-    async fn look_at_everything(&self) -> Vec<Finding> {
+    async fn run_checks(&self) -> Vec<DoctorFinding> {
         let mut all = vec![self.keytab_finding()];
         all.extend(self.ntlm_finding().await);
         let sources = self.directory.sources();
         for spec in sources.iter().filter(|spec| spec.enabled) {
             let mut findings = Findings::new(&spec.directory_domain);
-            self.reading(spec, &mut findings);
-            if self.member(spec.id).is_none() {
-                self.keys(spec, &mut findings).await;
+            self.check_sync(spec, &mut findings);
+            if self.machine_account(spec.id).is_none() {
+                self.check_keys(spec, &mut findings).await;
             }
-            if spec.kind == SourceKind::ActiveDirectory && self.reach(spec, &mut findings).await {
-                match self.member(spec.id) {
-                    Some(member) => self.account(spec, member, &mut findings).await,
+            if spec.kind == SourceKind::ActiveDirectory
+                && self.check_controllers(spec, &mut findings).await
+            {
+                match self.machine_account(spec.id) {
+                    Some(member) => self.check_account(spec, member, &mut findings).await,
                     None => findings.add(
                         "account",
-                        Verdict::Warning,
+                        CheckStatus::Warning,
                         "this cluster has no machine account there; keys are not changed by themselves".to_owned(),
                         "Join the directory: posthouse directory join.",
                     ),
@@ -109,7 +111,7 @@ impl Membership {
 
     /// Checks the Netlogon secure channel, which NTLM needs for mapped users. Returns `None` if
     /// NTLM is disabled.
-    async fn ntlm_finding(&self) -> Option<Finding> {
+    async fn ntlm_finding(&self) -> Option<DoctorFinding> {
         if self.directory.text(key::NTLM_NETWORKS).trim().is_empty() {
             return None;
         }
@@ -117,36 +119,38 @@ impl Membership {
         let (verdict, detail, remedy) = if inner.domain.names().is_none() {
             let detail = "NTLM is on, but this cluster is no member of a domain: only local users can sign on by it";
             let remedy = "Join the directory (posthouse directory join), or turn NTLM off (auth.ntlm.networks).";
-            (Verdict::Warning, detail.to_owned(), remedy)
+            (CheckStatus::Warning, detail.to_owned(), remedy)
         } else {
             match inner.domain.check(inner).await {
-                Ok(controller) => (Verdict::Ok, format!("{controller} checks NTLM sign-ons"), ""),
+                Ok(controller) => {
+                    (CheckStatus::Ok, format!("{controller} checks NTLM sign-ons"), "")
+                }
                 Err(failure) => {
                     let detail = format!("no domain controller checks NTLM sign-ons: {failure}");
                     let remedy = "Let the nodes reach the controllers' TCP ports 135 and 49152 to 65535 (RPC), or turn NTLM off (auth.ntlm.networks).";
-                    (Verdict::Failed, detail, remedy)
+                    (CheckStatus::Failed, detail, remedy)
                 }
             }
         };
         let remedy = remedy.to_owned();
-        Some(Finding { check: "ntlm", directory: String::new(), verdict, detail, remedy })
+        Some(DoctorFinding { check: "ntlm", directory: String::new(), verdict, detail, remedy })
     }
 
-    fn keytab_finding(&self) -> Finding {
+    fn keytab_finding(&self) -> DoctorFinding {
         let entries = self.auth.keytab().len();
         let (verdict, detail, remedy) = if entries > 0 {
-            (Verdict::Ok, format!("{entries} keys are in use on this node"), "")
+            (CheckStatus::Ok, format!("{entries} keys are in use on this node"), "")
         } else if self.directory.sources().is_empty() {
-            (Verdict::Ok, "no directory is mapped, so no tickets are taken".to_owned(), "")
+            (CheckStatus::Ok, "no directory is mapped, so no tickets are taken".to_owned(), "")
         } else {
             let remedy = "Join the directory, or upload a keytab: posthouse auth put-keytab.";
             (
-                Verdict::Warning,
+                CheckStatus::Warning,
                 "there is no keytab: nobody can sign on with a ticket".to_owned(),
                 remedy,
             )
         };
-        Finding {
+        DoctorFinding {
             check: "keytab",
             directory: String::new(),
             verdict,
@@ -157,21 +161,21 @@ impl Membership {
 
     /// Checks that an externally created keytab has keys for every service for which clients
     /// request tickets.
-    async fn keys(&self, spec: &SourceSpec, findings: &mut Findings) {
+    async fn check_keys(&self, spec: &SourceSpec, findings: &mut Findings) {
         let Some(acceptor) = self.auth.inner.keytabs.acceptor() else { return };
-        let options = SourceOptions::of(&self.directory, spec.id).unwrap_or_default();
-        let realm = options.realm_of(&spec.directory_domain);
-        let here: Vec<&Entry> =
+        let options = SourceOptions::load(&self.directory, spec.id).unwrap_or_default();
+        let realm = options.realm_for(&spec.directory_domain);
+        let local: Vec<&KeytabEntry> =
             acceptor.keytab.entries.iter().filter(|entry| entry.realm == realm).collect();
-        if here.is_empty() && spec.kind == SourceKind::Ldap {
+        if local.is_empty() && spec.kind == SourceKind::Ldap {
             // A generic LDAP directory need not have a Kerberos realm.
             return;
         }
-        let missing = without_keys(&self.hosts(&[]), &here);
+        let missing = missing_principals(&self.hosts(&[]), &local);
         if missing.is_empty() {
             let good = format!("the keytab has keys of {realm} for all services");
             match spec.kind {
-                SourceKind::ActiveDirectory => self.try_keys(spec, good, findings).await,
+                SourceKind::ActiveDirectory => self.test_keytab(spec, good, findings).await,
                 _ => findings.ok("keys", good),
             }
             return;
@@ -186,18 +190,18 @@ impl Membership {
             }
             _ => "Have them made: posthouse directory keys; or see posthouse directory commands.",
         };
-        findings.add("keys", Verdict::Warning, detail, remedy);
+        findings.add("keys", CheckStatus::Warning, detail, remedy);
     }
 
-    fn reading(&self, spec: &SourceSpec, findings: &mut Findings) {
+    fn check_sync(&self, spec: &SourceSpec, findings: &mut Findings) {
         if !spec.problem.is_empty() {
             let remedy =
                 "Mend what it says; until then changes in the directory do not arrive here.";
-            findings.add("reading", Verdict::Failed, spec.problem.clone(), remedy);
+            findings.add("reading", CheckStatus::Failed, spec.problem.clone(), remedy);
         } else if spec.watermark.as_deref().is_none_or(|mark| Watermark::decode(mark).is_none()) {
             let remedy = "Wait for it, or start it: posthouse source sync.";
             let detail = "it has not been read completely yet".to_owned();
-            findings.add("reading", Verdict::Warning, detail, remedy);
+            findings.add("reading", CheckStatus::Warning, detail, remedy);
         } else {
             let count = self.directory.accounts_of(spec.id).len();
             findings.ok("reading", format!("{count} accounts are mapped"));
@@ -206,56 +210,63 @@ impl Membership {
 
     /// Checks the domain controllers, the clock and the certificate. Returns `false` if no
     /// controller is usable for further checks.
-    async fn reach(&self, spec: &SourceSpec, findings: &mut Findings) -> bool {
-        let only = self.widen_trust(spec).await;
+    async fn check_controllers(&self, spec: &SourceSpec, findings: &mut Findings) -> bool {
+        let pinned = self.replace_pin_with_cas(spec).await;
         let changed = self.source(spec.id);
         let spec = changed.as_deref().unwrap_or(spec);
-        match join::look(&Target::of(spec), self.now()).await {
+        match join::probe_domain(&JoinTarget::from_source(spec), self.now()).await {
             Err(error) => {
                 let (detail, remedy) = (error.to_string(), error.remedy());
-                findings.add("controllers", Verdict::Failed, detail, &remedy);
+                findings.add("controllers", CheckStatus::Failed, detail, &remedy);
                 false
             }
-            Ok(look) => {
-                let count = look.controllers.len();
-                findings.ok("controllers", format!("{count} known, {} answers", look.controller));
-                let only = only.as_ref().map(|(cause, remedy)| (cause.as_str(), *remedy));
-                trust::certificate(&look, &spec.ca, only, self.now(), findings);
-                clock(&look, findings);
-                look.trusted
+            Ok(probe) => {
+                let count = probe.controllers.len();
+                findings.ok("controllers", format!("{count} known, {} answers", probe.controller));
+                let pinned = pinned.as_ref().map(|(cause, remedy)| (cause.as_str(), *remedy));
+                trust::check_certificate(&probe, &spec.ca, pinned, self.now(), findings);
+                check_clock(&probe, findings);
+                probe.trusted
             }
         }
     }
 
-    async fn account(&self, spec: &SourceSpec, member: Member, findings: &mut Findings) {
+    async fn check_account(
+        &self,
+        spec: &SourceSpec,
+        member: MachineAccount,
+        findings: &mut Findings,
+    ) {
         let machine = member.machine;
-        let Some(password) = self.open(&machine.current) else {
+        let Some(password) = self.decrypt_password(&machine.current) else {
             let detail =
                 "the stored password of the machine account cannot be decrypted on this node";
             let remedy = "Join again with --replace.";
-            findings.add("account", Verdict::Failed, detail.to_owned(), remedy);
+            findings.add("account", CheckStatus::Failed, detail.to_owned(), remedy);
             return;
         };
-        let wanted = join::principals(&machine.hosts, &services());
-        let target = Target::of(spec);
-        let asked = join::state(&target, &machine.account, &password, &wanted, self.now()).await;
-        let state = match asked {
+        let wanted = join::service_principals(&machine.hosts, &services());
+        let target = JoinTarget::from_source(spec);
+        let queried =
+            join::read_account_state(&target, &machine.account, &password, &wanted, self.now())
+                .await;
+        let state = match queried {
             Ok(state) => state,
             Err(error) => {
                 let remedy =
                     "If somebody has reset or removed the account, join again with --replace.";
-                findings.add("account", Verdict::Failed, error.to_string(), remedy);
+                findings.add("account", CheckStatus::Failed, error.to_string(), remedy);
                 return;
             }
         };
         findings.ok("account", format!("{} can sign on ({})", machine.account, state.dn));
-        version(&machine, &state, findings);
-        names(&machine, &state, &wanted, findings);
-        encryption(&state, findings);
+        check_key_version(&machine, &state, findings);
+        check_spns(&machine, &state, &wanted, findings);
+        check_encryption_types(&state, findings);
         let days = self.directory.integer(key::MACHINE_PASSWORD_DAYS);
-        age(&state, days, self.now(), findings);
+        check_password_age(&state, days, self.now(), findings);
         let keytab = self.auth.secret(super::KEYTAB).unwrap_or_default();
-        match self.prove_once(&machine, &password, &keytab).await {
+        match self.test_login_once(&machine, &password, &keytab).await {
             Ok(principal) => {
                 findings.ok("sign-on", format!("a ticket of {principal} was accepted"))
             }
@@ -264,7 +275,7 @@ impl Membership {
                     "Check port 88 of the controllers, the clocks, and the findings above.";
                 findings.add(
                     "sign-on",
-                    Verdict::Failed,
+                    CheckStatus::Failed,
                     format!("the test sign-on failed: {error}"),
                     remedy,
                 );
@@ -275,10 +286,10 @@ impl Membership {
 
 /// Returns the service principals that clients request and that are missing from `entries`. If the
 /// keytab has a host name other than those of the nodes, clients are assumed to use that name.
-fn without_keys(nodes: &[String], entries: &[&Entry]) -> Vec<String> {
+fn missing_principals(nodes: &[String], entries: &[&KeytabEntry]) -> Vec<String> {
     let services =
         [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
-    let host_of = |entry: &&Entry| match entry.name.as_slice() {
+    let host_of = |entry: &&KeytabEntry| match entry.name.as_slice() {
         [service, host] => services
             .iter()
             .any(|one| one.accepted_names().iter().any(|name| name.eq_ignore_ascii_case(service)))
@@ -306,30 +317,32 @@ fn without_keys(nodes: &[String], entries: &[&Entry]) -> Vec<String> {
     missing
 }
 
-fn clock(look: &Look, findings: &mut Findings) {
+fn check_clock(probe: &DomainProbe, findings: &mut Findings) {
     let remedy = "Let the node and the controllers be set by the same time servers (NTP).";
-    let Some(skew) = look.skew else { return };
+    let Some(skew) = probe.skew else { return };
     let detail =
         format!("this node's clock differs from the controller's by {} seconds", skew.abs());
     match skew.abs() {
-        more if more > MAX_SKEW => findings.add("clock", Verdict::Failed, detail, remedy),
-        more if more > NOTABLE_SKEW => findings.add("clock", Verdict::Warning, detail, remedy),
+        more if more > MAX_SKEW => findings.add("clock", CheckStatus::Failed, detail, remedy),
+        more if more > SKEW_WARNING_SECS => {
+            findings.add("clock", CheckStatus::Warning, detail, remedy)
+        }
         _ => findings.ok("clock", detail),
     }
 }
 
-fn version(machine: &Machine, state: &AccountState, findings: &mut Findings) {
-    let (here, there) = (machine.current.kvno, state.kvno);
-    if there == 0 || here == there {
-        findings.ok("key version", format!("the keytab has version {here}, as the directory"));
+fn check_key_version(machine: &Machine, state: &AccountState, findings: &mut Findings) {
+    let (local, remote) = (machine.current.kvno, state.kvno);
+    if remote == 0 || local == remote {
+        findings.ok("key version", format!("the keytab has version {local}, as the directory"));
     } else {
-        let detail = format!("the directory has key version {there}, the keytab {here}");
+        let detail = format!("the directory has key version {remote}, the keytab {local}");
         let remedy = "Change the password here: posthouse directory rotate-key.";
-        findings.add("key version", Verdict::Failed, detail, remedy);
+        findings.add("key version", CheckStatus::Failed, detail, remedy);
     }
 }
 
-fn names(machine: &Machine, state: &AccountState, wanted: &[String], findings: &mut Findings) {
+fn check_spns(machine: &Machine, state: &AccountState, wanted: &[String], findings: &mut Findings) {
     let has = |name: &&String| state.principals.iter().any(|p| p.eq_ignore_ascii_case(name));
     let missing: Vec<&str> = wanted.iter().filter(|name| !has(name)).map(String::as_str).collect();
     if !missing.is_empty() {
@@ -340,13 +353,13 @@ fn names(machine: &Machine, state: &AccountState, wanted: &[String], findings: &
             "posthouse directory set-names --user Administrator, or on a controller: {}",
             commands.join("; ")
         );
-        findings.add("names", Verdict::Failed, detail, &remedy);
+        findings.add("names", CheckStatus::Failed, detail, &remedy);
     }
     for conflict in &state.conflicts {
         let detail =
             format!("{} belongs to {} ({})", conflict.principal, conflict.account, conflict.dn);
         let remedy = format!("setspn -D {} {}", conflict.principal, conflict.account);
-        findings.add("names", Verdict::Failed, detail, &remedy);
+        findings.add("names", CheckStatus::Failed, detail, &remedy);
     }
     if missing.is_empty() && state.conflicts.is_empty() {
         findings
@@ -354,7 +367,7 @@ fn names(machine: &Machine, state: &AccountState, wanted: &[String], findings: &
     }
 }
 
-fn encryption(state: &AccountState, findings: &mut Findings) {
+fn check_encryption_types(state: &AccountState, findings: &mut Findings) {
     match state.etypes {
         Some(etypes) if etypes & AES_ONLY == AES_ONLY && etypes & !AES_ONLY & 0x7 == 0 => {
             findings.ok("encryption", "AES only".to_owned());
@@ -365,19 +378,19 @@ fn encryption(state: &AccountState, findings: &mut Findings) {
                 other.map_or_else(|| "not set".to_owned(), |value| value.to_string())
             );
             let remedy = "Set it to 24 (AES-128 and AES-256) on the machine account.";
-            findings.add("encryption", Verdict::Warning, detail, remedy);
+            findings.add("encryption", CheckStatus::Warning, detail, remedy);
         }
     }
 }
 
-fn age(state: &AccountState, days: u64, now: Timestamp, findings: &mut Findings) {
+fn check_password_age(state: &AccountState, days: u64, now: Timestamp, findings: &mut Findings) {
     let Some(set) = state.password_set else { return };
     let old = ((now.0 / 1_000) as i64 - set).max(0) / 86_400;
     let detail = format!("the machine's password is {old} days old");
-    if days > 0 && old > days as i64 + PASSWORD_GRACE {
+    if days > 0 && old > days as i64 + PASSWORD_GRACE_DAYS {
         let remedy =
             "See the log for why it was not changed; posthouse directory rotate-key tries again.";
-        findings.add("password", Verdict::Warning, detail, remedy);
+        findings.add("password", CheckStatus::Warning, detail, remedy);
     } else {
         findings.ok("password", detail);
     }
@@ -385,16 +398,16 @@ fn age(state: &AccountState, days: u64, now: Timestamp, findings: &mut Findings)
 
 #[cfg(test)]
 mod tests {
-    use posthouse_sources::join::{Conflict, MachineKey};
+    use posthouse_sources::join::{MachineKey, SpnConflict};
 
     use super::*;
 
     #[test]
-    fn a_keytab_is_compared_with_what_clients_ask_for() {
+    fn keytab_is_checked_for_missing_principals() {
         let all = ["imap", "smtp", "pop", "ldap", "HTTP"];
         let some = ["imap", "SMTPSVC", "ldap", "http"];
-        let of = |host: &str, names: &[&str]| -> Vec<Entry> {
-            let entry = |name: &&str| Entry {
+        let of = |host: &str, names: &[&str]| -> Vec<KeytabEntry> {
+            let entry = |name: &&str| KeytabEntry {
                 name: vec![(*name).to_owned(), host.to_owned()],
                 realm: "OD.TEST".into(),
                 kvno: 1,
@@ -414,14 +427,14 @@ mod tests {
             (of("mail.test", &all), &[]),
             (of("mail.test", &some), &["pop/mail.test"]),
         ] {
-            let entries: Vec<&Entry> = entries.iter().collect();
-            assert_eq!(without_keys(&nodes, &entries), missing);
+            let entries: Vec<&KeytabEntry> = entries.iter().collect();
+            assert_eq!(missing_principals(&nodes, &entries), missing);
         }
-        assert_eq!(without_keys(&nodes, &[]).len(), 10);
+        assert_eq!(missing_principals(&nodes, &[]).len(), 10);
     }
 
     #[test]
-    fn what_is_wrong_with_an_account_is_told_with_its_remedy() {
+    fn account_problems_are_reported_with_remedy() {
         let machine = Machine {
             account: "POSTHOUSE$".into(),
             current: MachineKey { kvno: 2, ..MachineKey::default() },
@@ -435,7 +448,7 @@ mod tests {
             password_set: Some(1_000_000),
             ..AccountState::default()
         };
-        let conflict = Conflict {
+        let conflict = SpnConflict {
             principal: "imap/m.test".into(),
             account: "old".into(),
             dn: "CN=old".into(),
@@ -465,12 +478,13 @@ mod tests {
             ),
         ] {
             let mut findings = Findings::new("");
-            version(&machine, &state, &mut findings);
-            names(&machine, &state, &wanted, &mut findings);
-            encryption(&state, &mut findings);
+            check_key_version(&machine, &state, &mut findings);
+            check_spns(&machine, &state, &wanted, &mut findings);
+            check_encryption_types(&state, &mut findings);
             let now = Timestamp(if check == "password" { 50 } else { 20 } * 86_400_000);
-            age(&state, 30, now, &mut findings);
-            let bad: Vec<_> = findings.all.iter().filter(|f| f.verdict != Verdict::Ok).collect();
+            check_password_age(&state, 30, now, &mut findings);
+            let bad: Vec<_> =
+                findings.all.iter().filter(|f| f.verdict != CheckStatus::Ok).collect();
             if check.is_empty() {
                 assert!(bad.is_empty(), "{bad:?}");
                 continue;

@@ -12,10 +12,10 @@ pub enum MembershipError {
     /// The account was set up, but a ticket for it could not be obtained or was rejected. A newly
     /// created account has been deleted again.
     #[error("the test sign-on failed: {0}")]
-    NotProven(String),
+    TestLoginFailed(String),
     /// The replicated directory rejected the write or has no quorum.
     #[error("it could not be written here: {0}")]
-    NotWritten(String),
+    WriteFailed(String),
     /// There is no such machine account.
     #[error("this cluster has no machine account in {0}")]
     NotJoined(String),
@@ -30,7 +30,7 @@ pub enum MembershipError {
     Busy,
     /// The takeover of an existing account did not complete.
     #[error("{error}; the account {account} was there before, and may have a new password now")]
-    HalfTaken {
+    TakeoverIncomplete {
         /// The account's `sAMAccountName`.
         account: String,
         /// The underlying error.
@@ -49,15 +49,15 @@ impl MembershipError {
     pub fn remedy(&self) -> String {
         match self {
             Self::Directory(error) => error.remedy(),
-            Self::NotProven(_) => {
+            Self::TestLoginFailed(_) => {
                 "Check that this node reaches the controllers' port 88 (Kerberos) and that DNS has _kerberos._tcp records; with several controllers wait until they have replicated and try again.".to_owned()
             }
-            Self::NotWritten(_) => "See the state of the cluster and of the disk.".to_owned(),
+            Self::WriteFailed(_) => "See the state of the cluster and of the disk.".to_owned(),
             Self::NotJoined(_) => "Join it first: posthouse directory join.".to_owned(),
             Self::NoPassword => "Join again with --replace: the account gets a new password.".to_owned(),
             Self::NoDomain => "Name one of the domains of this cluster.".to_owned(),
             Self::Busy => "Wait a moment and try again.".to_owned(),
-            Self::HalfTaken { error, .. } => {
+            Self::TakeoverIncomplete { error, .. } => {
                 format!("{} Then join again with --replace.", error.remedy())
             }
             Self::BadKeytab(_) => {

@@ -3,7 +3,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusal, Directory};
+use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusedError, Directory};
 
 use super::{Membership, MembershipError};
 
@@ -11,15 +11,16 @@ use super::{Membership, MembershipError};
 const SPACE: &str = "machine";
 const KEY: &[u8] = b"lease";
 /// The time after which the lease expires. It exceeds the duration of a join with all its retries.
-const LIFETIME: Duration = Duration::from_secs(300);
+const LEASE_TTL: Duration = Duration::from_secs(300);
 /// How long a caller waits for the lease.
-const PATIENCE: Duration = Duration::from_secs(30);
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay between attempts to acquire the lease.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A random id of this process. A lease held by an earlier process on the same host can be taken
 /// over immediately.
-static PROCESS: LazyLock<String> = LazyLock::new(|| format!("{:032x}", rand::random::<u128>()));
+static PROCESS_TOKEN: LazyLock<String> =
+    LazyLock::new(|| format!("{:032x}", rand::random::<u128>()));
 
 /// The machine account lease, which is released on drop.
 #[must_use]
@@ -33,12 +34,12 @@ impl Membership {
     /// earlier must be read again.
     pub(super) async fn lease(&self) -> Result<Lease, MembershipError> {
         let host = &self.auth.inner.options.host;
-        let holder = format!("{host} {} ", *PROCESS);
+        let holder = format!("{host} {} ", *PROCESS_TOKEN);
         let value = format!("{holder}{:016x}", rand::random::<u64>()).into_bytes();
-        let end = tokio::time::Instant::now() + PATIENCE;
+        let end = tokio::time::Instant::now() + ACQUIRE_TIMEOUT;
         loop {
-            let present = self.directory.ephemeral(SPACE, KEY);
-            let stale = present.as_ref().is_some_and(|held| {
+            let current = self.directory.ephemeral(SPACE, KEY);
+            let stale = current.as_ref().is_some_and(|held| {
                 held.starts_with(format!("{host} ").as_bytes())
                     && !held.starts_with(holder.as_bytes())
             });
@@ -46,18 +47,18 @@ impl Membership {
                 space: SPACE.to_owned(),
                 key: KEY.to_vec(),
                 value: Some(value.clone()),
-                expires: self.now().after(LIFETIME),
+                expires: self.now().after(LEASE_TTL),
                 only_new: !stale,
             };
             match self.directory.change(actor(), change).await {
                 Ok(()) => return Ok(Lease { directory: self.directory.clone(), value }),
-                Err(ChangeError::Refused(ChangeRefusal::Exists)) => {}
-                Err(error) => return Err(MembershipError::NotWritten(error.to_string())),
+                Err(ChangeError::Refused(ChangeRefusedError::Exists)) => {}
+                Err(error) => return Err(MembershipError::WriteFailed(error.to_string())),
             }
             if tokio::time::Instant::now() >= end {
                 return Err(MembershipError::Busy);
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 }

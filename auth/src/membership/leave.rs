@@ -1,9 +1,9 @@
 //! Leaving a directory.
 
-use posthouse_directory::{Actor, Change, SourceId, SourceSpec, Space};
-use posthouse_sources::join::{self, Administrator, KeytabWriter, Target};
+use posthouse_directory::{Actor, Change, DocumentSpace, SourceId, SourceSpec};
+use posthouse_sources::join::{self, DirectoryCredentials, JoinTarget, KeytabWriter};
 
-use super::{KEYTAB, Membership, MembershipError, whole};
+use super::{KEYTAB, Membership, MembershipError, run_to_completion};
 
 impl Membership {
     /// Removes the machine account, its keys and the source, and returns notes for the
@@ -19,35 +19,35 @@ impl Membership {
         &self,
         actor: Actor,
         source: SourceId,
-        administrator: Option<Administrator>,
+        administrator: Option<DirectoryCredentials>,
         keep_source: bool,
     ) -> Result<Vec<String>, MembershipError> {
         let this = self.clone();
-        whole(async move {
+        run_to_completion(async move {
             let lease = this.lease().await?;
-            let left = this.leave_alone(actor, source, administrator, keep_source).await;
+            let left = this.leave_locked(actor, source, administrator, keep_source).await;
             drop(lease);
             left
         })
         .await
     }
 
-    async fn leave_alone(
+    async fn leave_locked(
         &self,
         actor: Actor,
         source: SourceId,
-        administrator: Option<Administrator>,
+        administrator: Option<DirectoryCredentials>,
         keep_source: bool,
     ) -> Result<Vec<String>, MembershipError> {
-        let member = self.member(source);
+        let member = self.machine_account(source);
         let member = member.ok_or_else(|| MembershipError::NotJoined("this source".to_owned()))?;
         let machine = member.machine;
         let spec = self.source(source);
         let mut notes = Vec::new();
         match (&spec, administrator) {
             (Some(spec), Some(administrator)) => {
-                let target = Target::of(spec);
-                if !join::remove(&target, &administrator, &machine.account).await? {
+                let target = JoinTarget::from_source(spec);
+                if !join::remove_account(&target, &administrator, &machine.account).await? {
                     notes.push(format!(
                         "the machine account {} could only be disabled",
                         machine.account
@@ -60,10 +60,10 @@ impl Membership {
             )),
         }
         let mut writer = KeytabWriter::new(&machine.realm());
-        writer.keep_other_realms(&self.auth.secret(KEYTAB).unwrap_or_default());
+        writer.copy_other_realms(&self.auth.secret(KEYTAB).unwrap_or_default());
         let mut changes = vec![
             Change::PutDocument {
-                space: Space::Machine,
+                space: DocumentSpace::MachineAccount,
                 key: source.0.as_bytes().to_vec(),
                 value: None,
             },

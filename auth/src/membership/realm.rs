@@ -4,11 +4,11 @@
 use posthouse_directory::{Actor, SourceId, SourceKind};
 use posthouse_sources::{
     SourceOptions,
-    join::{self, Administrator, JoinError, KeytabWriter, MAX_HOSTS, Target},
+    join::{self, DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, MAX_HOSTS},
 };
 
-use super::{KEYTAB, Membership, MembershipError, services, whole};
-use crate::prove::keytab::{Entry, Keytab};
+use super::{KEYTAB, Membership, MembershipError, run_to_completion, services};
+use crate::verify::keytab::{Keytab, KeytabEntry};
 
 impl Membership {
     /// Creates and activates the missing service keys for all hosts, using a realm administrator's
@@ -21,68 +21,71 @@ impl Membership {
     ///
     /// # Errors
     /// See [`MembershipError`]. Keys that were created before the error are in use.
-    pub async fn make_keys(
+    pub async fn create_service_keys(
         &self,
         actor: Actor,
         source: SourceId,
-        by: Administrator,
+        administrator: DirectoryCredentials,
         names: Vec<String>,
         replace: bool,
     ) -> Result<Vec<String>, MembershipError> {
         let this = self.clone();
-        whole(async move {
+        run_to_completion(async move {
             let lease = this.lease().await?;
-            let made = this.make_keys_alone(actor, source, &by, &names, replace).await;
+            let made = this
+                .create_service_keys_locked(actor, source, &administrator, &names, replace)
+                .await;
             drop(lease);
             made
         })
         .await
     }
 
-    async fn make_keys_alone(
+    async fn create_service_keys_locked(
         &self,
         actor: Actor,
         source: SourceId,
-        by: &Administrator,
+        administrator: &DirectoryCredentials,
         names: &[String],
         replace: bool,
     ) -> Result<Vec<String>, MembershipError> {
         let no_keys = |text: &str| JoinError::NoKeys(text.to_owned());
         let spec = self.source(source).ok_or_else(|| no_keys("there is no such source"))?;
         if spec.kind == SourceKind::ActiveDirectory {
-            return self.keys_of_user(actor, &spec, by).await;
+            return self.derive_service_account_keys(actor, &spec, administrator).await;
         }
-        let options = SourceOptions::of(&self.directory, source).unwrap_or_default();
-        let realm = options.realm_of(&spec.directory_domain);
-        let is_for = |entry: &Entry, name: &str| {
+        let options = SourceOptions::load(&self.directory, source).unwrap_or_default();
+        let realm = options.realm_for(&spec.directory_domain);
+        let is_for = |entry: &KeytabEntry, name: &str| {
             entry.realm == realm && entry.name.join("/").eq_ignore_ascii_case(name)
         };
-        let present = self.auth.secret(KEYTAB).unwrap_or_default();
-        let have = Keytab::parse_with(&present, true).map(|keytab| keytab.entries);
-        let have = have.unwrap_or_default();
+        let current = self.auth.secret(KEYTAB).unwrap_or_default();
+        let existing = Keytab::parse_with(&current, true).map(|keytab| keytab.entries);
+        let existing = existing.unwrap_or_default();
         let hosts = self.hosts(names);
         if hosts.len() > MAX_HOSTS {
             return Err(MembershipError::TooManyHosts(MAX_HOSTS));
         }
-        let mut wanted = join::principals(&hosts, &services());
-        wanted.retain(|name| replace || !have.iter().any(|entry| is_for(entry, name)));
+        let mut wanted = join::service_principals(&hosts, &services());
+        wanted.retain(|name| replace || !existing.iter().any(|entry| is_for(entry, name)));
         if wanted.is_empty() {
             return Ok(self.auth.keytab());
         }
         let folder = &self.auth.inner.options.folder;
-        let target = Target::of(&spec);
-        let made = join::make_keys(&target, &realm, by, &wanted, replace, folder).await?;
+        let target = JoinTarget::from_source(&spec);
+        let made =
+            join::create_keys(&target, &realm, administrator, &wanted, replace, folder).await?;
         let entries = Keytab::parse(&made.keytab).map_err(MembershipError::BadKeytab)?.entries;
-        let is_made = |name: &String| entries.iter().any(|entry| is_for(entry, name));
-        let missing = wanted.iter().find(|name| !is_made(name));
+        let is_created = |name: &String| entries.iter().any(|entry| is_for(entry, name));
+        let missing = wanted.iter().find(|name| !is_created(name));
         let mut writer = KeytabWriter::new(&realm);
-        writer.keep_others(&present, |name| entries.iter().any(|entry| is_for(entry, name)));
+        writer.copy_except(&current, |name| entries.iter().any(|entry| is_for(entry, name)));
         let mut merged = writer.finish();
-        merged.extend_from_slice(made.keytab.get(KeytabWriter::HEAD..).unwrap_or_default());
-        tracing::info!(target: "security", realm, by = ?by.user, keys = entries.len(), "an administrator of the realm made keys for this cluster");
+        merged.extend_from_slice(made.keytab.get(KeytabWriter::HEADER_LEN..).unwrap_or_default());
+        tracing::info!(target: "security", realm, by = ?administrator.user, keys = entries.len(), "an administrator of the realm made keys for this cluster");
         let used =
             self.auth.put_keytab(actor, &merged).await.map_err(MembershipError::BadKeytab)?;
-        match (made.broken_off, missing) {
+        match (made.partial_error, missing) {
             (Some(error), _) => Err(error.into()),
             (None, Some(name)) => Err(no_keys(&format!("there is none for {name}")).into()),
             (None, None) => Ok(used),

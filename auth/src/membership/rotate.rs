@@ -13,13 +13,13 @@ use std::time::Duration;
 
 use posthouse_directory::{Actor, Change, SourceId, key};
 use posthouse_sources::join::{
-    self, AccountState, JoinError, Machine, MachineKey, Target, machine_password,
+    self, AccountState, JoinError, JoinTarget, Machine, MachineKey, generate_machine_password,
 };
 
-use super::{Member, Membership, MembershipError, whole};
+use super::{MachineAccount, Membership, MembershipError, run_to_completion};
 
 /// The time allowed for the other nodes to load the new keytab.
-const SPREAD: Duration = Duration::from_secs(1);
+const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
 /// The result of a password rotation.
 #[derive(Clone, Debug)]
@@ -47,9 +47,9 @@ impl Membership {
         forget: bool,
     ) -> Result<RotateReport, MembershipError> {
         let this = self.clone();
-        whole(async move {
+        run_to_completion(async move {
             let lease = this.lease().await?;
-            let rotated = this.rotate_alone(actor, source, forget).await;
+            let rotated = this.rotate_locked(actor, source, forget).await;
             drop(lease);
             rotated
         })
@@ -57,81 +57,83 @@ impl Membership {
     }
 
     /// Implements [`Membership::rotate`]. The caller must hold the lease.
-    pub(super) async fn rotate_alone(
+    pub(super) async fn rotate_locked(
         &self,
         actor: Actor,
         source: SourceId,
         forget: bool,
     ) -> Result<RotateReport, MembershipError> {
-        let member = self.joined(source)?;
+        let member = self.require_machine_account(source)?;
         if member.machine.pending.is_some() {
-            let finished = self.resume(actor.clone(), member).await?;
+            let finished = self.finish_rotation(actor.clone(), member).await?;
             if !forget {
                 return Ok(finished);
             }
         }
-        let mut machine = self.joined(source)?.machine;
-        let next = self.key(machine.current.kvno.saturating_add(1), &machine_password());
+        let mut machine = self.require_machine_account(source)?.machine;
+        let next =
+            self.new_key(machine.current.kvno.saturating_add(1), &generate_machine_password());
         machine.pending = Some(MachineKey { forgets: forget, ..next });
-        self.keep(actor.clone(), source, &machine, Vec::new()).await?;
-        tokio::time::sleep(SPREAD).await;
-        self.resume(actor, Member { source, machine }).await
+        self.store_machine(actor.clone(), source, &machine, Vec::new()).await?;
+        tokio::time::sleep(PROPAGATION_DELAY).await;
+        self.finish_rotation(actor, MachineAccount { source, machine }).await
     }
 
     /// Completes a pending rotation, changing the password in the directory if that has not
     /// happened yet.
-    pub(super) async fn resume(
+    pub(super) async fn finish_rotation(
         &self,
         actor: Actor,
-        member: Member,
+        member: MachineAccount,
     ) -> Result<RotateReport, MembershipError> {
-        let Member { source, mut machine } = member;
+        let MachineAccount { source, mut machine } = member;
         let spec = self.source(source);
         let spec = spec.ok_or_else(|| MembershipError::NotJoined(machine.domain.clone()))?;
-        let target = Target::of(&spec);
+        let target = JoinTarget::from_source(&spec);
         let Some(pending) = machine.pending.clone() else {
             return Err(MembershipError::NotJoined(machine.domain));
         };
-        let new = self.open(&pending).ok_or(MembershipError::NoPassword)?;
-        let state = match self.ask(&target, &machine, &new).await {
+        let new = self.decrypt_password(&pending).ok_or(MembershipError::NoPassword)?;
+        let state = match self.query_account(&target, &machine, &new).await {
             Ok(state) => state,
             Err(JoinError::WrongPassword(_)) => {
-                let old = self.open(&machine.current).ok_or(MembershipError::NoPassword)?;
+                let old =
+                    self.decrypt_password(&machine.current).ok_or(MembershipError::NoPassword)?;
                 join::change_password(&target, &machine.account, &old, &new).await?;
-                self.ask(&target, &machine, &new).await?
+                self.query_account(&target, &machine, &new).await?
             }
             Err(error) => return Err(error.into()),
         };
-        let report = self.advance(&mut machine, pending, &state);
-        let spec = self.bound(&spec, &machine, &new);
+        let report = self.promote_pending_key(&mut machine, pending, &state);
+        let spec = self.with_machine_bind(&spec, &machine, &new);
         let text = format!(
             "the machine account {} in {} has a new password, key version {}",
             machine.account, machine.domain, report.after
         );
         let others = vec![Change::PutSource(Box::new(spec)), Change::Audit(text)];
-        self.keep(actor, source, &machine, others).await?;
+        self.store_machine(actor, source, &machine, others).await?;
         tracing::info!(target: "security", account = machine.account, kvno = report.after, "the machine's password was changed");
         Ok(report)
     }
 
     /// Returns the time until which keys that are retired now remain accepted.
-    pub(super) fn overlap(&self) -> u64 {
+    pub(super) fn overlap_end(&self) -> u64 {
         let hours = self.directory.integer(key::MACHINE_OVERLAP_HOURS);
         self.now().after(Duration::from_secs(hours.saturating_mul(3_600))).0
     }
 
-    fn advance(
+    fn promote_pending_key(
         &self,
         machine: &mut Machine,
         pending: MachineKey,
         state: &AccountState,
     ) -> RotateReport {
-        let until = if pending.forgets { self.now().0 } else { self.overlap() };
+        let until = if pending.forgets { self.now().0 } else { self.overlap_end() };
         let before = machine.current.kvno;
         let kvno = if state.kvno == 0 { pending.kvno } else { state.kvno };
         let forgets = pending.forgets;
-        let former = std::mem::replace(&mut machine.current, MachineKey { kvno, ..pending });
-        machine.previous.push(MachineKey { until, ..former });
+        let previous = std::mem::replace(&mut machine.current, MachineKey { kvno, ..pending });
+        machine.previous.push(MachineKey { until, ..previous });
         if forgets {
             machine.previous.clear();
         }
@@ -139,16 +141,20 @@ impl Membership {
         RotateReport { before, after: kvno, overlap_until: until }
     }
 
-    async fn ask(
+    async fn query_account(
         &self,
-        target: &Target,
+        target: &JoinTarget,
         machine: &Machine,
         password: &str,
     ) -> Result<AccountState, JoinError> {
-        join::state(target, &machine.account, password, &[], self.now()).await
+        join::read_account_state(target, &machine.account, password, &[], self.now()).await
     }
 
-    pub(super) fn joined(&self, source: SourceId) -> Result<Member, MembershipError> {
-        self.member(source).ok_or_else(|| MembershipError::NotJoined("this source".to_owned()))
+    pub(super) fn require_machine_account(
+        &self,
+        source: SourceId,
+    ) -> Result<MachineAccount, MembershipError> {
+        self.machine_account(source)
+            .ok_or_else(|| MembershipError::NotJoined("this source".to_owned()))
     }
 }

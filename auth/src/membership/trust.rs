@@ -5,36 +5,37 @@ use std::sync::Arc;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, SourceKind, SourceSpec};
-use posthouse_sources::join::{self, Lasting, Look, Target};
+use posthouse_sources::join::{self, CaDiscovery, DomainProbe, JoinTarget};
 
-use super::{Membership, MembershipError, Verdict, doctor::Findings};
+use super::{CheckStatus, Membership, MembershipError, doctor::Findings};
 
 const DAY: i64 = 86_400;
 /// How long before expiry a warning is given for trust that must be renewed manually. Windows
 /// renews controller certificates six weeks before they expire.
-const BY_HAND: i64 = 60 * DAY;
+const MANUAL_RENEWAL_WARNING: i64 = 60 * DAY;
 /// How long before expiry a warning is given for a certificate that should have been renewed
 /// automatically.
-const BY_ITSELF: i64 = 30 * DAY;
+const AUTO_RENEWAL_WARNING: i64 = 30 * DAY;
 
 /// The remedy for a source that pins one controller's certificate.
-const GIVE_AUTHORITY: &str = "Give the certificate (PEM) of the authority that signs those of the controllers: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.";
+const PROVIDE_CA_REMEDY: &str = "Give the certificate (PEM) of the authority that signs those of the controllers: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.";
 
 impl Membership {
     /// Returns the CAs that issued the certificate that the administrator accepted. If none is
     /// found, returns the target's configured certificate, with a warning if that is a pinned one.
-    pub(super) async fn authorities(
+    pub(super) async fn discover_cas(
         &self,
-        target: &Target,
+        target: &JoinTarget,
         user: &str,
         password: &str,
     ) -> (String, Option<String>) {
         let ca = || target.ca.clone();
-        match join::lasting(target, user, password).await {
+        match join::discover_cas(target, user, password).await {
             Ok(None) => (ca(), None),
-            Ok(Some(Lasting::Authorities(found))) => (found, None),
-            Ok(Some(Lasting::Until { host, end, cause, remedy })) => {
-                let (days, remedy) = (days(end, self.now()), remedy.unwrap_or(GIVE_AUTHORITY));
+            Ok(Some(CaDiscovery::Found(found))) => (found, None),
+            Ok(Some(CaDiscovery::PinnedOnly { host, not_after, cause, remedy })) => {
+                let (days, remedy) =
+                    (days(not_after, self.now()), remedy.unwrap_or(PROVIDE_CA_REMEDY));
                 let text = format!(
                     "Only the certificate that {host} has at the moment is trusted ({cause}). Reading and sign-on stop when it is renewed, in {days} days at the latest. {remedy}"
                 );
@@ -52,39 +53,44 @@ impl Membership {
     /// Returns the trust relationships of a domain, as seen by its source's bind account. The list
     /// is empty if the domain has no source.
     pub async fn trusts(&self, domain: &str) -> Vec<String> {
-        let is_it = |spec: &&Arc<SourceSpec>| {
+        let is_domain = |spec: &&Arc<SourceSpec>| {
             spec.kind == SourceKind::ActiveDirectory
                 && spec.directory_domain.eq_ignore_ascii_case(domain)
         };
         let sources = self.directory.sources();
-        let Some(spec) = sources.iter().find(is_it) else { return Vec::new() };
-        let Some(password) = self.reading_password(spec) else { return Vec::new() };
-        join::trusts(&Target::of(spec), &spec.bind_name, &password).await.unwrap_or_default()
+        let Some(spec) = sources.iter().find(is_domain) else { return Vec::new() };
+        let Some(password) = self.bind_password(spec) else { return Vec::new() };
+        join::list_trusts(&JoinTarget::from_source(spec), &spec.bind_name, &password)
+            .await
+            .unwrap_or_default()
     }
 
     /// Replaces a pinned controller certificate with its issuing CAs while the pinned certificate
     /// is still valid. Returns the cause and remedy if that fails, and otherwise `None`.
-    pub(super) async fn widen_trust(&self, spec: &SourceSpec) -> Option<(String, &'static str)> {
+    pub(super) async fn replace_pin_with_cas(
+        &self,
+        spec: &SourceSpec,
+    ) -> Option<(String, &'static str)> {
         if !join::is_pinned(&spec.ca) {
             return None;
         }
-        let Some(password) = self.reading_password(spec) else {
-            return Some((MembershipError::NoPassword.to_string(), GIVE_AUTHORITY));
+        let Some(password) = self.bind_password(spec) else {
+            return Some((MembershipError::NoPassword.to_string(), PROVIDE_CA_REMEDY));
         };
-        match join::lasting(&Target::of(spec), &spec.bind_name, &password).await {
+        match join::discover_cas(&JoinTarget::from_source(spec), &spec.bind_name, &password).await {
             Ok(None) => None,
-            Ok(Some(Lasting::Until { cause, remedy, .. })) => {
-                Some((cause, remedy.unwrap_or(GIVE_AUTHORITY)))
+            Ok(Some(CaDiscovery::PinnedOnly { cause, remedy, .. })) => {
+                Some((cause, remedy.unwrap_or(PROVIDE_CA_REMEDY)))
             }
-            Ok(Some(Lasting::Authorities(ca))) => {
-                let failed = self.trust_instead(spec, ca).await.err();
-                failed.map(|error| (error.to_string(), GIVE_AUTHORITY))
+            Ok(Some(CaDiscovery::Found(ca))) => {
+                let failed = self.store_cas(spec, ca).await.err();
+                failed.map(|error| (error.to_string(), PROVIDE_CA_REMEDY))
             }
-            Err(error) => Some((error.to_string(), GIVE_AUTHORITY)),
+            Err(error) => Some((error.to_string(), PROVIDE_CA_REMEDY)),
         }
     }
 
-    async fn trust_instead(&self, spec: &SourceSpec, ca: String) -> Result<(), MembershipError> {
+    async fn store_cas(&self, spec: &SourceSpec, ca: String) -> Result<(), MembershipError> {
         let _lease = self.lease().await?;
         // The source may have been changed in the meantime.
         let Some(now) = self.source(spec.id).filter(|now| now.ca == spec.ca) else { return Ok(()) };
@@ -100,42 +106,42 @@ impl Membership {
 
 /// Adds the health check's certificate finding. If the certificate is pinned, `pinned` holds the
 /// reason why no CA is known, and the remedy.
-pub(super) fn certificate(
-    look: &Look,
+pub(super) fn check_certificate(
+    probe: &DomainProbe,
     ca: &str,
-    only: Option<(&str, &str)>,
+    pinned: Option<(&str, &str)>,
     now: Timestamp,
     findings: &mut Findings,
 ) {
     let mut warn = |detail: String, remedy: &str| {
-        findings.add("certificate", Verdict::Warning, detail, remedy)
+        findings.add("certificate", CheckStatus::Warning, detail, remedy)
     };
-    if !look.trusted {
-        let detail = look.distrust.clone();
-        findings.add("certificate", Verdict::Failed, detail, &look.remedy);
+    if !probe.trusted {
+        let detail = probe.certificate_error.clone();
+        findings.add("certificate", CheckStatus::Failed, detail, &probe.remedy);
         return;
     }
-    let Some(shown) = &look.certificate else { return };
+    let Some(shown) = &probe.certificate else { return };
     let subject = &shown.subject;
-    let left = days(look.end.unwrap_or(shown.not_after), now);
-    let stored = join::trust_ends(ca).map(|end| days(end, now));
-    match (only, stored) {
-        (Some((cause, remedy)), _) if left * DAY < BY_HAND => warn(
+    let left = days(probe.chain_expiry.unwrap_or(shown.not_after), now);
+    let stored = join::trust_expiry(ca).map(|end| days(end, now));
+    match (pinned, stored) {
+        (Some((cause, remedy)), _) if left * DAY < MANUAL_RENEWAL_WARNING => warn(
             format!(
                 "only the certificate {subject} is trusted ({cause}), and it ends in {left} days: reading and sign-on stop when it is renewed"
             ),
             remedy,
         ),
-        (None, Some(stored)) if stored * DAY < BY_HAND => warn(
+        (None, Some(stored)) if stored * DAY < MANUAL_RENEWAL_WARNING => warn(
             format!("the certificate of the authority that is trusted ends in {stored} days"),
             "Renew it, and give the new one as well: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.",
         ),
-        (None, _) if left * DAY < BY_ITSELF => warn(
+        (None, _) if left * DAY < AUTO_RENEWAL_WARNING => warn(
             format!("the certificate {subject} ends in {left} days"),
             "Renew it on the controller: it has not been renewed by itself.",
         ),
-        (only, _) => {
-            let how = if only.is_some() { "trusted, and no other" } else { "trusted" };
+        (pinned, _) => {
+            let how = if pinned.is_some() { "trusted, and no other" } else { "trusted" };
             findings.ok("certificate", format!("{how}; {subject} is good for {left} days"));
         }
     }
@@ -147,29 +153,33 @@ fn days(end: i64, now: Timestamp) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_sources::join::Shown;
+    use posthouse_sources::join::CertificateInfo;
 
     use super::*;
 
     #[test]
-    fn what_must_be_renewed_by_hand_is_told_before_windows_renews_it() {
-        let shown = |days: i64| Shown {
+    fn pinned_certificate_warns_before_automatic_renewal() {
+        let shown = |days: i64| CertificateInfo {
             subject: "CN=dc1".into(),
             issuer: "CN=ca".into(),
             fingerprint: String::new(),
             not_after: days * DAY,
-            authority: false,
+            is_ca: false,
             pem: String::new(),
         };
-        for (days, only, verdict, part) in [
-            (61, Some(("why", "how")), Verdict::Ok, "no other"),
-            (59, Some(("why", "how")), Verdict::Warning, "stop when it is renewed"),
-            (59, None, Verdict::Ok, "59 days"),
-            (29, None, Verdict::Warning, "CN=dc1 ends in 29 days"),
+        for (days, pinned, verdict, part) in [
+            (61, Some(("why", "how")), CheckStatus::Ok, "no other"),
+            (59, Some(("why", "how")), CheckStatus::Warning, "stop when it is renewed"),
+            (59, None, CheckStatus::Ok, "59 days"),
+            (29, None, CheckStatus::Warning, "CN=dc1 ends in 29 days"),
         ] {
-            let look = Look { trusted: true, certificate: Some(shown(days)), ..Look::default() };
+            let probe = DomainProbe {
+                trusted: true,
+                certificate: Some(shown(days)),
+                ..DomainProbe::default()
+            };
             let mut findings = Findings::new("ad.test");
-            certificate(&look, "", only, Timestamp(0), &mut findings);
+            check_certificate(&probe, "", pinned, Timestamp(0), &mut findings);
             let found = &findings.all[0];
             assert!(found.verdict == verdict && found.detail.contains(part), "{found:?}");
         }

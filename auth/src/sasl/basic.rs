@@ -1,15 +1,15 @@
 //! HTTP Basic authentication (RFC 7617), which sends a name and password with each request.
 
 use crate::{
-    Reason,
-    prove::password::text::{MAX_NAME, MAX_PASSWORD},
+    AuthError,
+    verify::password::text::{MAX_NAME_LEN, MAX_PASSWORD_LEN},
 };
 
 /// Parses `user-id:password` in UTF-8 (RFC 7617 §2). The password may contain colons, but the name
 /// may not.
-pub(crate) fn parse(input: &[u8]) -> Result<(&str, &str), Reason> {
-    let malformed = |text: &str| Reason::Malformed(text.to_owned());
-    if input.len() > MAX_NAME + MAX_PASSWORD + 1 {
+pub(crate) fn parse(input: &[u8]) -> Result<(&str, &str), AuthError> {
+    let malformed = |text: &str| AuthError::Malformed(text.to_owned());
+    if input.len() > MAX_NAME_LEN + MAX_PASSWORD_LEN + 1 {
         return Err(malformed("name and password are too long"));
     }
     let text = std::str::from_utf8(input).map_err(|_| malformed("Basic is not UTF-8"))?;
@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_end_at_the_first_colon_rfc7617() {
+    fn user_id_ends_at_first_colon_rfc7617() {
         let long = [b"u:".as_slice(), &[b'x'; 4_000]].concat();
         for (input, parsed) in [
             (&b"Aladdin:open sesame"[..], Some(("Aladdin", "open sesame"))),

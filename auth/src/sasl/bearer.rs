@@ -8,26 +8,26 @@ use posthouse_directory::Account;
 
 use super::Step;
 use crate::{
-    Authenticator, Identity, Mechanism, Origin, Reason,
-    inner::{Failure, Inner},
-    prove::password::text::MAX_NAME,
+    AuthError, Authenticator, Identity, LoginOrigin, Mechanism,
+    shared::{AuthState, LoginFailure},
+    verify::password::text::MAX_NAME_LEN,
 };
 
 /// The separator between key/value pairs (§3.1).
 const SEPARATOR: char = '\u{1}';
 /// The maximum message length. Tokens in large organisations reach several KiB.
-const MAX_MESSAGE: usize = 16 * 1024;
+const MAX_MESSAGE_LEN: usize = 16 * 1024;
 /// The maximum number of key/value pairs. The RFC defines three.
 const MAX_PAIRS: usize = 16;
 /// The timeout for verifying a token.
-const PATIENCE: Duration =
+const VERIFY_TIMEOUT: Duration =
     if cfg!(test) { Duration::from_millis(50) } else { Duration::from_secs(10) };
 
 /// Verifies access tokens.
 pub trait TokenVerifier: Send + Sync + 'static {
     /// Verifies that the token is genuine, currently valid and issued for this server. Returns the
     /// owner's login name, as accepted by [`Authenticator::verify_password`].
-    fn verify(&self, token: &str, origin: &Origin) -> BoxFuture<Result<String, TokenRefusal>>;
+    fn verify(&self, token: &str, origin: &LoginOrigin) -> BoxFuture<Result<String, TokenError>>;
 
     /// Returns the scope that a token needs, for a client that has no token yet.
     fn scope(&self) -> Option<String>;
@@ -39,7 +39,7 @@ pub trait TokenVerifier: Send + Sync + 'static {
 
 /// The reason why a token was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TokenRefusal {
+pub enum TokenError {
     /// The token is forged, expired or meant for another party. The field holds the message for the
     /// log.
     Invalid(String),
@@ -49,7 +49,7 @@ pub enum TokenRefusal {
     Unavailable(String),
 }
 
-impl TokenRefusal {
+impl TokenError {
     /// Returns the error code for the client (RFC 6750 §3.1).
     fn status(&self) -> &'static str {
         match self {
@@ -58,25 +58,25 @@ impl TokenRefusal {
         }
     }
 
-    fn reason(self) -> Reason {
+    fn into_auth_error(self) -> AuthError {
         match self {
-            Self::Invalid(text) => Reason::Token(text),
-            Self::InsufficientScope => Reason::Token("it does not allow this".to_owned()),
-            Self::Unavailable(text) => Reason::DirectoryDown(text),
+            Self::Invalid(text) => AuthError::Token(text),
+            Self::InsufficientScope => AuthError::Token("it does not allow this".to_owned()),
+            Self::Unavailable(text) => AuthError::DirectoryDown(text),
         }
     }
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Message<'a> {
+struct InitialResponse<'a> {
     authzid: &'a str,
     token: &'a str,
 }
 
 /// Parses the client's initial response. Returns `Ok(None)` for an empty token, with which a client
 /// asks for the server's requirements.
-fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
-    if input.len() > MAX_MESSAGE {
+fn parse(input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
+    if input.len() > MAX_MESSAGE_LEN {
         return Err(malformed("the message is too long"));
     }
     let text = std::str::from_utf8(input).map_err(|_| malformed("the message is not UTF-8"))?;
@@ -90,7 +90,7 @@ fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
         }
         _ => return Err(malformed("the message has no GS2 header")),
     };
-    if authzid.len() > MAX_NAME || authzid.contains(['\0', '=']) {
+    if authzid.len() > MAX_NAME_LEN || authzid.contains(['\0', '=']) {
         return Err(malformed("the authorization identity is too long or not a name"));
     }
     // Each pair ends with a separator, and one more separator ends the list.
@@ -118,7 +118,7 @@ fn parse(input: &[u8]) -> Result<Option<Message<'_>>, Reason> {
     if !scheme.eq_ignore_ascii_case("bearer") || !is_token(token) {
         return Err(malformed("this is not a bearer token"));
     }
-    Ok(Some(Message { authzid, token }))
+    Ok(Some(InitialResponse { authzid, token }))
 }
 
 /// Returns whether `token` is a b64token (RFC 6750 §2.1).
@@ -129,33 +129,39 @@ fn is_token(token: &str) -> bool {
 }
 
 /// An OAUTHBEARER exchange.
-pub(super) struct Bearer {
-    inner: Arc<Inner>,
+pub(super) struct BearerExchange {
+    inner: Arc<AuthState>,
     verifier: Arc<dyn TokenVerifier>,
-    origin: Origin,
-    phase: Phase,
+    origin: LoginOrigin,
+    phase: BearerPhase,
 }
 
-enum Phase {
+enum BearerPhase {
     Begin,
     /// The error challenge has been sent, and the client replies with a separator (§3.2.3). The
     /// failure is already recorded, so it counts even if the client disconnects.
-    Told(Reason),
-    Over,
+    ErrorSent(AuthError),
+    Finished,
 }
 
-impl Bearer {
-    pub(super) fn new(inner: Arc<Inner>, verifier: Arc<dyn TokenVerifier>, origin: Origin) -> Self {
-        Self { inner, verifier, origin, phase: Phase::Begin }
+impl BearerExchange {
+    pub(super) fn new(
+        inner: Arc<AuthState>,
+        verifier: Arc<dyn TokenVerifier>,
+        origin: LoginOrigin,
+    ) -> Self {
+        Self { inner, verifier, origin, phase: BearerPhase::Begin }
     }
 
     /// Processes the client's next message.
     pub(super) async fn step(&mut self, input: &[u8]) -> Step {
-        match std::mem::replace(&mut self.phase, Phase::Over) {
-            Phase::Begin => self.begin(input).await,
+        match std::mem::replace(&mut self.phase, BearerPhase::Finished) {
+            BearerPhase::Begin => self.begin(input).await,
             // The content of the client's reply is ignored.
-            Phase::Told(reason) => Step::Failed(reason),
-            Phase::Over => self.refuse(early(malformed("the exchange is over"))),
+            BearerPhase::ErrorSent(reason) => Step::Failed(reason),
+            BearerPhase::Finished => {
+                self.fail(anonymous_failure(malformed("the exchange is over")))
+            }
         }
     }
 
@@ -163,24 +169,31 @@ impl Bearer {
         let message = match parse(input) {
             Ok(Some(message)) => message,
             Ok(None) => {
-                let failure = early(Reason::Token("there is none".to_owned()));
-                return self.tell("invalid_token", failure);
+                let failure = anonymous_failure(AuthError::Token("there is none".to_owned()));
+                return self.send_error_challenge("invalid_token", failure);
             }
-            Err(reason) => return self.refuse(early(reason)),
+            Err(reason) => return self.fail(anonymous_failure(reason)),
         };
         let verified = self.verifier.verify(message.token, &self.origin);
-        let silent = |_| Err(TokenRefusal::Unavailable("no answer in time".to_owned()));
-        let name = match tokio::time::timeout(PATIENCE, verified).await.unwrap_or_else(silent) {
-            Ok(name) => name,
-            Err(refusal) => return self.tell(refusal.status(), early(refusal.reason())),
-        };
-        let account = self.inner.people.login(&name);
+        let timed_out = |_| Err(TokenError::Unavailable("no answer in time".to_owned()));
+        let name =
+            match tokio::time::timeout(VERIFY_TIMEOUT, verified).await.unwrap_or_else(timed_out) {
+                Ok(name) => name,
+                Err(error) => {
+                    return self.send_error_challenge(
+                        error.status(),
+                        anonymous_failure(error.into_auth_error()),
+                    );
+                }
+            };
+        let account = self.inner.directory.login(&name);
         match self.identity(account.clone(), message.authzid).await {
             Ok(identity) => {
-                self.inner.accepted(&identity, &self.origin);
+                self.inner.record_success(&identity, &self.origin);
                 Step::Done { identity, last: None }
             }
-            Err(reason) => self.tell("invalid_token", Failure::new(reason, &name, account)),
+            Err(reason) => self
+                .send_error_challenge("invalid_token", LoginFailure::new(reason, &name, account)),
         }
     }
 
@@ -188,48 +201,47 @@ impl Bearer {
         &self,
         account: Option<Arc<Account>>,
         authzid: &str,
-    ) -> Result<Identity, Reason> {
-        let account = account.ok_or(Reason::UnknownUser)?;
-        let identity =
-            self.inner.admission.identity(account, Mechanism::OauthBearer, &self.origin)?;
-        self.inner.acting.act(identity, authzid, &self.origin).await
+    ) -> Result<Identity, AuthError> {
+        let account = account.ok_or(AuthError::UnknownUser)?;
+        let identity = self.inner.admission.admit(account, Mechanism::OauthBearer, &self.origin)?;
+        self.inner.proxy.authorize(identity, authzid, &self.origin).await
     }
 
     /// Records the failure and sends it as a challenge (§3.2.2).
-    fn tell(&mut self, status: &str, failure: Failure) -> Step {
+    fn send_error_challenge(&mut self, status: &str, failure: LoginFailure) -> Step {
         let mut answer = serde_json::Map::from_iter([("status".to_owned(), status.into())]);
         if let Some(scope) = self.verifier.scope() {
             answer.insert("scope".to_owned(), scope.into());
         }
-        if let Some(place) = self.verifier.configuration() {
-            answer.insert("openid-configuration".to_owned(), place.into());
+        if let Some(url) = self.verifier.configuration() {
+            answer.insert("openid-configuration".to_owned(), url.into());
         }
-        self.phase = Phase::Told(self.refused(failure));
+        self.phase = BearerPhase::ErrorSent(self.record_failure(failure));
         Step::Challenge(serde_json::Value::Object(answer).to_string().into_bytes())
     }
 
-    fn refuse(&self, failure: Failure) -> Step {
-        Step::Failed(self.refused(failure))
+    fn fail(&self, failure: LoginFailure) -> Step {
+        Step::Failed(self.record_failure(failure))
     }
 
-    fn refused(&self, failure: Failure) -> Reason {
-        self.inner.refused(failure, Mechanism::OauthBearer, &self.origin)
+    fn record_failure(&self, failure: LoginFailure) -> AuthError {
+        self.inner.record_failure(failure, Mechanism::OauthBearer, &self.origin)
     }
 }
 
 impl Authenticator {
     /// Sets the token verifier, which enables OAUTHBEARER. Only the first call has an effect.
-    pub fn verify_tokens_by(&self, verifier: Arc<dyn TokenVerifier>) {
+    pub fn set_token_verifier(&self, verifier: Arc<dyn TokenVerifier>) {
         let _ = self.inner.bearer.set(verifier);
     }
 }
 
-fn early(reason: Reason) -> Failure {
-    Failure::new(reason, "", None)
+fn anonymous_failure(reason: AuthError) -> LoginFailure {
+    LoginFailure::new(reason, "", None)
 }
 
-fn malformed(text: &str) -> Reason {
-    Reason::Malformed(text.to_owned())
+fn malformed(text: &str) -> AuthError {
+    AuthError::Malformed(text.to_owned())
 }
 
 #[cfg(test)]
@@ -239,17 +251,17 @@ mod tests {
     use super::*;
     use crate::{
         Service,
-        fake::{Fake, authenticator, origin, user},
+        fake::{MemoryDirectory, authenticator, origin, user},
     };
 
     const EXAMPLE: &str = "n,a=anna@example.test,\u{1}host=mail.example.test\u{1}port=143\u{1}\
          auth=Bearer vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==\u{1}\u{1}";
 
     #[test]
-    fn messages_of_clients_rfc7628() {
+    fn parses_client_messages_rfc7628() {
         let token = "vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==";
         let many = "n,,\u{1}auth=Bearer x\u{1}".to_owned() + &"a=b\u{1}".repeat(20) + "\u{1}";
-        for (input, seen) in [
+        for (input, expected) in [
             (EXAMPLE, Ok(Some(("anna@example.test", token)))),
             ("n,,\u{1}auth=Bearer abc\u{1}\u{1}", Ok(Some(("", "abc")))),
             ("y,,\u{1}auth=bearer abc\u{1}\u{1}", Ok(Some(("", "abc")))),
@@ -271,12 +283,12 @@ mod tests {
         ] {
             let got = parse(input.as_bytes());
             let got = got.map(|m| m.map(|m| (m.authzid, m.token))).map_err(|_| ());
-            assert_eq!(got, seen, "{input:?}");
+            assert_eq!(got, expected, "{input:?}");
         }
     }
 
     #[test]
-    fn mutated_messages_never_break_the_parser() {
+    fn mutated_messages_never_panic() {
         let mut random = StdRng::seed_from_u64(7628);
         let mut read = 0;
         for _ in 0..50_000 {
@@ -300,15 +312,15 @@ mod tests {
     struct Issuer;
 
     impl TokenVerifier for Issuer {
-        fn verify(&self, token: &str, _: &Origin) -> BoxFuture<Result<String, TokenRefusal>> {
+        fn verify(&self, token: &str, _: &LoginOrigin) -> BoxFuture<Result<String, TokenError>> {
             if token == "silent" {
                 return Box::pin(std::future::pending());
             }
             let verified = match token {
                 "anna" | "bert" | "gone" => Ok(token.to_owned()),
-                "calendar" => Err(TokenRefusal::InsufficientScope),
-                "away" => Err(TokenRefusal::Unavailable("nobody answers".to_owned())),
-                _ => Err(TokenRefusal::Invalid("the signature is wrong".to_owned())),
+                "calendar" => Err(TokenError::InsufficientScope),
+                "away" => Err(TokenError::Unavailable("nobody answers".to_owned())),
+                _ => Err(TokenError::Invalid("the signature is wrong".to_owned())),
             };
             Box::pin(async { verified })
         }
@@ -323,17 +335,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_signs_on_its_owner_and_a_refusal_is_told_in_json() {
-        let fake = Fake::new();
+    async fn valid_token_authenticates_and_errors_are_sent_as_json() {
+        let fake = MemoryDirectory::new();
         let (auth, _folder) = authenticator(fake.clone()).await;
         fake.put(user("anna", None));
         fake.put(user("bert", None));
         let tls = origin(Service::Imap, true);
-        assert!(!auth.offered(&tls).contains(&"OAUTHBEARER"), "nobody verifies tokens");
+        assert!(!auth.offered_mechanisms(&tls).contains(&"OAUTHBEARER"), "nobody verifies tokens");
         assert!(auth.start("OAUTHBEARER", tls.clone()).is_err());
-        auth.verify_tokens_by(Arc::new(Issuer));
-        assert!(auth.offered(&tls).contains(&"OAUTHBEARER"));
-        assert!(!auth.offered(&origin(Service::Imap, false)).contains(&"OAUTHBEARER"));
+        auth.set_token_verifier(Arc::new(Issuer));
+        assert!(auth.offered_mechanisms(&tls).contains(&"OAUTHBEARER"));
+        assert!(!auth.offered_mechanisms(&origin(Service::Imap, false)).contains(&"OAUTHBEARER"));
         for (token, authzid, expected) in [
             ("anna", "", Ok("anna")),
             ("anna", "anna", Ok("anna")),

@@ -5,41 +5,50 @@ use std::sync::Arc;
 
 use super::Step;
 use crate::{
-    Mechanism, Origin, Reason,
-    inner::{Failure, Inner},
-    prove::{certificates::Failed, password::text::MAX_NAME},
+    AuthError, LoginOrigin, Mechanism,
+    shared::{AuthState, LoginFailure},
+    verify::{certificates::CertificateLoginError, password::text::MAX_NAME_LEN},
 };
 
-pub(super) async fn step(inner: &Arc<Inner>, origin: &Origin, input: &[u8]) -> Step {
-    match sign_on(inner, origin, input).await {
+pub(super) async fn step(inner: &Arc<AuthState>, origin: &LoginOrigin, input: &[u8]) -> Step {
+    match authenticate(inner, origin, input).await {
         Ok(step) => step,
-        Err(Failed { reason, account }) => {
+        Err(CertificateLoginError { reason, account }) => {
             let name = account.as_ref().map_or("", |account| account.name.as_str()).to_owned();
-            let failure = Failure::new(reason, &name, account);
-            Step::Failed(inner.refused(failure, Mechanism::External, origin))
+            let failure = LoginFailure::new(reason, &name, account);
+            Step::Failed(inner.record_failure(failure, Mechanism::External, origin))
         }
     }
 }
 
-async fn sign_on(inner: &Arc<Inner>, origin: &Origin, input: &[u8]) -> Result<Step, Failed> {
-    let authzid = parse(input).map_err(|reason| Failed { reason, account: None })?;
+async fn authenticate(
+    inner: &Arc<AuthState>,
+    origin: &LoginOrigin,
+    input: &[u8],
+) -> Result<Step, CertificateLoginError> {
+    let authzid = parse(input).map_err(|reason| CertificateLoginError { reason, account: None })?;
     // Chain verification uses public-key operations, so it must not run on the runtime's worker
     // threads.
-    let (work, from) = (inner.clone(), origin.clone());
-    let judged = inner.kerberos.run(move || work.certificates.whose(&from)).await;
-    let (account, id) = judged.map_err(|_| Failed { reason: Reason::Busy, account: None })??;
-    let failed = |reason| Failed { reason, account: Some(account.clone()) };
-    let (proven, external) = (account.clone(), Mechanism::External);
-    let identity = inner.admission.identity_by(proven, external, origin, id).map_err(failed)?;
-    let acting = inner.acting.act(identity, authzid, origin).await;
-    let identity = acting.map_err(|reason| Failed { reason, account: Some(account) })?;
-    inner.accepted(&identity, origin);
+    let (state, from) = (inner.clone(), origin.clone());
+    let result = inner.kerberos_pool.run(move || state.certificates.authenticate(&from)).await;
+    let (account, id) =
+        result.map_err(|_| CertificateLoginError { reason: AuthError::Busy, account: None })??;
+    let failed = |reason| CertificateLoginError { reason, account: Some(account.clone()) };
+    let (authenticated, external) = (account.clone(), Mechanism::External);
+    let identity = inner
+        .admission
+        .admit_with_credential(authenticated, external, origin, id)
+        .map_err(failed)?;
+    let authorized = inner.proxy.authorize(identity, authzid, origin).await;
+    let identity =
+        authorized.map_err(|reason| CertificateLoginError { reason, account: Some(account) })?;
+    inner.record_success(&identity, origin);
     Ok(Step::Done { identity, last: None })
 }
 
-fn parse(input: &[u8]) -> Result<&str, Reason> {
-    let malformed = |text: &str| Reason::Malformed(text.to_owned());
-    if input.len() > MAX_NAME {
+fn parse(input: &[u8]) -> Result<&str, AuthError> {
+    let malformed = |text: &str| AuthError::Malformed(text.to_owned());
+    if input.len() > MAX_NAME_LEN {
         return Err(malformed("the authorization identity is too long"));
     }
     let text = std::str::from_utf8(input)

@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use posthouse_directory::{Account, key};
 
-use super::{Step, layer};
+use super::{Step, security_layer};
 use crate::{
-    Identity, Mechanism, Origin, Reason, explain,
-    inner::{Failure, Inner},
-    prove::{
+    AuthError, Identity, LoginOrigin, Mechanism, explain,
+    shared::{AuthState, LoginFailure},
+    state::replay_cache,
+    verify::{
         kerberos::{
-            Acceptor, Context, GssError, Progress, principal,
-            token::{Authenticator, TicketHead, Token, is_weak},
+            AcceptStep, Acceptor, AcceptorContext, GssError, principal,
+            token::{EncryptedAuthenticator, GssToken, TicketHeader, is_weak},
         },
         keytab::etype_name,
     },
-    remember::replays,
 };
 
 /// The maximum number of messages in one exchange. SPNEGO needs three.
@@ -28,43 +28,43 @@ const MAX_MESSAGES: u8 = 10;
 const RC4: i64 = 23;
 
 /// A Kerberos exchange.
-pub(crate) struct Kerberos {
-    inner: Arc<Inner>,
+pub(crate) struct KerberosExchange {
+    inner: Arc<AuthState>,
     acceptor: Arc<Acceptor>,
     mechanism: Mechanism,
-    origin: Origin,
-    phase: Phase,
+    origin: LoginOrigin,
+    phase: KerberosPhase,
     messages: u8,
     /// The AP-REQ, which is kept to explain a failure. `header` is set once the ticket is confirmed
     /// to be for this service.
     ap_req: Option<Vec<u8>>,
-    head: Option<TicketHead>,
+    header: Option<TicketHeader>,
     /// The client principal, once it is known.
     principal: String,
     account: Option<Arc<Account>>,
 }
 
-enum Phase {
+enum KerberosPhase {
     /// The context is being established.
-    Establish(Box<Context>),
+    Establish(Box<AcceptorContext>),
     /// The context is established and the final token has been sent. The client must reply with an
     /// empty message.
-    Offer(Box<Context>),
+    OfferLayer(Box<AcceptorContext>),
     /// The client must choose a security layer.
-    Choose(Box<Context>),
-    Over,
+    AwaitLayerChoice(Box<AcceptorContext>),
+    Finished,
 }
 
-impl Kerberos {
+impl KerberosExchange {
     pub(crate) fn new(
-        inner: Arc<Inner>,
+        inner: Arc<AuthState>,
         acceptor: Arc<Acceptor>,
         mechanism: Mechanism,
-        origin: Origin,
+        origin: LoginOrigin,
     ) -> Self {
-        let context = Context::new(acceptor.clone(), origin.channel_binding.as_deref());
-        let phase = Phase::Establish(Box::new(context));
-        let (ap_req, head, principal, account) = (None, None, String::new(), None);
+        let context = AcceptorContext::new(acceptor.clone(), origin.channel_binding.as_deref());
+        let phase = KerberosPhase::Establish(Box::new(context));
+        let (ap_req, header, principal, account) = (None, None, String::new(), None);
         Self {
             inner,
             acceptor,
@@ -73,7 +73,7 @@ impl Kerberos {
             phase,
             messages: 0,
             ap_req,
-            head,
+            header,
             principal,
             account,
         }
@@ -84,30 +84,38 @@ impl Kerberos {
         match self.advance(input).await {
             Ok(step) => {
                 if let Step::Done { identity, .. } = &step {
-                    self.inner.accepted(identity, &self.origin);
+                    self.inner.record_success(identity, &self.origin);
                 }
                 step
             }
-            Err(reason) => Step::Failed(self.refuse(reason)),
+            Err(reason) => Step::Failed(self.record_failure(reason)),
         }
     }
 
-    async fn advance(&mut self, input: &[u8]) -> Result<Step, Reason> {
+    async fn advance(&mut self, input: &[u8]) -> Result<Step, AuthError> {
         self.messages += 1;
         if self.messages > MAX_MESSAGES {
             return Err(malformed("too many messages"));
         }
-        match std::mem::replace(&mut self.phase, Phase::Over) {
-            Phase::Establish(context) => self.establish(context, input).await,
-            Phase::Offer(context) if input.is_empty() => self.offer(context).await,
-            Phase::Offer(_) => Err(malformed("an empty message was expected")),
-            Phase::Choose(context) => self.choose(context, input).await,
-            Phase::Over => Err(malformed("the exchange is over")),
+        match std::mem::replace(&mut self.phase, KerberosPhase::Finished) {
+            KerberosPhase::Establish(context) => self.establish(context, input).await,
+            KerberosPhase::OfferLayer(context) if input.is_empty() => {
+                self.offer_layer(context).await
+            }
+            KerberosPhase::OfferLayer(_) => Err(malformed("an empty message was expected")),
+            KerberosPhase::AwaitLayerChoice(context) => {
+                self.read_layer_choice(context, input).await
+            }
+            KerberosPhase::Finished => Err(malformed("the exchange is over")),
         }
     }
 
-    async fn establish(&mut self, mut context: Box<Context>, input: &[u8]) -> Result<Step, Reason> {
-        self.look_at(input)?;
+    async fn establish(
+        &mut self,
+        mut context: Box<AcceptorContext>,
+        input: &[u8],
+    ) -> Result<Step, AuthError> {
+        self.precheck_token(input)?;
         let token = input.to_vec();
         let (context, progress) = self
             .blocking(move || {
@@ -115,129 +123,140 @@ impl Kerberos {
                 (context, progress)
             })
             .await?;
-        let (last, client) = match progress.map_err(|error| error.reason())? {
-            Progress::More(token) => {
-                self.phase = Phase::Establish(context);
+        let (last, client) = match progress.map_err(|error| error.to_auth_error())? {
+            AcceptStep::Continue(token) => {
+                self.phase = KerberosPhase::Establish(context);
                 return Ok(Step::Challenge(token));
             }
-            Progress::Complete { last, client } => (last, client),
+            AcceptStep::Complete { last, client } => (last, client),
         };
         self.principal.clone_from(&client.principal);
-        if self.head.is_none() {
+        if self.header.is_none() {
             return Err(malformed("no ticket was seen"));
         }
-        let ap_req = self.ap_req.as_deref().and_then(Authenticator::parse);
+        let ap_req = self.ap_req.as_deref().and_then(EncryptedAuthenticator::parse);
         let authenticator = ap_req.ok_or_else(|| malformed("no authenticator was seen"))?;
-        replays::remember(&self.inner.replays, authenticator.cipher).await?;
-        let account = principal::account(&*self.inner.people, &client)?;
+        replay_cache::check_and_record(&self.inner.replays, authenticator.cipher).await?;
+        let account = principal::account(&*self.inner.directory, &client)?;
         self.account = Some(account.clone());
         if self.mechanism != Mechanism::Gssapi {
             return Ok(Step::Done { identity: self.identity(account)?, last });
         }
         match last {
             Some(token) => {
-                self.phase = Phase::Offer(context);
+                self.phase = KerberosPhase::OfferLayer(context);
                 Ok(Step::Challenge(token))
             }
-            None => self.offer(context).await,
+            None => self.offer_layer(context).await,
         }
     }
 
     /// Rejects non-Kerberos tokens and tickets for other services before they reach the library.
-    fn look_at(&mut self, input: &[u8]) -> Result<(), Reason> {
-        let token = Token::parse(input);
+    fn precheck_token(&mut self, input: &[u8]) -> Result<(), AuthError> {
+        let token = GssToken::parse(input);
         match token {
-            Token::Ntlm | Token::Spnego { kerberos: false, ntlm: true, .. } => {
-                return Err(Reason::NotAvailable("NTLM".to_owned()));
+            GssToken::Ntlm | GssToken::Spnego { kerberos: false, ntlm: true, .. } => {
+                return Err(AuthError::NotAvailable("NTLM".to_owned()));
             }
-            Token::Unknown => return Err(malformed("this is not a Kerberos token")),
+            GssToken::Unknown => return Err(malformed("this is not a Kerberos token")),
             // The library would reply with an empty token and wait.
-            Token::Kerberos(None) => return Err(malformed("this is not an AP-REQ")),
-            Token::Spnego { .. } | Token::SpnegoAnswer(_)
+            GssToken::Kerberos(None) => return Err(malformed("this is not an AP-REQ")),
+            GssToken::Spnego { .. } | GssToken::SpnegoResponse(_)
                 if self.mechanism == Mechanism::Gssapi =>
             {
                 return Err(malformed("SPNEGO within GSSAPI"));
             }
-            Token::Spnego { kerberos: false, .. } => {
-                return Err(Reason::NotAvailable("SPNEGO without Kerberos".to_owned()));
+            GssToken::Spnego { kerberos: false, .. } => {
+                return Err(AuthError::NotAvailable("SPNEGO without Kerberos".to_owned()));
             }
-            Token::Spnego { .. } | Token::SpnegoAnswer(_) | Token::Kerberos(Some(_)) => {}
+            GssToken::Spnego { .. } | GssToken::SpnegoResponse(_) | GssToken::Kerberos(Some(_)) => {
+            }
         }
         let Some(ap_req) = token.ap_req() else { return Ok(()) };
         self.ap_req = Some(ap_req.to_vec());
-        let head = TicketHead::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is damaged"))?;
+        let header =
+            TicketHeader::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is damaged"))?;
         let keytab = &self.acceptor.keytab.entries;
-        if !principal::is_ours(&head, self.origin.service, &self.inner.options.host, keytab) {
-            return Err(Reason::WrongService(crate::reason::escaped(&head.principal())));
+        if !principal::is_local_service(
+            &header,
+            self.origin.service,
+            &self.inner.options.host,
+            keytab,
+        ) {
+            return Err(AuthError::WrongService(crate::error::escaped(&header.principal())));
         }
-        if head.user_to_user {
-            return Err(Reason::Kerberos("user-to-user tickets are not taken".to_owned()));
+        if header.user_to_user {
+            return Err(AuthError::Kerberos("user-to-user tickets are not taken".to_owned()));
         }
-        let authenticator =
-            Authenticator::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is cut off"))?;
+        let authenticator = EncryptedAuthenticator::parse(ap_req)
+            .ok_or_else(|| malformed("the AP-REQ is cut off"))?;
         // A ticket with a weak key is left to the library, whose error explains it. A weak session
         // key is rejected here.
-        let takes =
-            |etype| !is_weak(etype) || etype == RC4 && self.inner.people.flag(key::KERBEROS_RC4);
-        if takes(head.etype) && !takes(authenticator.etype) {
-            return Err(Reason::WeakEncryption(etype_name(authenticator.etype)));
+        let is_allowed =
+            |etype| !is_weak(etype) || etype == RC4 && self.inner.directory.flag(key::KERBEROS_RC4);
+        if is_allowed(header.etype) && !is_allowed(authenticator.etype) {
+            return Err(AuthError::WeakEncryption(etype_name(authenticator.etype)));
         }
-        self.head = Some(head);
+        self.header = Some(header);
         Ok(())
     }
 
-    async fn offer(&mut self, mut context: Box<Context>) -> Result<Step, Reason> {
+    async fn offer_layer(&mut self, mut context: Box<AcceptorContext>) -> Result<Step, AuthError> {
         let (context, wrapped) = self
             .blocking(move || {
-                let wrapped = context.wrap(&layer::OFFER);
+                let wrapped = context.wrap(&security_layer::OFFER);
                 (context, wrapped)
             })
             .await?;
-        let wrapped = wrapped.map_err(|error| error.reason())?;
-        self.phase = Phase::Choose(context);
+        let wrapped = wrapped.map_err(|error| error.to_auth_error())?;
+        self.phase = KerberosPhase::AwaitLayerChoice(context);
         Ok(Step::Challenge(wrapped))
     }
 
-    async fn choose(&mut self, mut context: Box<Context>, input: &[u8]) -> Result<Step, Reason> {
+    async fn read_layer_choice(
+        &mut self,
+        mut context: Box<AcceptorContext>,
+        input: &[u8],
+    ) -> Result<Step, AuthError> {
         let input = input.to_vec();
-        let answer: Result<_, GssError> = self.blocking(move || context.unwrap(&input)).await?;
-        let answer = answer.map_err(|error| Reason::Malformed(error.text))?;
-        let authzid = layer::answer(&answer)?;
+        let response: Result<_, GssError> = self.blocking(move || context.unwrap(&input)).await?;
+        let response = response.map_err(|error| AuthError::Malformed(error.text))?;
+        let authzid = security_layer::parse_response(&response)?;
         let account = self.account.clone().ok_or_else(|| malformed("no account"))?;
         let identity = self.identity(account)?;
-        let identity = self.inner.acting.act(identity, authzid, &self.origin).await?;
+        let identity = self.inner.proxy.authorize(identity, authzid, &self.origin).await?;
         Ok(Step::Done { identity, last: None })
     }
 
-    fn identity(&self, account: Arc<Account>) -> Result<Identity, Reason> {
-        self.inner.admission.identity(account, self.mechanism, &self.origin)
+    fn identity(&self, account: Arc<Account>) -> Result<Identity, AuthError> {
+        self.inner.admission.admit(account, self.mechanism, &self.origin)
     }
 
     async fn blocking<T: Send + 'static>(
         &mut self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Reason> {
-        self.inner.kerberos.run(work).await.map_err(|_| Reason::Busy)
+    ) -> Result<T, AuthError> {
+        self.inner.kerberos_pool.run(work).await.map_err(|_| AuthError::Busy)
     }
 
-    fn refuse(&mut self, reason: Reason) -> Reason {
-        self.phase = Phase::Over;
-        let scene = explain::Scene {
+    fn record_failure(&mut self, reason: AuthError) -> AuthError {
+        self.phase = KerberosPhase::Finished;
+        let service_ctx = explain::ServiceContext {
             service: self.origin.service,
             host: &self.inner.options.host,
             keytab: &self.acceptor.keytab.entries,
         };
-        let explanation = explain::ticket(&reason, self.ap_req.as_deref(), &scene);
-        let failure = Failure {
+        let explanation = explain::ticket(&reason, self.ap_req.as_deref(), &service_ctx);
+        let failure = LoginFailure {
             reason,
             name: std::mem::take(&mut self.principal),
             account: self.account.take(),
             explanation: Box::new(explanation),
         };
-        self.inner.refused(failure, self.mechanism, &self.origin)
+        self.inner.record_failure(failure, self.mechanism, &self.origin)
     }
 }
 
-fn malformed(text: &str) -> Reason {
-    Reason::Malformed(text.to_owned())
+fn malformed(text: &str) -> AuthError {
+    AuthError::Malformed(text.to_owned())
 }

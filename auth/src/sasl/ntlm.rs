@@ -4,75 +4,81 @@ use std::sync::Arc;
 
 use super::Step;
 use crate::{
-    Mechanism, Origin, Reason,
-    inner::{Failure, Inner},
-    prove::ntlm::Issued,
-    sasl::ntlm_response::{self, Proven},
+    AuthError, LoginOrigin, Mechanism,
+    sasl::ntlm_response::{self, NtlmLogin},
+    shared::{AuthState, LoginFailure},
+    verify::ntlm::PendingChallenge,
 };
 
 /// An NTLM exchange: NEGOTIATE, CHALLENGE and AUTHENTICATE.
-pub(crate) struct Ntlm {
-    inner: Arc<Inner>,
-    origin: Origin,
-    phase: Phase,
+pub(crate) struct NtlmExchange {
+    inner: Arc<AuthState>,
+    origin: LoginOrigin,
+    phase: NtlmPhase,
 }
 
-enum Phase {
+enum NtlmPhase {
     /// No message has been received yet.
     Begin,
     /// The CHALLENGE has been sent.
-    Challenged(Box<Issued>),
-    Over,
+    Challenged(Box<PendingChallenge>),
+    Finished,
 }
 
 /// The result of processing an NTLM message.
-pub(crate) enum Progress {
+pub(crate) enum NtlmStep {
     Challenge(Vec<u8>),
-    Proven(Proven),
+    Authenticated(NtlmLogin),
 }
 
-impl Ntlm {
-    pub(crate) fn new(inner: Arc<Inner>, origin: Origin) -> Self {
-        Self { inner, origin, phase: Phase::Begin }
+impl NtlmExchange {
+    pub(crate) fn new(inner: Arc<AuthState>, origin: LoginOrigin) -> Self {
+        Self { inner, origin, phase: NtlmPhase::Begin }
     }
 
     /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         match self.advance(input).await {
-            Ok(Progress::Challenge(challenge)) => Step::Challenge(challenge),
-            Ok(Progress::Proven(proven)) => self.accept(proven, None),
+            Ok(NtlmStep::Challenge(challenge)) => Step::Challenge(challenge),
+            Ok(NtlmStep::Authenticated(login)) => self.accept(login, None),
             Err(reason) => Step::Failed(reason),
         }
     }
 
     /// Processes the client's next message. A failure is recorded here, but the caller must record
     /// a success.
-    pub(crate) async fn advance(&mut self, input: &[u8]) -> Result<Progress, Reason> {
-        match std::mem::replace(&mut self.phase, Phase::Over) {
-            Phase::Begin => {
-                let issued =
-                    ntlm_response::challenge(&self.inner, input).map_err(|r| self.refuse(r))?;
-                let message = issued.message().to_vec();
-                self.phase = Phase::Challenged(Box::new(issued));
-                Ok(Progress::Challenge(message))
+    pub(crate) async fn advance(&mut self, input: &[u8]) -> Result<NtlmStep, AuthError> {
+        match std::mem::replace(&mut self.phase, NtlmPhase::Finished) {
+            NtlmPhase::Begin => {
+                let pending = ntlm_response::challenge(&self.inner, input)
+                    .map_err(|r| self.record_failure(r))?;
+                let message = pending.message().to_vec();
+                self.phase = NtlmPhase::Challenged(Box::new(pending));
+                Ok(NtlmStep::Challenge(message))
             }
-            Phase::Challenged(issued) => {
+            NtlmPhase::Challenged(pending) => {
                 let (inner, origin) = (self.inner.clone(), self.origin.clone());
-                let proven = ntlm_response::prove(inner, *issued, input.to_vec(), origin).await?;
-                Ok(Progress::Proven(proven))
+                let login = ntlm_response::verify(inner, *pending, input.to_vec(), origin).await?;
+                Ok(NtlmStep::Authenticated(login))
             }
-            Phase::Over => Err(self.refuse(Reason::Malformed("the exchange is over".to_owned()))),
+            NtlmPhase::Finished => {
+                Err(self.record_failure(AuthError::Malformed("the exchange is over".to_owned())))
+            }
         }
     }
 
     /// Records a successful login and completes the exchange.
-    pub(crate) fn accept(&self, proven: Proven, last: Option<Vec<u8>>) -> Step {
-        self.inner.accepted(&proven.identity, &self.origin);
-        Step::Done { identity: proven.identity, last }
+    pub(crate) fn accept(&self, login: NtlmLogin, last: Option<Vec<u8>>) -> Step {
+        self.inner.record_success(&login.identity, &self.origin);
+        Step::Done { identity: login.identity, last }
     }
 
     /// Counts and records a failure.
-    pub(crate) fn refuse(&self, reason: Reason) -> Reason {
-        self.inner.refused(Failure::new(reason, "", None), Mechanism::Ntlm, &self.origin)
+    pub(crate) fn record_failure(&self, reason: AuthError) -> AuthError {
+        self.inner.record_failure(
+            LoginFailure::new(reason, "", None),
+            Mechanism::Ntlm,
+            &self.origin,
+        )
     }
 }

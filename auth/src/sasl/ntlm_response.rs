@@ -5,233 +5,239 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use posthouse_directory::{Account, Origin as AccountOrigin, State, key};
-use posthouse_netlogon::Logon;
+use posthouse_directory::{Account, AccountOrigin, AccountState, key};
+use posthouse_netlogon::NetworkLogon;
 use rand::Rng;
 use tokio::time::Instant;
 
 use crate::{
-    Identity, Mechanism, Origin, Reason,
-    decide::lockout::Subject,
-    inner::{Failure, Inner},
-    people::People,
-    prove::{
+    AuthError, Identity, LoginOrigin, Mechanism,
+    directory_access::DirectoryAccess,
+    error::escaped,
+    policy::lockout::LockoutSubject,
+    shared::{AuthState, LoginFailure},
+    verify::{
         ntlm::{
-            Issued, Session, TargetNames, contains,
+            NtlmSession, PendingChallenge, TargetNames, contains,
             crypto::Key,
-            domain::Verified,
+            domain::VerifiedLogon,
             local,
-            server::{Answer, Rules},
+            server::{NtlmPolicy, UnverifiedResponse},
         },
-        password::Unproven,
+        password::VerifyError,
     },
-    reason::escaped,
 };
 
 /// Returns whether NTLM is available on a connection. It requires TLS, a client address in the
 /// configured networks, and either local NT hashes or a domain membership.
-pub(crate) fn is_offered(inner: &Inner, origin: &Origin) -> bool {
+pub(crate) fn is_offered(inner: &AuthState, origin: &LoginOrigin) -> bool {
     origin.tls
-        && contains(&inner.people.text(key::NTLM_NETWORKS), origin.address)
-        && (inner.people.flag(key::NTLM_LOCAL_HASHES) || inner.domain.names().is_some())
+        && contains(&inner.directory.text(key::NTLM_NETWORKS), origin.address)
+        && (inner.directory.flag(key::NTLM_LOCAL_HASHES) || inner.domain.names().is_some())
 }
 
 /// Creates the challenge in reply to a NEGOTIATE.
-pub(crate) fn challenge(inner: &Inner, negotiate: &[u8]) -> Result<Issued, Reason> {
+pub(crate) fn challenge(
+    inner: &AuthState,
+    negotiate: &[u8],
+) -> Result<PendingChallenge, AuthError> {
     let names = inner.domain.names();
-    let names = names.unwrap_or_else(|| TargetNames::alone(&inner.options.host));
-    Issued::new(negotiate, &names, rand::rng().random(), inner.now())
+    let names = names.unwrap_or_else(|| TargetNames::standalone(&inner.options.host));
+    PendingChallenge::new(negotiate, &names, rand::rng().random(), inner.now())
 }
 
 /// A successful NTLM authentication.
-pub(crate) struct Proven {
+pub(crate) struct NtlmLogin {
     pub(crate) identity: Identity,
-    pub(crate) session: Session,
+    pub(crate) session: NtlmSession,
 }
 
 /// Verifies an AUTHENTICATE and records any failure. The caller records a success, because it may
 /// have further checks to make. The work runs in its own task, so the attempt counts even if the
 /// client disconnects.
-pub(crate) async fn prove(
-    inner: Arc<Inner>,
-    issued: Issued,
+pub(crate) async fn verify(
+    inner: Arc<AuthState>,
+    pending: PendingChallenge,
     authenticate: Vec<u8>,
-    origin: Origin,
-) -> Result<Proven, Reason> {
+    origin: LoginOrigin,
+) -> Result<NtlmLogin, AuthError> {
     let task = tokio::spawn(async move {
         let started = Instant::now();
-        match check(&inner, issued, &authenticate, &origin).await {
-            Ok(proven) => {
-                inner.lockout.succeed(proven.identity.account.id);
-                Ok(proven)
+        match check(&inner, pending, &authenticate, &origin).await {
+            Ok(login) => {
+                inner.lockout.record_success(login.identity.account.id);
+                Ok(login)
             }
             Err(failure) => {
-                let reason = inner.refused(failure, Mechanism::Ntlm, &origin);
-                tokio::time::sleep_until(started + inner.tuning.floor).await;
+                let reason = inner.record_failure(failure, Mechanism::Ntlm, &origin);
+                tokio::time::sleep_until(started + inner.tuning.min_failure_delay).await;
                 Err(reason)
             }
         }
     });
-    task.await.unwrap_or(Err(Reason::Busy))
+    task.await.unwrap_or(Err(AuthError::Busy))
 }
 
 async fn check(
-    inner: &Inner,
-    issued: Issued,
+    inner: &AuthState,
+    pending: PendingChallenge,
     authenticate: &[u8],
-    origin: &Origin,
-) -> Result<Proven, Failure> {
-    let rules = Rules {
+    origin: &LoginOrigin,
+) -> Result<NtlmLogin, LoginFailure> {
+    let policy = NtlmPolicy {
         end_point: origin.channel_binding.clone(),
-        require_binding: inner.people.flag(key::NTLM_REQUIRE_BINDING),
-        max_skew: Duration::from_secs(inner.people.integer(key::NTLM_MAX_SKEW)),
+        require_binding: inner.directory.flag(key::NTLM_REQUIRE_BINDING),
+        max_skew: Duration::from_secs(inner.directory.integer(key::NTLM_MAX_SKEW)),
     };
-    let answer = issued
-        .answer(authenticate, &rules, inner.now())
-        .map_err(|refused| Failure::new(refused.reason, &refused.user, None))?;
-    let account = claimed(inner, &answer);
-    let name = shown(&answer, account.as_deref());
-    let failed = |reason| Failure::new(reason, &name, account.clone());
-    if inner.lockout.is_locked(Subject::network(origin.address), inner.now()) {
-        return Err(failed(Reason::LockedOut("too many failures from this address".to_owned())));
+    let response = pending
+        .parse_authenticate(authenticate, &policy, inner.now())
+        .map_err(|refused| LoginFailure::new(refused.reason, &refused.user, None))?;
+    let account = claimed(inner, &response);
+    let name = name_for_log(&response, account.as_deref());
+    let failed = |reason| LoginFailure::new(reason, &name, account.clone());
+    if inner.lockout.is_locked(LockoutSubject::network(origin.address), inner.now()) {
+        return Err(failed(AuthError::LockedOut("too many failures from this address".to_owned())));
     }
-    let _place = match inner.queue(&name, account.as_deref()) {
-        Some(queue) => Some(queue.acquire().await.map_err(|_| failed(Reason::Busy))?),
+    let _permit = match inner.attempt_queue(&name, account.as_deref()) {
+        Some(queue) => Some(queue.acquire().await.map_err(|_| failed(AuthError::Busy))?),
         None => None,
     };
-    let Some(claimed) = account.clone() else { return Err(failed(Reason::UnknownUser)) };
-    let (proven, base) = prove_response(inner, claimed, &answer, origin).await.map_err(failed)?;
-    let session = answer.finish(&base).map_err(failed)?;
-    let identity = inner.admission.identity(proven, Mechanism::Ntlm, origin).map_err(failed)?;
-    Ok(Proven { identity, session })
+    let Some(claimed) = account.clone() else { return Err(failed(AuthError::UnknownUser)) };
+    let (verified_account, base) =
+        verify_response(inner, claimed, &response, origin).await.map_err(failed)?;
+    let session = response.finish(&base).map_err(failed)?;
+    let identity =
+        inner.admission.admit(verified_account, Mechanism::Ntlm, origin).map_err(failed)?;
+    Ok(NtlmLogin { identity, session })
 }
 
 /// Verifies the response for the claimed account. Returns the authenticated account and the session base key.
-async fn prove_response(
-    inner: &Inner,
+async fn verify_response(
+    inner: &AuthState,
     account: Arc<Account>,
-    answer: &Answer,
-    origin: &Origin,
-) -> Result<(Arc<Account>, Key), Reason> {
+    response: &UnverifiedResponse,
+    origin: &LoginOrigin,
+) -> Result<(Arc<Account>, Key), AuthError> {
     check_lockout(inner, &account)?;
     // The access rules are checked first, so that a login that is denied anyway reveals nothing
     // about the password.
-    inner.admission.allow_here(account.id, origin)?;
+    inner.admission.check_access_rules(account.id, origin)?;
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
-            let hash = local::hash_of(inner, &account);
+            let hash = local::stored_hash(inner, &account);
             // If no hash is stored, a random one is checked so that the timing is the same.
             let known = hash.is_some();
             let hash = hash.unwrap_or_else(|| Key::new(rand::rng().random()));
-            let key = answer.verify(&hash).filter(|_| known).ok_or(Reason::WrongPassword)?;
+            let key = response.verify(&hash).filter(|_| known).ok_or(AuthError::WrongPassword)?;
             Ok((account, key))
         }
         // A disabled account is rejected without risking a failure at the domain controller.
-        (AccountOrigin::Mapped { .. }, State::Disabled(cause)) => {
-            Err(Reason::Disabled(cause.clone()))
+        (AccountOrigin::Mapped { .. }, AccountState::Disabled(cause)) => {
+            Err(AuthError::Disabled(cause.clone()))
         }
-        (AccountOrigin::Mapped { .. }, State::Enabled) => {
-            let question = Logon {
-                user: answer.user.clone(),
-                domain: answer.domain.clone(),
-                workstation: answer.workstation.clone(),
-                challenge: answer.challenge(),
-                nt_response: answer.nt_response.clone(),
+        (AccountOrigin::Mapped { .. }, AccountState::Enabled) => {
+            let logon = NetworkLogon {
+                user: response.user.clone(),
+                domain: response.domain.clone(),
+                workstation: response.workstation.clone(),
+                challenge: response.challenge(),
+                nt_response: response.nt_response.clone(),
             };
-            let verified = ask(inner, &account, question, origin.address).await?;
-            let proven = authenticated(&*inner.people, account, &verified)?;
-            check_lockout(inner, &proven)?;
-            Ok((proven, verified.session_key))
+            let verified = validate_with_controller(inner, &account, logon, origin.address).await?;
+            let verified_account = authenticated_account(&*inner.directory, account, &verified)?;
+            check_lockout(inner, &verified_account)?;
+            Ok((verified_account, verified.session_key))
         }
     }
 }
 
-fn check_lockout(inner: &Inner, account: &Account) -> Result<(), Reason> {
-    if inner.lockout.is_locked(Subject::Account(account.id), inner.now()) {
-        return Err(Reason::LockedOut("too many failures for this account".to_owned()));
+fn check_lockout(inner: &AuthState, account: &Account) -> Result<(), AuthError> {
+    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
+        return Err(AuthError::LockedOut("too many failures for this account".to_owned()));
     }
     Ok(())
 }
 
 /// Returns the account of the user whom the domain controller has authenticated. It differs from the claimed account if the login
 /// name has been reassigned since the last sync. Names are compared only while one of the two SIDs is unknown.
-fn authenticated(
-    people: &dyn People,
+fn authenticated_account(
+    directory: &dyn DirectoryAccess,
     claimed: Arc<Account>,
-    verified: &Verified,
-) -> Result<Arc<Account>, Reason> {
+    verified: &VerifiedLogon,
+) -> Result<Arc<Account>, AuthError> {
     let name = format!("{}\\{}", verified.domain, verified.account);
     if let Some(sid) = &verified.sid {
-        let preference =
-            |account: &Arc<Account>| (account.id == claimed.id, account.state == State::Enabled);
-        if let Some(account) = people.with_sid(sid).into_iter().max_by_key(preference) {
+        let preference = |account: &Arc<Account>| {
+            (account.id == claimed.id, account.state == AccountState::Enabled)
+        };
+        if let Some(account) = directory.with_sid(sid).into_iter().max_by_key(preference) {
             return Ok(account);
         }
-        if people.sid_of(claimed.id).is_some() {
-            return Err(Reason::SidMismatch(escaped(&name), sid.to_string()));
+        if directory.sid_of(claimed.id).is_some() {
+            return Err(AuthError::SidMismatch(escaped(&name), sid.to_string()));
         }
     }
-    let found = people.login(&name).filter(|found| found.id == claimed.id);
-    found.ok_or_else(|| Reason::NotMapped(escaped(&name)))
+    let found = directory.login(&name).filter(|found| found.id == claimed.id);
+    found.ok_or_else(|| AuthError::NotMapped(escaped(&name)))
 }
 
 /// Submits a response to the domain controller, under the same throttle as passwords because the
 /// controller counts failures. Responses for the same password differ, so each one counts. A client
 /// that has succeeded from the same address before gets one extra attempt when all slots are
 /// occupied.
-async fn ask(
-    inner: &Inner,
+async fn validate_with_controller(
+    inner: &AuthState,
     account: &Account,
-    question: Logon,
+    logon: NetworkLogon,
     address: IpAddr,
-) -> Result<Verified, Reason> {
-    if !question.fits() {
-        return Err(Reason::Malformed("the NTLM response is too long".to_owned()));
+) -> Result<VerifiedLogon, AuthError> {
+    if !logon.is_within_size_limit() {
+        return Err(AuthError::Malformed("the NTLM response is too long".to_owned()));
     }
-    let proof = question.nt_response.clone();
-    let ask = async |deadline| {
-        inner.domain.ask(inner, question, deadline).await.map_err(Unproven::Answered)
+    let proof = logon.nt_response.clone();
+    let validate = async |deadline| {
+        inner.domain.validate_logon(inner, logon, deadline).await.map_err(VerifyError::Rejected)
     };
-    let likely = async { inner.upstream.take_credit(account.id, address) };
-    let asked = inner.upstream.guard(account, &proof, likely, ask).await;
-    let verified = asked.map_err(Unproven::into_reason)?;
-    inner.upstream.give_credit(account.id, address);
+    let likely_correct = async { inner.upstream.take_credit(account.id, address) };
+    let result = inner.upstream.attempt(account, &proof, likely_correct, validate).await;
+    let verified = result.map_err(VerifyError::into_auth_error)?;
+    inner.upstream.grant_credit(account.id, address);
     Ok(verified)
 }
 
 /// Returns the account that the response claims. For a mapped user, the domain controller's result
 /// takes precedence.
-fn claimed(inner: &Inner, answer: &Answer) -> Option<Arc<Account>> {
-    let (user, domain) = (answer.user.as_str(), answer.domain.as_str());
-    let people = &inner.people;
+fn claimed(inner: &AuthState, response: &UnverifiedResponse) -> Option<Arc<Account>> {
+    let (user, domain) = (response.user.as_str(), response.domain.as_str());
+    let directory = &inner.directory;
     let found = if domain.is_empty() {
-        people.login(user)
+        directory.login(user)
     } else if user.contains(['@', '\\']) {
         None
     } else if domain.contains('.') {
-        people.login(&format!("{user}@{domain}"))
+        directory.login(&format!("{user}@{domain}"))
     } else {
         // A client that has no domain sends the server's name from the challenge.
-        let alone = TargetNames::alone(&inner.options.host).nb_computer;
+        let alone = TargetNames::standalone(&inner.options.host).nb_computer;
         let member = inner.domain.names();
         let ours = member.as_ref().map_or(&alone, |names| &names.nb_computer);
         let local = || {
             let own = domain.eq_ignore_ascii_case(ours);
-            let bare = own.then(|| people.login(user)).flatten();
+            let bare = own.then(|| directory.login(user)).flatten();
             bare.filter(|account| account.origin == AccountOrigin::Local)
         };
-        people.login(&format!("{domain}\\{user}")).or_else(local)
+        directory.login(&format!("{domain}\\{user}")).or_else(local)
     };
     found.filter(|account| account.user().is_some())
 }
 
 /// Returns the name under which a failure is recorded: a name of the account, or the client's own
 /// spelling if the account is unknown.
-fn shown(answer: &Answer, account: Option<&Account>) -> String {
+fn name_for_log(response: &UnverifiedResponse, account: Option<&Account>) -> String {
     let Some(account) = account else {
-        return match answer.domain.as_str() {
-            "" => answer.user.clone(),
-            domain => format!("{domain}\\{}", answer.user),
+        return match response.domain.as_str() {
+            "" => response.user.clone(),
+            domain => format!("{domain}\\{}", response.user),
         };
     };
     let logins = account.user().map(|user| user.login_names.as_slice()).unwrap_or_default();

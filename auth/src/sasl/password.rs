@@ -2,32 +2,32 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, AccountId, Actor, Change, Origin as AccountOrigin, State};
+use posthouse_directory::{Account, AccountId, AccountOrigin, AccountState, Actor, Change};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use crate::{
-    CredentialId, Identity, Mechanism, NtlmRefusal, Origin, Reason, credentials,
-    decide::{admission, delegates, lockout::Subject},
-    inner::{Failure, Inner},
-    prove::{
-        app_password::Found,
+    AuthError, CredentialId, Identity, LoginOrigin, Mechanism, NtlmError, credentials,
+    error::escaped,
+    policy::{admission, delegates, lockout::LockoutSubject},
+    shared::{AuthState, LoginFailure},
+    verify::{
+        app_password::AppPasswordMatch,
         password::{
             mapped, smartcard,
             text::{Password, check_name},
-            unproven::Unproven,
+            verify_error::VerifyError,
         },
     },
-    reason::escaped,
 };
 
 /// A name and password as supplied by a mechanism.
 #[derive(Clone)]
-pub(crate) struct Claim {
+pub(crate) struct PasswordAttempt {
     pub(crate) mechanism: Mechanism,
-    pub(crate) origin: Origin,
+    pub(crate) origin: LoginOrigin,
     pub(crate) name: String,
-    pub(crate) password: Result<Password, Reason>,
+    pub(crate) password: Result<Password, AuthError>,
     /// The authorization identity. It is empty if the client acts as itself.
     pub(crate) authzid: String,
     /// The new password, if this is a password change. The current password may then have expired.
@@ -35,194 +35,234 @@ pub(crate) struct Claim {
 }
 
 /// Works like [`check_with_code`] without a second factor code.
-pub(crate) async fn check(inner: Arc<Inner>, claim: Claim) -> Result<Identity, Reason> {
-    check_with_code(inner, claim, None).await
+pub(crate) async fn check(
+    inner: Arc<AuthState>,
+    attempt: PasswordAttempt,
+) -> Result<Identity, AuthError> {
+    check_with_code(inner, attempt, None).await
 }
 
 /// Verifies a password login, and logs and records the result. If a second factor is required, the
 /// login succeeds only with a valid code. The work runs in its own task, so the attempt counts even
 /// if the client disconnects.
 pub(crate) async fn check_with_code(
-    inner: Arc<Inner>,
-    claim: Claim,
+    inner: Arc<AuthState>,
+    attempt: PasswordAttempt,
     code: Option<String>,
-) -> Result<Identity, Reason> {
-    let mut claim = Claim { name: inner.full_name(&claim.name, &claim.origin), ..claim };
-    if (claim.authzid.is_empty() || claim.authzid == claim.name)
-        && let Some(names) = delegates::split(&inner, &claim.name, &claim.origin)
+) -> Result<Identity, AuthError> {
+    let mut attempt =
+        PasswordAttempt { name: inner.qualify_name(&attempt.name, &attempt.origin), ..attempt };
+    if (attempt.authzid.is_empty() || attempt.authzid == attempt.name)
+        && let Some(names) = delegates::split_login_name(&inner, &attempt.name, &attempt.origin)
     {
-        (claim.name, claim.authzid) = names;
+        (attempt.name, attempt.authzid) = names;
     }
     let task = tokio::spawn(async move {
         let started = Instant::now();
-        match judge(&inner, &claim, code.as_deref()).await {
+        match authenticate(&inner, &attempt, code.as_deref()).await {
             Ok(identity) => {
-                inner.accepted(&identity, &claim.origin);
+                inner.record_success(&identity, &attempt.origin);
                 Ok(identity)
             }
             Err(failure) => {
                 let account = failure.account.clone();
-                let reason = inner.refused(failure, claim.mechanism, &claim.origin);
-                if let (Reason::WrongPassword, Some(account)) = (&reason, account) {
-                    look_for_a_card(&inner, account, claim.name.clone());
+                let reason = inner.record_failure(failure, attempt.mechanism, &attempt.origin);
+                if let (AuthError::WrongPassword, Some(account)) = (&reason, account) {
+                    spawn_smartcard_check(&inner, account, attempt.name.clone());
                 }
                 // A missing code is not delayed, because the web UI is told about it anyway. With
                 // external directories the delay is tripled, because a known user can take several
                 // directory queries.
-                if reason != Reason::SecondFactorWanted {
-                    let times = if inner.people.sources().is_empty() { 1 } else { 3 };
-                    tokio::time::sleep_until(started + inner.tuning.floor * times).await;
+                if reason != AuthError::SecondFactorWanted {
+                    let times = if inner.directory.sources().is_empty() { 1 } else { 3 };
+                    tokio::time::sleep_until(started + inner.tuning.min_failure_delay * times)
+                        .await;
                 }
                 Err(reason)
             }
         }
     });
-    task.await.unwrap_or(Err(Reason::Busy))
+    task.await.unwrap_or(Err(AuthError::Busy))
 }
 
 /// Reclassifies a wrong-password failure if the account requires a smart card. The check runs in
 /// the background so that it does not affect the response time.
-fn look_for_a_card(inner: &Inner, account: Arc<Account>, name: String) {
+fn spawn_smartcard_check(inner: &AuthState, account: Arc<Account>, name: String) {
     let (directories, failures) = (inner.directories.clone(), inner.failures.clone());
     tokio::spawn(async move {
-        if smartcard::is_the_cause(&directories, &account).await {
-            failures.correct(&name, &Reason::Ntlm(NtlmRefusal::SmartcardOnly));
+        if smartcard::requires_smartcard(&directories, &account).await {
+            failures.reclassify(&name, &AuthError::Ntlm(NtlmError::SmartcardOnly));
         }
     });
 }
 
 /// Verifies the password and then the second factor.
-async fn judge(inner: &Arc<Inner>, claim: &Claim, code: Option<&str>) -> Result<Identity, Failure> {
-    let identity = verify(inner, claim).await?;
+async fn authenticate(
+    inner: &Arc<AuthState>,
+    attempt: &PasswordAttempt,
+    code: Option<&str>,
+) -> Result<Identity, LoginFailure> {
+    let identity = verify(inner, attempt).await?;
     // The password belongs to the user who authenticated, not to the authorization identity.
-    let signed_on = identity.acting.as_ref().unwrap_or(&identity.account);
-    inner.lockout.succeed(signed_on.id);
-    match (&claim.new_password, &claim.password) {
+    let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
+    inner.lockout.record_success(authenticated.id);
+    match (&attempt.new_password, &attempt.password) {
         // The new password is validated before the single-use code is consumed.
         (Some(new), Ok(old)) => {
-            let judged = credentials::judge_new(inner, signed_on, old.as_sent(), new).await;
-            judged.map_err(|reason| Failure::new(reason, &claim.name, Some(signed_on.clone())))?;
+            let result =
+                credentials::validate_new_password(inner, authenticated, old.as_sent(), new).await;
+            result.map_err(|reason| {
+                LoginFailure::new(reason, &attempt.name, Some(authenticated.clone()))
+            })?;
         }
-        _ if identity.credential().is_none() && identity.acting.is_none() => {
-            proven(inner, &identity.account, claim);
+        _ if identity.credential().is_none() && identity.proxy_user.is_none() => {
+            spawn_backfill(inner, &identity.account, attempt);
         }
         _ => {}
     }
-    if admission::asks_for_code(claim.mechanism, claim.origin.service) {
-        let judged = inner.second_factor(signed_on.id, code).await;
-        judged.map_err(|reason| Failure::new(reason, &claim.name, Some(signed_on.clone())))?;
+    if admission::prompts_for_totp(attempt.mechanism, attempt.origin.service) {
+        let result = inner.verify_second_factor(authenticated.id, code).await;
+        result.map_err(|reason| {
+            LoginFailure::new(reason, &attempt.name, Some(authenticated.clone()))
+        })?;
     }
     Ok(identity)
 }
 
 /// Stores any missing derived credentials of a verified local password in the background.
-fn proven(inner: &Arc<Inner>, account: &Arc<Account>, claim: &Claim) {
-    let Ok(password) = claim.password.clone() else { return };
-    if account.origin != AccountOrigin::Local || !inner.people.can_change() {
+fn spawn_backfill(inner: &Arc<AuthState>, account: &Arc<Account>, attempt: &PasswordAttempt) {
+    let Ok(password) = attempt.password.clone() else { return };
+    if account.origin != AccountOrigin::Local || !inner.directory.is_writable() {
         return;
     }
     let (inner, account) = (inner.clone(), account.clone());
     tokio::spawn(async move {
-        let changes = credentials::complete(&inner.ground, &account, &password).await;
+        let changes = credentials::backfill(&inner.ctx, &account, &password).await;
         if changes.is_empty() {
             return;
         }
         let actor = Actor::System("sign-on".to_owned());
-        if let Err(error) = inner.people.change(actor, Change::All(changes)).await {
+        if let Err(error) = inner.directory.change(actor, Change::All(changes)).await {
             tracing::debug!(target: "debug", %error, "what belongs to a password was not kept");
         }
     });
 }
 
-async fn verify(inner: &Arc<Inner>, claim: &Claim) -> Result<Identity, Failure> {
-    let early = |reason| Failure::new(reason, &claim.name, None);
-    check_name(&claim.name).map_err(early)?;
-    if inner.lockout.is_locked(Subject::network(claim.origin.address), inner.now()) {
-        return Err(early(Reason::LockedOut("too many failures from this address".to_owned())));
+async fn verify(
+    inner: &Arc<AuthState>,
+    attempt: &PasswordAttempt,
+) -> Result<Identity, LoginFailure> {
+    let anonymous_failure = |reason| LoginFailure::new(reason, &attempt.name, None);
+    check_name(&attempt.name).map_err(anonymous_failure)?;
+    if inner.lockout.is_locked(LockoutSubject::network(attempt.origin.address), inner.now()) {
+        return Err(anonymous_failure(AuthError::LockedOut(
+            "too many failures from this address".to_owned(),
+        )));
     }
-    let account = inner.people.login(&claim.name).filter(|account| account.user().is_some());
-    let failed = |reason| Failure::new(reason, &claim.name, account.clone());
-    let password = claim.password.as_ref().map_err(|reason| failed(reason.clone()))?;
-    let _place = match inner.queue(&claim.name, account.as_deref()) {
-        Some(queue) => Some(queue.acquire().await.map_err(|_| failed(Reason::Busy))?),
+    let account = inner.directory.login(&attempt.name).filter(|account| account.user().is_some());
+    let failed = |reason| LoginFailure::new(reason, &attempt.name, account.clone());
+    let password = attempt.password.as_ref().map_err(|reason| failed(reason.clone()))?;
+    let _permit = match inner.attempt_queue(&attempt.name, account.as_deref()) {
+        Some(queue) => Some(queue.acquire().await.map_err(|_| failed(AuthError::Busy))?),
         None => None,
     };
-    let renews = claim.new_password.is_some();
-    let proof = prove(inner, account.clone(), password, claim).await;
-    let (proven, credential) = proof.map_err(failed)?;
-    let identity = match renews && credential.is_none() {
-        true => inner.admission.named(proven, claim.mechanism, &claim.origin, None),
-        false => inner.admission.identity_by(proven, claim.mechanism, &claim.origin, credential),
+    let is_password_change = attempt.new_password.is_some();
+    let result = verify_password(inner, account.clone(), password, attempt).await;
+    let (verified_account, credential) = result.map_err(failed)?;
+    let identity = match is_password_change && credential.is_none() {
+        true => inner.admission.admit_account(
+            verified_account,
+            attempt.mechanism,
+            &attempt.origin,
+            None,
+        ),
+        false => inner.admission.admit_with_credential(
+            verified_account,
+            attempt.mechanism,
+            &attempt.origin,
+            credential,
+        ),
     };
     let identity = identity.map_err(failed)?;
-    inner.acting.act(identity, &claim.authzid, &claim.origin).await.map_err(failed)
+    inner.proxy.authorize(identity, &attempt.authzid, &attempt.origin).await.map_err(failed)
 }
 
 /// The authenticated account, and the id of the app password if one was used.
-type Proof = (Arc<Account>, Option<CredentialId>);
+type VerifiedPassword = (Arc<Account>, Option<CredentialId>);
 
-async fn prove(
-    inner: &Arc<Inner>,
+async fn verify_password(
+    inner: &Arc<AuthState>,
     account: Option<Arc<Account>>,
     password: &Password,
-    Claim { mechanism, origin, new_password, .. }: &Claim,
-) -> Result<Proof, Reason> {
-    let renews = new_password.is_some();
+    PasswordAttempt { mechanism, origin, new_password, .. }: &PasswordAttempt,
+) -> Result<VerifiedPassword, AuthError> {
+    let is_password_change = new_password.is_some();
     let Some(account) = account else {
-        return Err(in_vain(inner, password, Reason::UnknownUser).await);
+        return Err(fail_after_dummy_hash(inner, password, AuthError::UnknownUser).await);
     };
-    if inner.lockout.is_locked(Subject::Account(account.id), inner.now()) {
-        let reason = Reason::LockedOut("too many failures for this account".to_owned());
-        return Err(in_vain(inner, password, reason).await);
+    if inner.lockout.is_locked(LockoutSubject::Account(account.id), inner.now()) {
+        let reason = AuthError::LockedOut("too many failures for this account".to_owned());
+        return Err(fail_after_dummy_hash(inner, password, reason).await);
     }
     // The access rules are checked first, so that a login that is denied anyway reveals nothing
     // about the password.
-    if let Err(reason) = inner.admission.allow_here(account.id, origin) {
-        return Err(in_vain(inner, password, reason).await);
+    if let Err(reason) = inner.admission.check_access_rules(account.id, origin) {
+        return Err(fail_after_dummy_hash(inner, password, reason).await);
     }
     match inner.find_app_password(account.id, password.as_sent(), origin.service) {
         // The web UI rejects app passwords, because a session there could create more of them.
-        Found::Proven(_) if admission::asks_for_code(*mechanism, origin.service) => {
-            let reason = Reason::NotAllowedHere("an application password is not for pages".into());
-            return Err(in_vain(inner, password, reason).await);
+        AppPasswordMatch::Valid(_) if admission::prompts_for_totp(*mechanism, origin.service) => {
+            let reason =
+                AuthError::NotAllowedHere("an application password is not for pages".into());
+            return Err(fail_after_dummy_hash(inner, password, reason).await);
         }
-        Found::Proven(id) => {
-            inner.app_password_used(&inner.uses, id, (origin.service, origin.address));
+        AppPasswordMatch::Valid(id) => {
+            inner.record_app_password_use(
+                &inner.app_password_uses,
+                id,
+                (origin.service, origin.address),
+            );
             return Ok((account, Some(id)));
         }
-        Found::OtherService => {
+        AppPasswordMatch::OtherService => {
             let service = origin.service.title();
             let text = format!("the application password is not for {service}");
-            return Err(in_vain(inner, password, Reason::NotAllowedHere(text)).await);
+            return Err(
+                fail_after_dummy_hash(inner, password, AuthError::NotAllowedHere(text)).await
+            );
         }
-        Found::Unknown => return Err(in_vain(inner, password, Reason::WrongPassword).await),
-        Found::NotOne => {}
+        AppPasswordMatch::Unknown => {
+            return Err(fail_after_dummy_hash(inner, password, AuthError::WrongPassword).await);
+        }
+        AppPasswordMatch::NotAppPassword => {}
     }
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
             let verifier = account.user().and_then(|user| user.password.as_ref());
-            match inner.local.verify(verifier, password).await {
+            match inner.hasher.verify(verifier, password).await {
                 Ok(true) => Ok((account, None)),
-                Ok(false) => Err(Reason::WrongPassword),
-                Err(_) => Err(Reason::Busy),
+                Ok(false) => Err(AuthError::WrongPassword),
+                Err(_) => Err(AuthError::Busy),
             }
         }
         // A disabled account is rejected without risking a failure at the domain controller.
-        (AccountOrigin::Mapped { .. }, State::Disabled(cause)) => {
-            Err(in_vain(inner, password, Reason::Disabled(cause.clone())).await)
+        (AccountOrigin::Mapped { .. }, AccountState::Disabled(cause)) => {
+            Err(fail_after_dummy_hash(inner, password, AuthError::Disabled(cause.clone())).await)
         }
-        (AccountOrigin::Mapped { .. }, State::Enabled) => {
-            match ask(inner, &account, password).await {
+        (AccountOrigin::Mapped { .. }, AccountState::Enabled) => {
+            match verify_upstream(inner, &account, password).await {
                 Ok(()) => {
-                    inner.cached.keep(&account, password);
+                    inner.verifier_cache.store(&account, password);
                     Ok((account, None))
                 }
-                Err(Unproven::Answered(Reason::PasswordExpired)) if renews => Ok((account, None)),
-                // The cached verifier is used only if the directory gave no response.
-                Err(Unproven::NotReached(text) | Unproven::Unheard(text)) => {
-                    away(inner, account, password, text).await
+                Err(VerifyError::Rejected(AuthError::PasswordExpired)) if is_password_change => {
+                    Ok((account, None))
                 }
-                Err(unproven) => Err(refused(inner, &account, password, unproven).await),
+                // The cached verifier is used only if the directory gave no response.
+                Err(VerifyError::Unreachable(text) | VerifyError::NoResponse(text)) => {
+                    verify_from_cache(inner, account, password, text).await
+                }
+                Err(error) => Err(handle_rejection(inner, &account, password, error).await),
             }
         }
     }
@@ -230,84 +270,99 @@ async fn prove(
 
 /// Verifies a password with the account's external directory, unless that could lock the account
 /// there.
-async fn ask(inner: &Inner, account: &Account, password: &Password) -> Result<(), Unproven> {
-    let likely = async { inner.cached.fits(account, password).await == Some(true) };
-    let ask = |deadline| mapped::verify(&inner.directories, account, password, deadline);
-    inner.upstream.guard(account, password.as_sent().as_bytes(), likely, ask).await
+async fn verify_upstream(
+    inner: &AuthState,
+    account: &Account,
+    password: &Password,
+) -> Result<(), VerifyError> {
+    let likely_correct =
+        async { inner.verifier_cache.verify(account, password).await == Some(true) };
+    let bind = |deadline| mapped::verify(&inner.directories, account, password, deadline);
+    inner.upstream.attempt(account, password.as_sent().as_bytes(), likely_correct, bind).await
 }
 
 /// Converts a directory's rejection to an authentication error, and invalidates the cached verifier
 /// if the rejection contradicts it.
-pub(crate) async fn refused(
-    inner: &Inner,
+pub(crate) async fn handle_rejection(
+    inner: &AuthState,
     account: &Account,
     password: &Password,
-    unproven: Unproven,
-) -> Reason {
-    if unproven.shuts_out() {
-        inner.cached.forget(account.id).await;
+    error: VerifyError,
+) -> AuthError {
+    if error.denies_account() {
+        inner.verifier_cache.invalidate(account.id).await;
     }
-    match unproven.into_reason() {
-        Reason::WrongPassword => {
+    match error.into_auth_error() {
+        AuthError::WrongPassword => {
             // Every branch computes one Argon2id hash, so the timing is the same.
-            match inner.cached.fits(account, password).await {
-                Some(true) => inner.cached.forget(account.id).await,
+            match inner.verifier_cache.verify(account, password).await {
+                Some(true) => inner.verifier_cache.invalidate(account.id).await,
                 Some(false) => {}
-                None => return in_vain(inner, password, Reason::WrongPassword).await,
+                None => {
+                    return fail_after_dummy_hash(inner, password, AuthError::WrongPassword).await;
+                }
             }
-            Reason::WrongPassword
+            AuthError::WrongPassword
         }
         // An unknown user also costs one hash, so the timing matches even under load.
-        reason if reason.is_guess() => in_vain(inner, password, reason).await,
+        reason if reason.is_guess() => fail_after_dummy_hash(inner, password, reason).await,
         reason => reason,
     }
 }
 
 /// Verifies a password against the cached verifier while the directory is unreachable, if caching
 /// is enabled.
-async fn away(
-    inner: &Inner,
+async fn verify_from_cache(
+    inner: &AuthState,
     account: Arc<Account>,
     password: &Password,
     text: String,
-) -> Result<Proof, Reason> {
-    match inner.cached.fits(&account, password).await {
+) -> Result<VerifiedPassword, AuthError> {
+    match inner.verifier_cache.verify(&account, password).await {
         Some(true) => {
             metrics::counter!("posthouse_auth_cached_total").increment(1);
             tracing::warn!(target: "security", name = %escaped(&account.name), why = ?text, "signed on by the verifier of an earlier sign-on");
             Ok((account, None))
         }
-        Some(false) => Err(Reason::WrongPassword),
-        None => Err(in_vain(inner, password, Reason::DirectoryDown(text)).await),
+        Some(false) => Err(AuthError::WrongPassword),
+        None => Err(fail_after_dummy_hash(inner, password, AuthError::DirectoryDown(text)).await),
     }
 }
 
 /// Returns `reason` after computing a dummy hash, which takes as long as a failed verification.
-async fn in_vain(inner: &Inner, password: &Password, reason: Reason) -> Reason {
-    match inner.local.verify(None, password).await {
+async fn fail_after_dummy_hash(
+    inner: &AuthState,
+    password: &Password,
+    reason: AuthError,
+) -> AuthError {
+    match inner.hasher.verify(None, password).await {
         Ok(_) => reason,
-        Err(_) => Reason::Busy,
+        Err(_) => AuthError::Busy,
     }
 }
 
-impl Inner {
+impl AuthState {
     /// Verifies the second factor after a correct password. Wrong codes have their own counter,
     /// which a correct password does not reset.
-    async fn second_factor(&self, account: AccountId, code: Option<&str>) -> Result<(), Reason> {
-        if !self.totp_state(account).on {
+    async fn verify_second_factor(
+        &self,
+        account: AccountId,
+        code: Option<&str>,
+    ) -> Result<(), AuthError> {
+        if !self.totp_state(account).enabled {
             return Ok(());
         }
         let Some(code) = code.filter(|code| !code.trim().is_empty()) else {
-            return Err(Reason::SecondFactorWanted);
+            return Err(AuthError::SecondFactorWanted);
         };
-        let subject = Subject::SecondFactor(account);
+        let subject = LockoutSubject::SecondFactor(account);
         if self.lockout.is_locked(subject, self.now()) {
-            return Err(Reason::LockedOut("too many wrong codes for this account".to_owned()));
+            return Err(AuthError::LockedOut("too many wrong codes for this account".to_owned()));
         }
         if !self.totp_verify(&self.used_codes, account, code).await {
-            return Err(Reason::SecondFactorWrong);
+            return Err(AuthError::SecondFactorWrong);
         }
-        self.lockout.code_fits(account);
+        self.lockout.record_totp_success(account);
         Ok(())
     }
 }

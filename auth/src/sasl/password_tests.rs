@@ -3,76 +3,89 @@
 use std::time::{Duration, Instant};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, Kind, State, key};
+use posthouse_directory::{Account, AccountKind, AccountState, key};
 
 use crate::{
-    Authenticator, Identity, Reason, Service, Step,
-    fake::{Fake, authenticator, joined, origin, tuned, user},
+    AuthError, Authenticator, Identity, Service, Step,
+    fake::{
+        MemoryDirectory, authenticator, joined_authenticator, origin, tuned_authenticator, user,
+    },
 };
 
-const HERE: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+const CLIENT_ADDRESS: std::net::IpAddr =
+    std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
 
-async fn with_ada() -> (std::sync::Arc<Fake>, Authenticator, tempfile::TempDir) {
-    let fake = Fake::new();
+async fn with_ada() -> (std::sync::Arc<MemoryDirectory>, Authenticator, tempfile::TempDir) {
+    let fake = MemoryDirectory::new();
     let (auth, folder) = authenticator(fake.clone()).await;
     fake.put(user("ada", Some(auth.hash_password("correct horse").await)));
     (fake, auth, folder)
 }
 
-async fn sign_on(auth: &Authenticator, name: &str, password: &str) -> Result<Identity, Reason> {
-    auth.password(name, password, &origin(Service::Imap, true)).await
+async fn login(auth: &Authenticator, name: &str, password: &str) -> Result<Identity, AuthError> {
+    auth.verify_password(name, password, &origin(Service::Imap, true)).await
 }
 
-fn edit(fake: &Fake, change: impl FnOnce(&mut Account)) {
+fn edit(fake: &MemoryDirectory, change: impl FnOnce(&mut Account)) {
     let mut account = Account::clone(&fake.accounts.lock()[0]);
     change(&mut account);
     fake.put(account);
 }
 
 #[tokio::test]
-async fn passwords_are_refused_for_the_right_reason_and_with_the_same_text() {
+async fn failures_have_specific_errors_and_generic_client_message() {
     let (_fake, auth, _folder) = with_ada().await;
     let long = "x".repeat(2_000);
     for (name, password, reason, text) in [
-        ("ada", "wrong", Reason::WrongPassword, "sign-on failed"),
-        ("ada", "", Reason::WrongPassword, "sign-on failed"),
-        ("bob", "correct horse", Reason::UnknownUser, "sign-on failed"),
-        ("*", "correct horse", Reason::UnknownUser, "sign-on failed"),
-        ("ada)(uid=*", "correct horse", Reason::UnknownUser, "sign-on failed"),
-        ("", "x", Reason::Malformed("the name is empty or too long".into()), "malformed sign-on"),
-        ("ada\0", "x", Reason::Malformed("the name holds NUL".into()), "malformed sign-on"),
-        ("ada", "x\0", Reason::Malformed("the password holds NUL".into()), "malformed sign-on"),
-        ("ada", &long, Reason::Malformed("the password is too long".into()), "malformed sign-on"),
+        ("ada", "wrong", AuthError::WrongPassword, "sign-on failed"),
+        ("ada", "", AuthError::WrongPassword, "sign-on failed"),
+        ("bob", "correct horse", AuthError::UnknownUser, "sign-on failed"),
+        ("*", "correct horse", AuthError::UnknownUser, "sign-on failed"),
+        ("ada)(uid=*", "correct horse", AuthError::UnknownUser, "sign-on failed"),
+        (
+            "",
+            "x",
+            AuthError::Malformed("the name is empty or too long".into()),
+            "malformed sign-on",
+        ),
+        ("ada\0", "x", AuthError::Malformed("the name holds NUL".into()), "malformed sign-on"),
+        ("ada", "x\0", AuthError::Malformed("the password holds NUL".into()), "malformed sign-on"),
+        (
+            "ada",
+            &long,
+            AuthError::Malformed("the password is too long".into()),
+            "malformed sign-on",
+        ),
     ] {
-        let got = sign_on(&auth, name, password).await.unwrap_err();
-        assert_eq!((got.public(), got), (text, reason), "{name:?}");
+        let got = login(&auth, name, password).await.unwrap_err();
+        assert_eq!((got.client_message(), got), (text, reason), "{name:?}");
     }
-    assert!(sign_on(&auth, "ADA", "correct horse").await.is_ok());
+    assert!(login(&auth, "ADA", "correct horse").await.is_ok());
 }
 
 #[tokio::test]
-async fn a_disabled_or_expired_account_says_so_only_to_the_log() {
+async fn disabled_or_expired_state_is_hidden_from_client() {
     let (fake, auth, _folder) = with_ada().await;
-    edit(&fake, |a| a.state = State::Disabled("by administrator".into()));
-    let disabled = Reason::Disabled("by administrator".into());
-    assert_eq!(sign_on(&auth, "ada", "correct horse").await.unwrap_err(), disabled);
-    assert_eq!(sign_on(&auth, "ada", "wrong").await.unwrap_err(), Reason::WrongPassword);
+    edit(&fake, |a| a.state = AccountState::Disabled("by administrator".into()));
+    let disabled = AuthError::Disabled("by administrator".into());
+    assert_eq!(login(&auth, "ada", "correct horse").await.unwrap_err(), disabled);
+    assert_eq!(login(&auth, "ada", "wrong").await.unwrap_err(), AuthError::WrongPassword);
     edit(&fake, |a| {
-        a.state = State::Enabled;
-        let Kind::User(user) = &mut a.kind else { return };
+        a.state = AccountState::Enabled;
+        let AccountKind::User(user) = &mut a.kind else { return };
         user.expires = Some(Timestamp(1));
     });
-    let reason = sign_on(&auth, "ada", "correct horse").await.unwrap_err();
-    assert_eq!((reason.public(), reason), ("sign-on failed", Reason::Expired));
+    let reason = login(&auth, "ada", "correct horse").await.unwrap_err();
+    assert_eq!((reason.client_message(), reason), ("sign-on failed", AuthError::Expired));
 }
 
 #[tokio::test]
-async fn no_password_is_taken_without_tls() {
+async fn passwords_require_tls() {
     let (_fake, auth, _folder) = with_ada().await;
     let origin = origin(Service::Imap, false);
-    assert!(auth.offered(&origin).is_empty());
-    let refused = auth.password("ada", "correct horse", &origin).await.unwrap_err();
-    assert!(matches!(refused, Reason::NotAvailable(_)));
+    assert!(auth.offered_mechanisms(&origin).is_empty());
+    let refused = auth.verify_password("ada", "correct horse", &origin).await.unwrap_err();
+    assert!(matches!(refused, AuthError::NotAvailable(_)));
     for mechanism in ["PLAIN", "LOGIN", "GSSAPI", "NTLM", ""] {
         assert!(auth.start(mechanism, origin.clone()).is_err(), "{mechanism}");
     }
@@ -80,7 +93,7 @@ async fn no_password_is_taken_without_tls() {
 
 /// Each case holds the mechanism, the client's messages and the expected final step.
 #[tokio::test]
-async fn sasl_exchanges_of_passwords() {
+async fn plain_and_login_exchanges() {
     let (fake, auth, _folder) = with_ada().await;
     fake.put(user("bob", None));
     for (mechanism, messages, outcome) in [
@@ -115,125 +128,125 @@ async fn sasl_exchanges_of_passwords() {
 }
 
 #[tokio::test]
-async fn an_account_is_locked_out_after_failures_everywhere_until_unlocked() {
+async fn lockout_applies_on_all_nodes_until_unlocked() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
     let (other_node, _other) = authenticator(fake.clone()).await;
     for _ in 0..3 {
-        assert_eq!(sign_on(&auth, "ada", "wrong").await.unwrap_err(), Reason::WrongPassword);
+        assert_eq!(login(&auth, "ada", "wrong").await.unwrap_err(), AuthError::WrongPassword);
     }
-    let reason = sign_on(&auth, "ada", "correct horse").await.unwrap_err();
-    assert!(matches!(reason, Reason::LockedOut(_)));
-    assert_eq!(reason.public(), Reason::WrongPassword.public());
-    until(|| fake.ephemerals.lock().keys().any(|(space, _)| space == "lockout")).await;
+    let reason = login(&auth, "ada", "correct horse").await.unwrap_err();
+    assert!(matches!(reason, AuthError::LockedOut(_)));
+    assert_eq!(reason.client_message(), AuthError::WrongPassword.client_message());
+    wait_until(|| fake.ephemerals.lock().keys().any(|(space, _)| space == "lockout")).await;
     assert!(matches!(
-        sign_on(&other_node, "ada", "correct horse").await.unwrap_err(),
-        Reason::LockedOut(_)
+        login(&other_node, "ada", "correct horse").await.unwrap_err(),
+        AuthError::LockedOut(_)
     ));
     other_node.unlock("ada").await;
-    assert!(sign_on(&auth, "ada", "correct horse").await.is_ok());
-    assert!(sign_on(&other_node, "ada", "correct horse").await.is_ok());
+    assert!(login(&auth, "ada", "correct horse").await.is_ok());
+    assert!(login(&other_node, "ada", "correct horse").await.is_ok());
 }
 
 #[tokio::test]
-async fn a_success_forgets_the_failures_of_the_account() {
+async fn successful_login_resets_failure_count() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
     for _ in 0..4 {
         for _ in 0..2 {
-            assert_eq!(sign_on(&auth, "ada", "wrong").await.unwrap_err(), Reason::WrongPassword);
+            assert_eq!(login(&auth, "ada", "wrong").await.unwrap_err(), AuthError::WrongPassword);
         }
-        assert!(sign_on(&auth, "ada", "correct horse").await.is_ok());
+        assert!(login(&auth, "ada", "correct horse").await.is_ok());
     }
 }
 
 #[tokio::test]
-async fn an_address_that_sprays_names_is_locked_out_with_few_writes() {
+async fn password_spraying_locks_address_with_few_writes() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ADDRESS, 20);
     for n in 0..60 {
-        let _ = sign_on(&auth, &format!("user{n}"), "Winter2026").await;
+        let _ = login(&auth, &format!("user{n}"), "Winter2026").await;
     }
-    let reason = sign_on(&auth, "ada", "correct horse").await.unwrap_err();
-    assert!(matches!(reason, Reason::LockedOut(_)));
-    until(|| auth.inner.lockout.is_settled()).await;
+    let reason = login(&auth, "ada", "correct horse").await.unwrap_err();
+    assert!(matches!(reason, AuthError::LockedOut(_)));
+    wait_until(|| auth.inner.lockout.is_settled()).await;
     assert!(*fake.writes.lock() <= 6, "a fifth of the limit each, and the lock");
     auth.unlock("192.0.2.1").await;
-    assert!(sign_on(&auth, "ada", "correct horse").await.is_ok());
+    assert!(login(&auth, "ada", "correct horse").await.is_ok());
 }
 
 #[tokio::test]
-async fn guesses_at_several_nodes_count_together_and_one_success_forgets_them_all() {
+async fn failures_add_up_across_nodes_and_success_resets_them() {
     let (fake, first, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 10);
-    let (second, _second) = joined(fake.clone(), &first).await;
-    let (third, _third) = joined(fake.clone(), &first).await;
+    let (second, _second) = joined_authenticator(fake.clone(), &first).await;
+    let (third, _third) = joined_authenticator(fake.clone(), &first).await;
     let nodes = [&first, &second, &third];
     let settled = || nodes.iter().all(|node| node.inner.lockout.is_settled());
     let guess = async |number: usize| {
-        let refused = sign_on(nodes[number % 3], "ada", "wrong").await.unwrap_err();
-        until(settled).await;
+        let refused = login(nodes[number % 3], "ada", "wrong").await.unwrap_err();
+        wait_until(settled).await;
         refused
     };
     // Each node publishes two failures, and a correct password on any node resets them all.
     for _ in 0..3 {
         for number in 0..6 {
-            assert_eq!(guess(number).await, Reason::WrongPassword);
+            assert_eq!(guess(number).await, AuthError::WrongPassword);
         }
-        assert!(sign_on(&third, "ada", "correct horse").await.is_ok());
-        until(|| !fake.ephemerals.lock().keys().any(|(space, _)| space == "failures")).await;
+        assert!(login(&third, "ada", "correct horse").await.is_ok());
+        wait_until(|| !fake.ephemerals.lock().keys().any(|(space, _)| space == "failures")).await;
     }
     let mut tried = 0;
-    while guess(tried).await == Reason::WrongPassword {
+    while guess(tried).await == AuthError::WrongPassword {
         tried += 1;
         assert!(tried <= 13, "the limit, and on each node one that was not told");
     }
     assert!(tried >= 10, "{tried}");
-    until(|| fake.ephemerals.lock().keys().any(|(space, _)| space == "lockout")).await;
+    wait_until(|| fake.ephemerals.lock().keys().any(|(space, _)| space == "lockout")).await;
     for node in nodes {
-        let refused = sign_on(node, "ada", "correct horse").await.unwrap_err();
-        assert!(matches!(refused, Reason::LockedOut(_)));
+        let refused = login(node, "ada", "correct horse").await.unwrap_err();
+        assert!(matches!(refused, AuthError::LockedOut(_)));
     }
     second.unlock("ada").await;
     for node in nodes {
-        assert!(sign_on(node, "ada", "correct horse").await.is_ok());
+        assert!(login(node, "ada", "correct horse").await.is_ok());
     }
 }
 
 #[tokio::test]
-async fn many_guesses_at_once_do_not_outrun_the_lockout() {
+async fn concurrent_guesses_do_not_outrun_lockout() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 5);
     let guesses = (0..40).map(|_| {
         let auth = auth.clone();
-        tokio::spawn(async move { sign_on(&auth, "ada", "wrong").await.unwrap_err() })
+        tokio::spawn(async move { login(&auth, "ada", "wrong").await.unwrap_err() })
     });
     let mut tried = 0;
     for guess in guesses.collect::<Vec<_>>() {
-        tried += usize::from(guess.await.unwrap() == Reason::WrongPassword);
+        tried += usize::from(guess.await.unwrap() == AuthError::WrongPassword);
     }
     assert!((5..=7).contains(&tried), "{tried}");
 }
 
 #[tokio::test]
-async fn a_client_that_hangs_up_has_still_used_its_try() {
+async fn attempt_counts_even_if_client_disconnects() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
     for n in 1..=3 {
-        let hasty = sign_on(&auth, "ada", "wrong");
-        let _ = tokio::time::timeout(Duration::ZERO, hasty).await;
-        until(|| auth.failures(Some("ada"), 10).len() == n).await;
+        let abandoned = login(&auth, "ada", "wrong");
+        let _ = tokio::time::timeout(Duration::ZERO, abandoned).await;
+        wait_until(|| auth.failures(Some("ada"), 10).len() == n).await;
     }
-    let reason = sign_on(&auth, "ada", "correct horse").await.unwrap_err();
-    assert!(matches!(reason, Reason::LockedOut(_)));
+    let reason = login(&auth, "ada", "correct horse").await.unwrap_err();
+    assert!(matches!(reason, AuthError::LockedOut(_)));
 }
 
 /// Compares the median times of 1,000 interleaved attempts each. The minimum failure delay is
 /// disabled, which models a node so busy that the delay hides nothing.
 #[tokio::test]
 async fn unknown_user_and_wrong_password_take_the_same_time() {
-    let fake = Fake::new();
-    let (auth, _folder) = tuned(fake.clone(), 512, Duration::ZERO).await;
+    let fake = MemoryDirectory::new();
+    let (auth, _folder) = tuned_authenticator(fake.clone(), 512, Duration::ZERO).await;
     fake.put(user("ada", Some(auth.hash_password("correct horse").await)));
     fake.set(key::LOCKOUT_ACCOUNT, 1_000_000);
     fake.set(key::LOCKOUT_ADDRESS, 1_000_000);
@@ -242,7 +255,7 @@ async fn unknown_user_and_wrong_password_take_the_same_time() {
         for _ in 0..1_000 {
             for (name, times) in ["ada", "bob"].iter().zip(&mut times) {
                 let started = Instant::now();
-                assert!(sign_on(&auth, name, "wrong").await.is_err());
+                assert!(login(&auth, name, "wrong").await.is_err());
                 times.push(started.elapsed());
             }
         }
@@ -258,11 +271,12 @@ async fn unknown_user_and_wrong_password_take_the_same_time() {
 }
 
 #[tokio::test]
-async fn a_refusal_never_comes_before_the_floor() {
-    let (auth, _folder) = tuned(Fake::new(), 64, Duration::from_millis(60)).await;
+async fn failure_takes_at_least_minimum_delay() {
+    let (auth, _folder) =
+        tuned_authenticator(MemoryDirectory::new(), 64, Duration::from_millis(60)).await;
     for (name, password) in [("nobody", "x"), ("nobody", ""), ("", "x")] {
         let started = Instant::now();
-        assert!(sign_on(&auth, name, password).await.is_err());
+        assert!(login(&auth, name, password).await.is_err());
         assert!(started.elapsed() >= Duration::from_millis(60), "{name:?} {password:?}");
     }
 }
@@ -272,7 +286,7 @@ fn median(mut times: Vec<Duration>) -> Duration {
     times[times.len() / 2]
 }
 
-async fn until(mut done: impl FnMut() -> bool) {
+async fn wait_until(mut done: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(10);
     while !done() {
         assert!(Instant::now() < deadline, "it did not happen");
@@ -281,35 +295,35 @@ async fn until(mut done: impl FnMut() -> bool) {
 }
 
 #[tokio::test]
-async fn a_web_session_ends_with_the_account_and_on_every_node() {
+async fn web_session_follows_account_state_on_every_node() {
     let (fake, auth, _folder) = with_ada().await;
     let (other_node, _other) = authenticator(fake.clone()).await;
-    let identity = sign_on(&auth, "ada", "correct horse").await.unwrap();
-    let token = auth.create_session(&identity, HERE.into()).await.unwrap();
+    let identity = login(&auth, "ada", "correct horse").await.unwrap();
+    let token = auth.create_session(&identity, CLIENT_ADDRESS.into()).await.unwrap();
     assert!(token.len() >= 43);
     assert!(fake.ephemerals.lock().keys().all(|(_, key)| key != token.as_bytes()));
-    assert_eq!(other_node.session(&token, HERE).unwrap().account.name, "ada");
-    assert!(other_node.session(&token[1..], HERE).is_none());
-    edit(&fake, |a| a.state = State::Disabled("gone".into()));
-    assert!(other_node.session(&token, HERE).is_none());
-    edit(&fake, |a| a.state = State::Enabled);
-    assert!(auth.session(&token, HERE).is_some());
+    assert_eq!(other_node.session(&token, CLIENT_ADDRESS).unwrap().account.name, "ada");
+    assert!(other_node.session(&token[1..], CLIENT_ADDRESS).is_none());
+    edit(&fake, |a| a.state = AccountState::Disabled("gone".into()));
+    assert!(other_node.session(&token, CLIENT_ADDRESS).is_none());
+    edit(&fake, |a| a.state = AccountState::Enabled);
+    assert!(auth.session(&token, CLIENT_ADDRESS).is_some());
     other_node.end_session(&token).await;
-    assert!(auth.session(&token, HERE).is_none());
+    assert!(auth.session(&token, CLIENT_ADDRESS).is_none());
 }
 
 #[tokio::test]
-async fn a_web_session_ends_with_the_password_that_it_began_with() {
+async fn web_session_ends_on_password_change() {
     let (fake, auth, _folder) = with_ada().await;
-    let identity = sign_on(&auth, "ada", "correct horse").await.unwrap();
-    let token = auth.create_session(&identity, HERE.into()).await.unwrap();
+    let identity = login(&auth, "ada", "correct horse").await.unwrap();
+    let token = auth.create_session(&identity, CLIENT_ADDRESS.into()).await.unwrap();
     edit(&fake, |a| a.display_name = "Countess".to_owned());
-    assert!(auth.session(&token, HERE).is_some());
+    assert!(auth.session(&token, CLIENT_ADDRESS).is_some());
     let new = auth.hash_password("correct horse").await;
     edit(&fake, |a| {
-        if let Kind::User(user) = &mut a.kind {
+        if let AccountKind::User(user) = &mut a.kind {
             user.password = Some(new.clone());
         }
     });
-    assert!(auth.session(&token, HERE).is_none(), "even if the new one is the same");
+    assert!(auth.session(&token, CLIENT_ADDRESS).is_none(), "even if the new one is the same");
 }

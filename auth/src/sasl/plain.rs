@@ -1,34 +1,34 @@
 //! Parses the PLAIN message (RFC 4616).
 
 use crate::{
-    Reason,
-    prove::password::text::{MAX_NAME, MAX_PASSWORD},
+    AuthError,
+    verify::password::text::{MAX_NAME_LEN, MAX_PASSWORD_LEN},
 };
 
 /// The fields of a PLAIN message (RFC 4616 §2).
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Message<'a> {
+pub(crate) struct PlainMessage<'a> {
     pub(crate) authzid: &'a str,
     pub(crate) authcid: &'a str,
     pub(crate) passwd: &'a str,
 }
 
-pub(crate) fn parse(input: &[u8]) -> Result<Message<'_>, Reason> {
-    if input.len() > 2 * MAX_NAME + MAX_PASSWORD + 2 {
+pub(crate) fn parse(input: &[u8]) -> Result<PlainMessage<'_>, AuthError> {
+    if input.len() > 2 * MAX_NAME_LEN + MAX_PASSWORD_LEN + 2 {
         return Err(malformed("the PLAIN message is too long"));
     }
     let text = std::str::from_utf8(input).map_err(|_| malformed("PLAIN is not UTF-8"))?;
     let mut parts = text.split('\0');
     match (parts.next(), parts.next(), parts.next(), parts.next()) {
         (Some(authzid), Some(authcid), Some(passwd), None) => {
-            Ok(Message { authzid, authcid, passwd })
+            Ok(PlainMessage { authzid, authcid, passwd })
         }
         _ => Err(malformed("PLAIN needs exactly two NUL")),
     }
 }
 
-fn malformed(text: &str) -> Reason {
-    Reason::Malformed(text.to_owned())
+fn malformed(text: &str) -> AuthError {
+    AuthError::Malformed(text.to_owned())
 }
 
 #[cfg(test)]
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn mutated_plain_messages_never_break_the_parser() {
+    fn mutated_plain_messages_never_panic() {
         use rand::{Rng, SeedableRng, rngs::StdRng};
         let mut random = StdRng::seed_from_u64(17);
         let mut parsed = 0;

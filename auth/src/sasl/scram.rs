@@ -17,24 +17,24 @@ use tokio::time::Instant;
 
 use super::Step;
 use crate::{
-    Mechanism, Origin, Reason,
-    decide::lockout::Subject,
-    inner::{Failure, Inner},
-    prove::scram::{
-        Keys,
+    AuthError, LoginOrigin, Mechanism,
+    policy::lockout::LockoutSubject,
+    shared::{AuthState, LoginFailure},
+    verify::scram::{
+        ScramKeys,
         keys::{ITERATIONS, SALT_LEN},
-        message::{self, ClientFirst, Flag, HASH_LEN},
+        message::{self, CbindFlag, ClientFirst, HASH_LEN},
     },
 };
 
 /// The length of the server's part of the nonce, in octets.
 const NONCE_LEN: usize = 18;
 /// The purpose strings of the keyed hashes that generate dummy credentials.
-const FAKE_SALT: &str = "salt of SCRAM for names without keys";
-const FAKE_KEYS: &str = "keys of SCRAM for names without keys";
+const DUMMY_SALT_PURPOSE: &str = "salt of SCRAM for names without keys";
+const DUMMY_KEYS_PURPOSE: &str = "keys of SCRAM for names without keys";
 
 /// Returns the channel binding data of type `kind` (RFC 5929, RFC 9266) if the connection has it.
-fn binding<'a>(origin: &'a Origin, kind: &str) -> Option<&'a [u8]> {
+fn binding<'a>(origin: &'a LoginOrigin, kind: &str) -> Option<&'a [u8]> {
     match kind {
         "tls-exporter" => origin.exporter.as_deref(),
         "tls-server-end-point" => origin.channel_binding.as_deref(),
@@ -43,32 +43,32 @@ fn binding<'a>(origin: &'a Origin, kind: &str) -> Option<&'a [u8]> {
 }
 
 /// Returns whether the connection supports channel binding.
-pub(crate) fn can_bind(origin: &Origin) -> bool {
+pub(crate) fn can_bind(origin: &LoginOrigin) -> bool {
     origin.exporter.is_some() || origin.channel_binding.is_some()
 }
 
 /// A SCRAM exchange.
-pub(crate) struct Scram {
-    inner: Arc<Inner>,
+pub(crate) struct ScramExchange {
+    inner: Arc<AuthState>,
     mechanism: Mechanism,
-    origin: Origin,
-    phase: Phase,
+    origin: LoginOrigin,
+    phase: ScramPhase,
 }
 
-enum Phase {
+enum ScramPhase {
     First,
-    Final(Box<Pending>),
-    Over,
+    Final(Box<PendingExchange>),
+    Finished,
 }
 
 /// The state against which the client-final-message is verified.
-struct Pending {
+struct PendingExchange {
     name: String,
     authzid: String,
     account: Option<Arc<Account>>,
-    keys: Keys,
+    keys: ScramKeys,
     /// Whether `keys` holds dummy keys.
-    fake: bool,
+    is_dummy: bool,
     /// The gs2-header followed by the channel binding data.
     binding: Vec<u8>,
     nonce: String,
@@ -77,38 +77,42 @@ struct Pending {
     signed: String,
 }
 
-impl Scram {
-    pub(crate) fn new(inner: Arc<Inner>, mechanism: Mechanism, origin: Origin) -> Self {
-        Self { inner, mechanism, origin, phase: Phase::First }
+impl ScramExchange {
+    pub(crate) fn new(inner: Arc<AuthState>, mechanism: Mechanism, origin: LoginOrigin) -> Self {
+        Self { inner, mechanism, origin, phase: ScramPhase::First }
     }
 
     /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
         let started = Instant::now();
-        let result = match std::mem::replace(&mut self.phase, Phase::Over) {
-            Phase::First => self.first(input).map(Step::Challenge),
-            Phase::Final(pending) => self.last(&pending, input).await,
-            Phase::Over => Err(early(Reason::Malformed("the exchange is over".to_owned()))),
+        let result = match std::mem::replace(&mut self.phase, ScramPhase::Finished) {
+            ScramPhase::First => self.handle_client_first(input).map(Step::Challenge),
+            ScramPhase::Final(pending) => self.handle_client_final(&pending, input).await,
+            ScramPhase::Finished => {
+                Err(anonymous_failure(AuthError::Malformed("the exchange is over".to_owned())))
+            }
         };
         match result {
             Ok(step) => step,
             Err(failure) => {
-                let reason = self.inner.refused(failure, self.mechanism, &self.origin);
-                tokio::time::sleep_until(started + self.inner.tuning.floor).await;
+                let reason = self.inner.record_failure(failure, self.mechanism, &self.origin);
+                tokio::time::sleep_until(started + self.inner.tuning.min_failure_delay).await;
                 Step::Failed(reason)
             }
         }
     }
 
-    fn first(&mut self, input: &[u8]) -> Result<Vec<u8>, Failure> {
-        let mut message = message::client_first(input).map_err(early)?;
-        message.name = self.inner.full_name(&message.name, &self.origin);
-        let binding = self.bound(&message).map_err(|r| Failure::new(r, &message.name, None))?;
-        let account = self.inner.people.login(&message.name).filter(|a| a.user().is_some());
+    fn handle_client_first(&mut self, input: &[u8]) -> Result<Vec<u8>, LoginFailure> {
+        let mut message = message::client_first(input).map_err(anonymous_failure)?;
+        message.name = self.inner.qualify_name(&message.name, &self.origin);
+        let binding = self
+            .expected_binding(&message)
+            .map_err(|r| LoginFailure::new(r, &message.name, None))?;
+        let account = self.inner.directory.login(&message.name).filter(|a| a.user().is_some());
         // The dummy keys are always computed, so that the timing does not depend on the user.
-        let nobody = self.nobody(&message.name, account.as_deref());
-        let own = account.as_deref().and_then(|account| Keys::of(&self.inner, account));
-        let fake = own.is_none();
+        let nobody = self.dummy_keys(&message.name, account.as_deref());
+        let own = account.as_deref().and_then(|account| ScramKeys::load(&self.inner, account));
+        let is_dummy = own.is_none();
         let keys = own.unwrap_or(nobody);
         let mut random = [0; NONCE_LEN];
         rand::rng().fill_bytes(&mut random);
@@ -116,105 +120,110 @@ impl Scram {
         let challenge = message::server_first(&nonce, &keys.salt, keys.iterations);
         let signed = format!("{},{challenge},", message.bare);
         let ClientFirst { name, authzid, .. } = message;
-        let pending = Pending { name, authzid, account, keys, fake, binding, nonce, signed };
-        self.phase = Phase::Final(Box::new(pending));
+        let pending =
+            PendingExchange { name, authzid, account, keys, is_dummy, binding, nonce, signed };
+        self.phase = ScramPhase::Final(Box::new(pending));
         Ok(challenge.into_bytes())
     }
 
     /// Returns the expected value of `c=` (§6). If -PLUS is advertised and the client believes that
     /// the server lacks channel binding, the mechanism list has been tampered with.
-    fn bound(&self, message: &ClientFirst<'_>) -> Result<Vec<u8>, Reason> {
+    fn expected_binding(&self, message: &ClientFirst<'_>) -> Result<Vec<u8>, AuthError> {
         let plus = self.mechanism == Mechanism::ScramSha256Plus;
         let data = match message.flag {
-            Flag::Used(kind) if plus => {
-                let unknown = || Reason::NotAvailable(format!("channel binding by {kind}"));
+            CbindFlag::Used(kind) if plus => {
+                let unknown = || AuthError::NotAvailable(format!("channel binding by {kind}"));
                 binding(&self.origin, kind).ok_or_else(unknown)?
             }
-            Flag::Used(_) => {
-                return Err(Reason::Malformed("channel binding without -PLUS".to_owned()));
+            CbindFlag::Used(_) => {
+                return Err(AuthError::Malformed("channel binding without -PLUS".to_owned()));
             }
-            Flag::Unable | Flag::Unused if plus => {
-                return Err(Reason::Malformed("-PLUS without channel binding".to_owned()));
+            CbindFlag::Unsupported | CbindFlag::Unused if plus => {
+                return Err(AuthError::Malformed("-PLUS without channel binding".to_owned()));
             }
-            Flag::Unused if can_bind(&self.origin) && self.inner.scram.lists_plus() => {
-                return Err(Reason::ChannelBinding);
+            CbindFlag::Unused if can_bind(&self.origin) && self.inner.scram.advertises_plus() => {
+                return Err(AuthError::ChannelBinding);
             }
-            Flag::Unable | Flag::Unused => &[],
+            CbindFlag::Unsupported | CbindFlag::Unused => &[],
         };
         Ok([message.gs2_header.as_bytes(), data].concat())
     }
 
     /// Returns keys that match no password. They are the same for all names of an account, and for
     /// an unknown name with or without its domain.
-    fn nobody(&self, name: &str, account: Option<&Account>) -> Keys {
-        let who = match account {
+    fn dummy_keys(&self, name: &str, account: Option<&Account>) -> ScramKeys {
+        let subject = match account {
             Some(account) => account.id.0.to_string(),
-            None => self.inner.people.canonical(name),
+            None => self.inner.directory.canonical_name(name),
         };
-        let salt = self.inner.keyed_hash(FAKE_SALT, &[who.as_bytes()]);
-        let stored = self.inner.keyed_hash(FAKE_KEYS, &[who.as_bytes()]);
+        let salt = self.inner.keyed_hash(DUMMY_SALT_PURPOSE, &[subject.as_bytes()]);
+        let stored = self.inner.keyed_hash(DUMMY_KEYS_PURPOSE, &[subject.as_bytes()]);
         let salt = salt.iter().copied().take(SALT_LEN).collect();
-        Keys { salt, iterations: ITERATIONS, stored, server: [0; HASH_LEN] }
+        ScramKeys { salt, iterations: ITERATIONS, stored, server: [0; HASH_LEN] }
     }
 
-    async fn last(&self, pending: &Pending, input: &[u8]) -> Result<Step, Failure> {
-        let failed = |reason| Failure::new(reason, &pending.name, pending.account.clone());
-        let (account, signature) = self.proven(pending, input).map_err(failed)?;
-        let identity = self.inner.admission.identity(account.clone(), self.mechanism, &self.origin);
+    async fn handle_client_final(
+        &self,
+        pending: &PendingExchange,
+        input: &[u8],
+    ) -> Result<Step, LoginFailure> {
+        let failed = |reason| LoginFailure::new(reason, &pending.name, pending.account.clone());
+        let (account, signature) = self.verify_proof(pending, input).map_err(failed)?;
+        let identity = self.inner.admission.admit(account.clone(), self.mechanism, &self.origin);
         let identity = identity.map_err(failed)?;
         let identity = self
             .inner
-            .acting
-            .act(identity, &pending.authzid, &self.origin)
+            .proxy
+            .authorize(identity, &pending.authzid, &self.origin)
             .await
             .map_err(failed)?;
-        self.inner.lockout.succeed(account.id);
-        self.inner.accepted(&identity, &self.origin);
+        self.inner.lockout.record_success(account.id);
+        self.inner.record_success(&identity, &self.origin);
         Ok(Step::Done { identity, last: Some(message::server_final(&signature)) })
     }
 
-    fn proven(
+    fn verify_proof(
         &self,
-        pending: &Pending,
+        pending: &PendingExchange,
         input: &[u8],
-    ) -> Result<(Arc<Account>, [u8; HASH_LEN]), Reason> {
+    ) -> Result<(Arc<Account>, [u8; HASH_LEN]), AuthError> {
         let message = message::client_final(input)?;
         if message.nonce != pending.nonce {
-            return Err(Reason::Malformed("the nonce is not that of this exchange".to_owned()));
+            return Err(AuthError::Malformed("the nonce is not that of this exchange".to_owned()));
         }
         if message.binding != pending.binding {
-            return Err(Reason::ChannelBinding);
+            return Err(AuthError::ChannelBinding);
         }
         let signed = [pending.signed.as_str(), message.without_proof].concat();
-        let accepted = pending.keys.accept(&message.proof, signed.as_bytes());
-        self.check_locks(pending.account.as_deref())?;
-        let account = pending.account.clone().ok_or(Reason::UnknownUser)?;
-        if pending.fake {
-            return Err(Reason::NotKept("keys for SCRAM".to_owned()));
+        let accepted = pending.keys.verify_proof(&message.proof, signed.as_bytes());
+        self.check_lockout(pending.account.as_deref())?;
+        let account = pending.account.clone().ok_or(AuthError::UnknownUser)?;
+        if pending.is_dummy {
+            return Err(AuthError::NotKept("keys for SCRAM".to_owned()));
         }
         // The password may have been changed since the first message.
         let current =
-            Keys::of(&self.inner, &account).is_some_and(|k| k.stored == pending.keys.stored);
+            ScramKeys::load(&self.inner, &account).is_some_and(|k| k.stored == pending.keys.stored);
         if !accepted || !current {
-            return Err(Reason::WrongPassword);
+            return Err(AuthError::WrongPassword);
         }
-        Ok((account, pending.keys.signature(signed.as_bytes())))
+        Ok((account, pending.keys.server_signature(signed.as_bytes())))
     }
 
-    fn check_locks(&self, account: Option<&Account>) -> Result<(), Reason> {
+    fn check_lockout(&self, account: Option<&Account>) -> Result<(), AuthError> {
         let (lockout, now) = (&self.inner.lockout, self.inner.now());
-        if lockout.is_locked(Subject::network(self.origin.address), now) {
-            return Err(Reason::LockedOut("too many failures from this address".to_owned()));
+        if lockout.is_locked(LockoutSubject::network(self.origin.address), now) {
+            return Err(AuthError::LockedOut("too many failures from this address".to_owned()));
         }
         match account {
-            Some(account) if lockout.is_locked(Subject::Account(account.id), now) => {
-                Err(Reason::LockedOut("too many failures for this account".to_owned()))
+            Some(account) if lockout.is_locked(LockoutSubject::Account(account.id), now) => {
+                Err(AuthError::LockedOut("too many failures for this account".to_owned()))
             }
             _ => Ok(()),
         }
     }
 }
 
-fn early(reason: Reason) -> Failure {
-    Failure::new(reason, "", None)
+fn anonymous_failure(reason: AuthError) -> LoginFailure {
+    LoginFailure::new(reason, "", None)
 }

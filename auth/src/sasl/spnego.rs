@@ -5,42 +5,42 @@ use std::sync::Arc;
 
 use super::{
     Step,
-    kerberos::Kerberos,
-    ntlm::{Ntlm, Progress},
+    kerberos::KerberosExchange,
+    ntlm::{NtlmExchange, NtlmStep},
 };
 use crate::{
-    Mechanism, Origin, Reason,
-    inner::{Failure, Inner},
-    prove::{
-        ntlm::{self, NtlmRefusal, Side},
-        spnego::{Answer, Init, Mech, NegState, answer},
+    AuthError, LoginOrigin, Mechanism,
+    sasl::ntlm_response::{self, NtlmLogin},
+    shared::{AuthState, LoginFailure},
+    verify::{
+        ntlm::{self, NtlmError, Side},
+        spnego::{Mech, NegState, NegTokenInit, NegTokenResp, encode_response},
     },
-    sasl::ntlm_response::{self, Proven},
 };
 
 /// A SPNEGO exchange.
-pub(crate) struct Spnego {
-    inner: Arc<Inner>,
+pub(crate) struct SpnegoExchange {
+    inner: Arc<AuthState>,
     mechanism: Mechanism,
-    origin: Origin,
-    state: State,
+    origin: LoginOrigin,
+    state: SpnegoState,
 }
 
-enum State {
+enum SpnegoState {
     /// No message has been received yet.
     Begin,
-    Kerberos(Box<Kerberos>),
+    Kerberos(Box<KerberosExchange>),
     /// NTLM without a SPNEGO wrapper.
-    Raw(Ntlm),
-    Ntlm(Box<Negotiation>),
-    Over,
+    RawNtlm(NtlmExchange),
+    Ntlm(Box<NtlmNegotiation>),
+    Finished,
 }
 
 /// NTLM within SPNEGO.
-struct Negotiation {
-    ntlm: Ntlm,
+struct NtlmNegotiation {
+    ntlm: NtlmExchange,
     /// The MechTypeList as the client encoded it.
-    list: Vec<u8>,
+    mech_list: Vec<u8>,
     /// Whether a mechListMIC is required. It is required if NTLM was not the client's first choice,
     /// because an attacker may have altered the list.
     mic_needed: bool,
@@ -48,49 +48,49 @@ struct Negotiation {
     first: bool,
 }
 
-impl Spnego {
-    pub(crate) fn new(inner: Arc<Inner>, mechanism: Mechanism, origin: Origin) -> Self {
-        Self { inner, mechanism, origin, state: State::Begin }
+impl SpnegoExchange {
+    pub(crate) fn new(inner: Arc<AuthState>, mechanism: Mechanism, origin: LoginOrigin) -> Self {
+        Self { inner, mechanism, origin, state: SpnegoState::Begin }
     }
 
     /// Processes the client's next message.
     pub(crate) async fn step(&mut self, input: &[u8]) -> Step {
-        let state = match std::mem::replace(&mut self.state, State::Over) {
-            State::Begin => match self.choose(input) {
+        let state = match std::mem::replace(&mut self.state, SpnegoState::Finished) {
+            SpnegoState::Begin => match self.select_mechanism(input) {
                 Ok(state) => state,
-                Err(reason) => return Step::Failed(self.refuse(reason)),
+                Err(reason) => return Step::Failed(self.record_failure(reason)),
             },
             state => state,
         };
         match state {
-            State::Kerberos(mut kerberos) => {
+            SpnegoState::Kerberos(mut kerberos) => {
                 let step = kerberos.step(input).await;
-                self.go_on(step, State::Kerberos(kerberos))
+                self.continue_with(step, SpnegoState::Kerberos(kerberos))
             }
-            State::Raw(mut ntlm) => {
+            SpnegoState::RawNtlm(mut ntlm) => {
                 let step = ntlm.step(input).await;
-                self.go_on(step, State::Raw(ntlm))
+                self.continue_with(step, SpnegoState::RawNtlm(ntlm))
             }
-            State::Ntlm(mut negotiation) => {
+            SpnegoState::Ntlm(mut negotiation) => {
                 let step = match negotiation.step(input).await {
                     Ok(step) => step,
                     Err(reason) => Step::Failed(reason),
                 };
-                self.go_on(step, State::Ntlm(negotiation))
+                self.continue_with(step, SpnegoState::Ntlm(negotiation))
             }
-            State::Begin | State::Over => {
-                let reason = Reason::Malformed("the exchange is over".to_owned());
-                Step::Failed(self.refuse(reason))
+            SpnegoState::Begin | SpnegoState::Finished => {
+                let reason = AuthError::Malformed("the exchange is over".to_owned());
+                Step::Failed(self.record_failure(reason))
             }
         }
     }
 
     /// Returns whether the exchange expects another NTLM message.
-    pub(crate) fn goes_on_with_ntlm(&self) -> bool {
-        matches!(self.state, State::Raw(_) | State::Ntlm(_))
+    pub(crate) fn awaits_ntlm_message(&self) -> bool {
+        matches!(self.state, SpnegoState::RawNtlm(_) | SpnegoState::Ntlm(_))
     }
 
-    fn go_on(&mut self, step: Step, state: State) -> Step {
+    fn continue_with(&mut self, step: Step, state: SpnegoState) -> Step {
         if matches!(step, Step::Challenge(_)) {
             self.state = state;
         }
@@ -99,23 +99,23 @@ impl Spnego {
 
     /// Selects Kerberos if the client prefers it to NTLM or NTLM is not available to the client.
     /// The Kerberos exchange then reports any error.
-    fn choose(&self, input: &[u8]) -> Result<State, Reason> {
+    fn select_mechanism(&self, input: &[u8]) -> Result<SpnegoState, AuthError> {
         let acceptor = self.inner.keytabs.acceptor();
         if ntlm_response::is_offered(&self.inner, &self.origin) {
-            let ntlm = || Ntlm::new(self.inner.clone(), self.origin.clone());
+            let ntlm = || NtlmExchange::new(self.inner.clone(), self.origin.clone());
             if input.starts_with(ntlm::SIGNATURE) {
-                return Ok(State::Raw(ntlm()));
+                return Ok(SpnegoState::RawNtlm(ntlm()));
             }
-            if let Some(init) = Init::parse(input) {
+            if let Some(init) = NegTokenInit::parse(input) {
                 let usable = |mech: &&Mech| match mech {
                     Mech::Kerberos => acceptor.is_some(),
                     Mech::Ntlm => true,
                     Mech::Other => false,
                 };
                 if init.mechs.iter().find(usable) == Some(&Mech::Ntlm) {
-                    return Ok(State::Ntlm(Box::new(Negotiation {
+                    return Ok(SpnegoState::Ntlm(Box::new(NtlmNegotiation {
                         ntlm: ntlm(),
-                        list: init.list.to_vec(),
+                        mech_list: init.mech_list.to_vec(),
                         mic_needed: init.mechs.first() != Some(&Mech::Ntlm),
                         first: true,
                     })));
@@ -123,65 +123,77 @@ impl Spnego {
             }
         }
         let Some(acceptor) = acceptor else {
-            return Err(Reason::NotAvailable("Kerberos".to_owned()));
+            return Err(AuthError::NotAvailable("Kerberos".to_owned()));
         };
         let (inner, origin) = (self.inner.clone(), self.origin.clone());
-        Ok(State::Kerberos(Box::new(Kerberos::new(inner, acceptor, self.mechanism, origin))))
+        Ok(SpnegoState::Kerberos(Box::new(KerberosExchange::new(
+            inner,
+            acceptor,
+            self.mechanism,
+            origin,
+        ))))
     }
 
-    fn refuse(&self, reason: Reason) -> Reason {
-        self.inner.refused(Failure::new(reason, "", None), self.mechanism, &self.origin)
+    fn record_failure(&self, reason: AuthError) -> AuthError {
+        self.inner.record_failure(LoginFailure::new(reason, "", None), self.mechanism, &self.origin)
     }
 }
 
-impl Negotiation {
-    async fn step(&mut self, input: &[u8]) -> Result<Step, Reason> {
+impl NtlmNegotiation {
+    async fn step(&mut self, input: &[u8]) -> Result<Step, AuthError> {
         let first = std::mem::replace(&mut self.first, false);
         let state = if self.mic_needed { NegState::RequestMic } else { NegState::Incomplete };
-        let (token, mic) = if let Some(init) = Init::parse(input).filter(|_| first) {
+        let (token, mic) = if let Some(init) = NegTokenInit::parse(input).filter(|_| first) {
             // An optimistic token for another mechanism is discarded.
             (init.token.filter(|_| !self.mic_needed), None)
         } else {
-            let parsed = Answer::parse(input).ok_or_else(|| {
-                self.ntlm.refuse(Reason::Malformed("this is not a NegTokenResp".to_owned()))
+            let parsed = NegTokenResp::parse(input).ok_or_else(|| {
+                self.ntlm
+                    .record_failure(AuthError::Malformed("this is not a NegTokenResp".to_owned()))
             })?;
             (parsed.token, parsed.mic)
         };
         let Some(token) = token.filter(|token| !token.is_empty()) else {
             if first {
-                return Ok(Step::Challenge(answer(state, true, None, None)));
+                return Ok(Step::Challenge(encode_response(state, true, None, None)));
             }
-            let reason = Reason::Malformed("there is no NTLM message inside".to_owned());
-            return Err(self.ntlm.refuse(reason));
+            let reason = AuthError::Malformed("there is no NTLM message inside".to_owned());
+            return Err(self.ntlm.record_failure(reason));
         };
         match self.ntlm.advance(token).await? {
-            Progress::Challenge(challenge) => {
+            NtlmStep::Challenge(challenge) => {
                 // Only the first reply names the mechanism and requests a MIC.
                 let state = if first { state } else { NegState::Incomplete };
-                Ok(Step::Challenge(answer(state, first, Some(&challenge), None)))
+                Ok(Step::Challenge(encode_response(state, first, Some(&challenge), None)))
             }
-            Progress::Proven(proven) => {
-                let ours = self.signed(&proven, mic).map_err(|reason| self.ntlm.refuse(reason))?;
-                let last = answer(NegState::Completed, false, None, ours.as_deref());
-                Ok(self.ntlm.accept(proven, Some(last)))
+            NtlmStep::Authenticated(login) => {
+                let server_mic = self
+                    .exchange_mech_list_mic(&login, mic)
+                    .map_err(|reason| self.ntlm.record_failure(reason))?;
+                let last = encode_response(NegState::Completed, false, None, server_mic.as_deref());
+                Ok(self.ntlm.accept(login, Some(last)))
             }
         }
     }
 
     /// Verifies the client's mechListMIC and computes the server's.
-    fn signed(&self, proven: &Proven, mic: Option<&[u8]>) -> Result<Option<Vec<u8>>, Reason> {
-        let altered = |text: &str| Reason::Ntlm(NtlmRefusal::Altered(text.to_owned()));
+    fn exchange_mech_list_mic(
+        &self,
+        login: &NtlmLogin,
+        mic: Option<&[u8]>,
+    ) -> Result<Option<Vec<u8>>, AuthError> {
+        let altered = |text: &str| AuthError::Ntlm(NtlmError::Altered(text.to_owned()));
         let Some(mic) = mic else {
             if self.mic_needed {
                 return Err(altered("the list of mechanisms is not signed"));
             }
             return Ok(None);
         };
-        let (key, flags) = (&proven.session.key, proven.session.flags);
-        if !ntlm::is_first_signature(key, flags, Side::Client, &self.list, mic) {
+        let (key, flags) = (&login.session.key, login.session.flags);
+        if !ntlm::is_first_signature(key, flags, Side::Client, &self.mech_list, mic) {
             return Err(altered("the list of mechanisms is signed wrongly"));
         }
-        let ours = ntlm::first_signature(key, flags, Side::Server, &self.list);
-        Ok(ours.map(|signature| signature.to_vec()))
+        let server_mic = ntlm::first_signature(key, flags, Side::Server, &self.mech_list);
+        Ok(server_mic.map(|signature| signature.to_vec()))
     }
 }

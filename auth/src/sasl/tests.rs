@@ -6,11 +6,11 @@ use std::sync::Arc;
 use posthouse_directory::{Actor, Change, key};
 
 use crate::{
-    Authenticator, Reason, Service, Step,
+    AuthError, Authenticator, Service, Step,
+    directory_access::DirectoryAccess,
     explain::tests::ap_req,
-    fake::{Fake, authenticator, joined, origin},
-    people::People,
-    prove::{
+    fake::{MemoryDirectory, authenticator, joined_authenticator, origin},
+    verify::{
         kerberos::token::tests::{framed_krb5, spnego},
         keytab::parse::tests::file,
     },
@@ -19,8 +19,8 @@ use crate::{
 const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
 
-async fn with_keytab() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
-    let fake = Fake::new();
+async fn with_keytab() -> (Arc<MemoryDirectory>, Authenticator, tempfile::TempDir) {
+    let fake = MemoryDirectory::new();
     let (auth, folder) = authenticator(fake.clone()).await;
     let keytab = file(&[
         ("imap/mail.example.test@R", 2, 18),
@@ -33,20 +33,23 @@ async fn with_keytab() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
 }
 
 #[tokio::test]
-async fn kerberos_is_offered_while_there_is_a_keytab_that_can_be_used() {
-    let fake = Fake::new();
+async fn kerberos_is_offered_only_with_usable_keytab() {
+    let fake = MemoryDirectory::new();
     let (auth, _folder) = authenticator(fake.clone()).await;
     let (clear, tls) = (origin(Service::Imap, false), origin(Service::Imap, true));
-    assert_eq!(auth.offered(&tls), ["PLAIN", "LOGIN"]);
-    assert_eq!(auth.offered(&origin(Service::Http, true)), ["Basic"]);
+    assert_eq!(auth.offered_mechanisms(&tls), ["PLAIN", "LOGIN"]);
+    assert_eq!(auth.offered_mechanisms(&origin(Service::Http, true)), ["Basic"]);
     drop(auth);
 
     let (fake, auth, _folder) = with_keytab().await;
-    assert_eq!(auth.offered(&clear), ["GSSAPI", "GSS-SPNEGO"]);
-    assert_eq!(auth.offered(&tls), ["GSSAPI", "GSS-SPNEGO", "PLAIN", "LOGIN"]);
-    assert_eq!(auth.offered(&origin(Service::Ldap, true)), ["GSSAPI", "GSS-SPNEGO", "PLAIN"]);
-    assert_eq!(auth.offered(&origin(Service::Http, true)), ["Negotiate", "Basic"]);
-    assert!(auth.offered(&origin(Service::Http, false)).is_empty());
+    assert_eq!(auth.offered_mechanisms(&clear), ["GSSAPI", "GSS-SPNEGO"]);
+    assert_eq!(auth.offered_mechanisms(&tls), ["GSSAPI", "GSS-SPNEGO", "PLAIN", "LOGIN"]);
+    assert_eq!(
+        auth.offered_mechanisms(&origin(Service::Ldap, true)),
+        ["GSSAPI", "GSS-SPNEGO", "PLAIN"]
+    );
+    assert_eq!(auth.offered_mechanisms(&origin(Service::Http, true)), ["Negotiate", "Basic"]);
+    assert!(auth.offered_mechanisms(&origin(Service::Http, false)).is_empty());
 
     let change = Change::PutSecret { name: "keytab".into(), ciphertext: b"not ours".to_vec() };
     fake.change(Actor::System("test".into()), change).await.unwrap();
@@ -56,14 +59,14 @@ async fn kerberos_is_offered_while_there_is_a_keytab_that_can_be_used() {
         }
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
-    assert_eq!(auth.offered(&tls), ["PLAIN", "LOGIN"]);
+    assert_eq!(auth.offered_mechanisms(&tls), ["PLAIN", "LOGIN"]);
 }
 
 #[tokio::test]
-async fn a_node_without_the_key_of_the_vault_does_not_get_at_the_keytab() {
+async fn keytab_is_unreadable_without_vault_key() {
     let (fake, auth, folder) = with_keytab().await;
-    let (stranger, _other) = authenticator(fake.clone()).await;
-    assert!(stranger.keytab().is_empty());
+    let (foreign_node, _other) = authenticator(fake.clone()).await;
+    assert!(foreign_node.keytab().is_empty());
     let stored = fake.secret("keytab").unwrap();
     assert!(!stored.windows(7).any(|w| w == b"example"));
     for entry in std::fs::read_dir(folder.path()).unwrap() {
@@ -74,11 +77,11 @@ async fn a_node_without_the_key_of_the_vault_does_not_get_at_the_keytab() {
 }
 
 #[tokio::test]
-async fn a_node_that_joined_takes_what_is_replicated_into_use() {
+async fn joined_node_loads_replicated_keytab_and_secrets() {
     let actor = || Actor::System("test".into());
     let (fake, first, _folder) = with_keytab().await;
     first.put_secret(actor(), "cluster.authority", b"a key").await.unwrap();
-    let (second, _other) = joined(fake.clone(), &first).await;
+    let (second, _other) = joined_authenticator(fake.clone(), &first).await;
     assert_eq!(second.keytab(), first.keytab());
     assert_eq!(second.secret("cluster.authority").unwrap().as_slice(), b"a key");
     assert!(second.secret("cluster.other").is_none());
@@ -92,12 +95,12 @@ async fn a_node_that_joined_takes_what_is_replicated_into_use() {
         assert!(std::time::Instant::now() < deadline, "{:?}", second.keytab());
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
-    let (stranger, _third) = authenticator(fake).await;
-    assert!(stranger.secret("cluster.authority").is_none());
+    let (foreign_node, _third) = authenticator(fake).await;
+    assert!(foreign_node.secret("cluster.authority").is_none());
 }
 
 #[tokio::test]
-async fn what_is_no_keytab_is_refused_and_the_present_one_stays() {
+async fn invalid_keytab_is_rejected_and_current_one_kept() {
     let (_fake, auth, _folder) = with_keytab().await;
     for bytes in [&b""[..], b"hello", &file(&[("imap/m@R", 1, 23)])] {
         assert!(auth.put_keytab(Actor::System("test".into()), bytes).await.is_err());
@@ -108,7 +111,7 @@ async fn what_is_no_keytab_is_refused_and_the_present_one_stays() {
 /// Each case holds the mechanism, the service, the client's first token and the expected error
 /// label.
 #[tokio::test]
-async fn tokens_that_are_refused() {
+async fn invalid_tokens_are_rejected() {
     let (_fake, auth, _folder) = with_keytab().await;
     let ap_req = |principal, kvno, etype| {
         framed_krb5(&[b"\x01\x00".as_slice(), &ap_req(principal, kvno, etype)].concat())
@@ -144,23 +147,23 @@ async fn tokens_that_are_refused() {
         assert_eq!(reason.label(), label, "{mechanism}: {reason}");
         assert!(!auth.failures(None, 1)[0].remedies.is_empty());
         // A finished exchange rejects further messages.
-        assert!(matches!(exchange.step(&token).await, Step::Failed(Reason::Malformed(_))));
+        assert!(matches!(exchange.step(&token).await, Step::Failed(AuthError::Malformed(_))));
     }
 }
 
 /// A client that offers Kerberos without an optimistic ticket is asked for one, once.
 #[tokio::test]
-async fn spnego_that_prefers_ntlm_is_asked_for_kerberos() {
+async fn spnego_selects_kerberos_when_client_prefers_ntlm() {
     let (_fake, auth, _folder) = with_keytab().await;
     let token = spnego(&[NTLMSSP, KRB5], Some(b"NTLMSSP\0\x01\0\0\0"));
     let mut exchange = auth.start("GSS-SPNEGO", origin(Service::Imap, true)).unwrap();
-    let Step::Challenge(answer) = exchange.step(&token).await else { panic!("no challenge") };
-    assert!(answer.windows(KRB5.len()).any(|w| w == KRB5), "{answer:02x?}");
+    let Step::Challenge(response) = exchange.step(&token).await else { panic!("no challenge") };
+    assert!(response.windows(KRB5.len()).any(|w| w == KRB5), "{response:02x?}");
     assert!(matches!(exchange.step(&token).await, Step::Failed(_)));
 }
 
 #[tokio::test]
-async fn mutated_tokens_never_sign_anybody_on_or_break_the_library() {
+async fn mutated_tokens_never_authenticate_or_crash() {
     use rand::{Rng, SeedableRng, rngs::StdRng};
     let (_fake, auth, _folder) = with_keytab().await;
     let mut random = StdRng::seed_from_u64(19);
@@ -180,9 +183,9 @@ async fn mutated_tokens_never_sign_anybody_on_or_break_the_library() {
 }
 
 #[tokio::test]
-async fn tickets_are_taken_without_tls_unless_the_setting_forbids_it() {
+async fn kerberos_works_without_tls_unless_tls_is_required() {
     let (fake, auth, _folder) = with_keytab().await;
-    for (required, tls, taken) in
+    for (required, tls, accepted) in
         [(false, false, true), (false, true, true), (true, false, false), (true, true, true)]
     {
         fake.set(key::KERBEROS_TLS, required.into());
@@ -190,8 +193,12 @@ async fn tickets_are_taken_without_tls_unless_the_setting_forbids_it() {
             for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
                 let from = || origin(service, tls);
                 let case = format!("{mechanism}, {service:?}, required {required}, TLS {tls}");
-                assert_eq!(auth.offered(&from()).contains(&mechanism), taken, "{case}");
-                assert_eq!(auth.start(mechanism, from()).is_ok(), taken, "{case}");
+                assert_eq!(
+                    auth.offered_mechanisms(&from()).contains(&mechanism),
+                    accepted,
+                    "{case}"
+                );
+                assert_eq!(auth.start(mechanism, from()).is_ok(), accepted, "{case}");
             }
         }
     }
@@ -204,7 +211,7 @@ fn altered(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn user_to_user_tickets_and_weak_session_keys_are_refused_before_the_library_sees_them() {
+async fn precheck_rejects_user_to_user_and_weak_session_keys() {
     let (fake, auth, _folder) = with_keytab().await;
     let good = ap_req("imap/mail.example.test@R", 2, 18);
     let user_to_user = altered(&good, b"\x03\x05\0\0\0\0\0", b"\x03\x05\0\x40\0\0\0");
@@ -219,7 +226,7 @@ async fn user_to_user_tickets_and_weak_session_keys_are_refused_before_the_libra
         ("no authenticator", altered(&good, b"\xa4", b"\xa5"), false, "malformed"),
     ] {
         fake.set(key::KERBEROS_RC4, rc4.into());
-        auth.inner.follow_keytab().await;
+        auth.inner.reload_kerberos().await;
         let token = framed_krb5(&[b"\x01\x00".as_slice(), &ap_req].concat());
         let mut exchange = auth.start("GSSAPI", origin(Service::Imap, true)).unwrap();
         let got = exchange.step(&token).await;

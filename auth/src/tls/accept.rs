@@ -7,13 +7,13 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use super::{
-    ServerTls, TlsFacts,
-    question::{PROTOCOL, Questions},
-    shown::{Certificates, Chooser},
+    ServerTls, TlsSessionInfo,
+    acme_challenge::{ACME_TLS_ALPN, AcmeChallenges},
+    cert_resolver::{CertResolver, ServerCertificates},
 };
 
 /// The ALPN protocols for browsers.
-const WEB: [&[u8]; 2] = [b"h2", b"http/1.1"];
+const HTTP_ALPN_PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 impl ServerTls {
     /// Performs the handshake with a mail or LDAP client at `from`. The caller must apply a
@@ -22,8 +22,8 @@ impl ServerTls {
         &self,
         stream: S,
         from: IpAddr,
-    ) -> io::Result<(TlsStream<S>, TlsFacts)> {
-        let config = ServerConfig::clone(&self.0.asking.read().1);
+    ) -> io::Result<(TlsStream<S>, TlsSessionInfo)> {
+        let config = ServerConfig::clone(&self.0.with_client_auth.read().1);
         self.handshake(stream, from, config, None).await
     }
 
@@ -34,17 +34,17 @@ impl ServerTls {
         &self,
         stream: S,
         from: IpAddr,
-    ) -> io::Result<Option<(TlsStream<S>, TlsFacts)>> {
-        let mut config = self.0.plain.clone();
-        config.alpn_protocols = WEB.map(<[u8]>::to_vec).to_vec();
-        let questions = self.0.questions.read().clone();
-        let questions = (!questions.is_empty()).then_some(questions);
-        if questions.is_some() {
-            config.alpn_protocols.push(PROTOCOL.to_vec());
+    ) -> io::Result<Option<(TlsStream<S>, TlsSessionInfo)>> {
+        let mut config = self.0.no_client_auth.clone();
+        config.alpn_protocols = HTTP_ALPN_PROTOCOLS.map(<[u8]>::to_vec).to_vec();
+        let acme_challenges = self.0.acme_challenges.read().clone();
+        let acme_challenges = (!acme_challenges.is_empty()).then_some(acme_challenges);
+        if acme_challenges.is_some() {
+            config.alpn_protocols.push(ACME_TLS_ALPN.to_vec());
         }
-        let (stream, facts) = self.handshake(stream, from, config, questions).await?;
-        let asked = stream.get_ref().1.alpn_protocol() == Some(PROTOCOL);
-        Ok((!asked).then_some((stream, facts)))
+        let (stream, tls_info) = self.handshake(stream, from, config, acme_challenges).await?;
+        let is_acme = stream.get_ref().1.alpn_protocol() == Some(ACME_TLS_ALPN);
+        Ok((!is_acme).then_some((stream, tls_info)))
     }
 
     async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
@@ -52,18 +52,19 @@ impl ServerTls {
         stream: S,
         from: IpAddr,
         mut config: ServerConfig,
-        questions: Option<Arc<Questions>>,
-    ) -> io::Result<(TlsStream<S>, TlsFacts)> {
-        let certificates: Arc<Certificates> = self.0.certificates.read().clone();
-        let chooser = Arc::new(Chooser::new(certificates, questions));
-        config.cert_resolver = chooser.clone();
+        acme_challenges: Option<Arc<AcmeChallenges>>,
+    ) -> io::Result<(TlsStream<S>, TlsSessionInfo)> {
+        let certificates: Arc<ServerCertificates> = self.0.certificates.read().clone();
+        let resolver = Arc::new(CertResolver::new(certificates, acme_challenges));
+        config.cert_resolver = resolver.clone();
         match TlsAcceptor::from(Arc::new(config)).accept(stream).await {
             Ok(stream) => {
-                let facts = TlsFacts::of(stream.get_ref().1, chooser.end_point());
-                Ok((stream, facts))
+                let tls_info =
+                    TlsSessionInfo::from_connection(stream.get_ref().1, resolver.end_point());
+                Ok((stream, tls_info))
             }
             Err(error) => {
-                self.0.misfits.note(from.to_canonical(), &error);
+                self.0.handshake_failures.record(from.to_canonical(), &error);
                 Err(error)
             }
         }

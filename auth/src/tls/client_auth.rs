@@ -33,18 +33,18 @@ impl PartialEq for ClientAuth {
 
 /// Accepts any certificate for which the client proves possession of the key. The certificate is
 /// validated at login.
-pub(super) struct Asking {
+pub(super) struct DeferredClientVerifier {
     pub(super) hints: Vec<DistinguishedName>,
     pub(super) provider: Arc<CryptoProvider>,
 }
 
-impl fmt::Debug for Asking {
+impl fmt::Debug for DeferredClientVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Asking")
     }
 }
 
-impl ClientCertVerifier for Asking {
+impl ClientCertVerifier for DeferredClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &self.hints
     }

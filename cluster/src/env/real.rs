@@ -11,7 +11,7 @@ use std::{
 
 use rand::RngCore;
 
-use super::{BoxFuture, Clock, Disk, Environment, File, Open, Random, Spawner, Timestamp};
+use super::{BoxFuture, Clock, Disk, Environment, File, OpenMode, Random, Spawner, Timestamp};
 
 pub(super) fn environment() -> Environment {
     Environment {
@@ -75,7 +75,7 @@ impl File for SystemFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let now = self.0.metadata()?.len();
-        if len > now && reserve(&self.0, now, len - now)? {
+        if len > now && preallocate(&self.0, now, len - now)? {
             return Ok(());
         }
         self.0.set_len(len)
@@ -88,7 +88,7 @@ impl File for SystemFile {
 
 /// Preallocates blocks after the end of the file. Returns `false` if the file system does not
 /// support that.
-fn reserve(file: &fs::File, from: u64, len: u64) -> io::Result<bool> {
+fn preallocate(file: &fs::File, from: u64, len: u64) -> io::Result<bool> {
     use nix::{errno::Errno, fcntl};
     let (Ok(from), Ok(len)) = (from.try_into(), len.try_into()) else { return Ok(false) };
     match fcntl::fallocate(file, fcntl::FallocateFlags::empty(), from, len) {
@@ -101,10 +101,10 @@ fn reserve(file: &fs::File, from: u64, len: u64) -> io::Result<bool> {
 struct SystemDisk;
 
 impl Disk for SystemDisk {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
-        options.read(true).write(how != Open::Read);
-        options.create(how == Open::Create).create_new(how == Open::New);
+        options.read(true).write(mode != OpenMode::Read);
+        options.create(mode == OpenMode::Create).create_new(mode == OpenMode::CreateNew);
         Ok(Arc::new(SystemFile(options.open(path)?)))
     }
 
@@ -112,9 +112,9 @@ impl Disk for SystemDisk {
         fs::create_dir_all(path)
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
         let mut files = Vec::new();
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(dir)? {
             let entry = entry?;
             if entry.file_type()?.is_file() {
                 files.push(entry.path());
@@ -132,8 +132,8 @@ impl Disk for SystemDisk {
         fs::remove_file(path)
     }
 
-    fn sync_dir(&self, folder: &Path) -> io::Result<()> {
-        fs::File::open(folder)?.sync_all()
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        fs::File::open(dir)?.sync_all()
     }
 
     fn free_space(&self, path: &Path) -> io::Result<u64> {
@@ -141,8 +141,8 @@ impl Disk for SystemDisk {
         Ok(stat.blocks_available() as u64 * stat.fragment_size() as u64)
     }
 
-    fn lock(&self, folder: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        let path = folder.join("LOCK");
+    fn lock(&self, dir: &Path) -> io::Result<Box<dyn Send + Sync>> {
+        let path = dir.join("LOCK");
         let file = fs::OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
         match nix::fcntl::Flock::lock(file, nix::fcntl::FlockArg::LockExclusiveNonblock) {
             Ok(guard) => Ok(Box::new(guard)),

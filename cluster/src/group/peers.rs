@@ -14,47 +14,47 @@ use openraft::{
     },
 };
 
-use super::{Neighbours, history};
+use super::{WeakGroupRegistry, divergence};
 use crate::{
     GroupId, NodeId,
     network::{LinkError, Network, Service},
     raft::{
         Types, Vote,
         machine::SnapshotData,
-        snapshot::Copies,
-        wire::{self, Question},
+        snapshot::SnapshotTransfers,
+        wire::{self, RaftRequest},
     },
 };
 
 /// How long a member may take to write entries. Retrying earlier would add load to a slow disk, and
 /// a broken connection is detected sooner anyway.
-const WRITTEN: Duration = Duration::from_secs(2);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates the clients for one group's peers.
 #[derive(Clone)]
-pub(crate) struct Peers {
+pub(crate) struct PeerFactory {
     pub network: Arc<dyn Network>,
     pub group: GroupId,
-    pub copies: Copies,
+    pub snapshots: SnapshotTransfers,
     /// The registry in which the group itself is looked up.
-    pub home: Neighbours,
+    pub registry: WeakGroupRegistry,
 }
 
 /// The client for one peer.
-pub(crate) struct Peer {
-    peers: Peers,
+pub(crate) struct RaftClient {
+    peers: PeerFactory,
     to: NodeId,
 }
 
-impl RaftNetworkFactory<Types> for Peers {
-    type Network = Peer;
+impl RaftNetworkFactory<Types> for PeerFactory {
+    type Network = RaftClient;
 
-    async fn new_client(&mut self, target: u64, _: &openraft::BasicNode) -> Peer {
-        Peer { peers: self.clone(), to: NodeId(target) }
+    async fn new_client(&mut self, target: u64, _: &openraft::BasicNode) -> RaftClient {
+        RaftClient { peers: self.clone(), to: NodeId(target) }
     }
 }
 
-fn no_answer(error: LinkError) -> RPCError<Types> {
+fn to_rpc_error(error: LinkError) -> RPCError<Types> {
     match error {
         // openraft retries after a backoff.
         LinkError::Unreachable(..) | LinkError::Refused(..) => {
@@ -65,25 +65,29 @@ fn no_answer(error: LinkError) -> RPCError<Types> {
     }
 }
 
-fn unreadable(reason: impl ToString) -> RPCError<Types> {
+fn codec_error(reason: impl ToString) -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::from_string(reason))
 }
 
-impl Peer {
-    async fn ask(&self, question: &Question, patience: Duration) -> Result<Bytes, RPCError<Types>> {
-        let Peers { network, group, .. } = &self.peers;
-        let bytes = question.encode(*group).map_err(unreadable)?;
-        let answer = network.ask(self.to, Service::RAFT, bytes, patience).await;
-        if answer.as_ref().is_err_and(history::is_diverged)
-            && let Ok(group) = self.peers.home.get(*group)
+impl RaftClient {
+    async fn call(
+        &self,
+        request: &RaftRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RPCError<Types>> {
+        let PeerFactory { network, group, .. } = &self.peers;
+        let bytes = request.encode(*group).map_err(codec_error)?;
+        let response = network.request(self.to, Service::RAFT, bytes, timeout).await;
+        if response.as_ref().is_err_and(divergence::is_diverged)
+            && let Ok(group) = self.peers.registry.get(*group)
         {
-            group.begins_anew(self.to).await;
+            group.allow_learner_reset(self.to).await;
         }
-        answer.map_err(no_answer)
+        response.map_err(to_rpc_error)
     }
 }
 
-impl RaftNetworkV2<Types> for Peer {
+impl RaftNetworkV2<Types> for RaftClient {
     type SnapshotData = SnapshotData;
 
     async fn append_entries(
@@ -91,12 +95,12 @@ impl RaftNetworkV2<Types> for Peer {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let patience = match request.entries.is_empty() {
+        let timeout = match request.entries.is_empty() {
             true => option.hard_ttl(),
-            false => WRITTEN.max(option.hard_ttl()),
+            false => APPEND_TIMEOUT.max(option.hard_ttl()),
         };
-        let answer = self.ask(&Question::Append(request), patience).await?;
-        wire::decode_appended(answer).map_err(unreadable)
+        let response = self.call(&RaftRequest::Append(request), timeout).await?;
+        wire::decode_append_response(response).map_err(codec_error)
     }
 
     async fn vote(
@@ -104,8 +108,8 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let answer = self.ask(&Question::Vote(request), option.hard_ttl()).await?;
-        wire::decode_voted(answer).map_err(unreadable)
+        let response = self.call(&RaftRequest::Vote(request), option.hard_ttl()).await?;
+        wire::decode_vote_response(response).map_err(codec_error)
     }
 
     async fn pre_vote(
@@ -113,8 +117,8 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let answer = self.ask(&Question::PreVote(request), option.hard_ttl()).await?;
-        wire::decode_voted(answer).map_err(unreadable)
+        let response = self.call(&RaftRequest::PreVote(request), option.hard_ttl()).await?;
+        wire::decode_vote_response(response).map_err(codec_error)
     }
 
     async fn transfer_leader(
@@ -122,7 +126,7 @@ impl RaftNetworkV2<Types> for Peer {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        self.ask(&Question::Transfer(request), option.hard_ttl()).await?;
+        self.call(&RaftRequest::Transfer(request), option.hard_ttl()).await?;
         Ok(Ok(()))
     }
 
@@ -136,7 +140,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let at_least = snapshot.meta.last_log_id.map_or(0, |id| id.index);
-        let sent = self.peers.copies.send(self.peers.network.as_ref(), self.to, vote, at_least);
+        let sent = self.peers.snapshots.send(self.peers.network.as_ref(), self.to, vote, at_least);
         match select(pin!(sent), pin!(cancel)).await {
             Either::Left((outcome, _)) => outcome,
             Either::Right((closed, _)) => Err(StreamingError::Closed(closed)),

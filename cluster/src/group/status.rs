@@ -14,7 +14,7 @@ use openraft::{
     storage::RaftLogStorage,
 };
 
-use super::{Group, Inner};
+use super::{Group, GroupInner};
 use crate::{GroupId, NodeId, SnapshotProgress, watch};
 
 /// The status of a group. Nodes exchange it, and fields that another release omits take their
@@ -115,12 +115,12 @@ pub struct GroupState {
 }
 
 /// How often the state is refreshed in the absence of a notification.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The minimum time between two refreshes.
-const PAUSE: Duration = Duration::from_millis(5);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The number of trailing entries that are searched for the last command. Leader and membership
 /// changes are entries too.
-const LOOK_BACK: u64 = 64;
+const LAST_COMMAND_SEARCH_DEPTH: u64 = 64;
 
 impl Group {
     /// Returns the leader, if known.
@@ -130,8 +130,8 @@ impl Group {
 
     /// Waits until this node learns of a leader that is not in `known`, so that a caller waiting
     /// for one of those can retry.
-    pub async fn led_by_another(&self, known: &[Option<NodeId>]) {
-        while !self.inner.waiting.is_closed() {
+    pub async fn wait_for_other_leader(&self, known: &[Option<NodeId>]) {
+        while !self.inner.proposal_permits.is_closed() {
             let mut server = self.inner.raft().server_metrics();
             loop {
                 let leader = server.borrow_watched().current_leader.map(NodeId);
@@ -143,7 +143,7 @@ impl Group {
                     break;
                 }
             }
-            self.inner.env.clock.sleep(PAUSE).await;
+            self.inner.env.clock.sleep(MIN_POLL_INTERVAL).await;
         }
         std::future::pending().await
     }
@@ -182,10 +182,10 @@ impl Group {
             last_log: metrics.last_log_index.unwrap_or(0),
             applied: metrics.last_applied.map_or(0, |log_id| log_id.index),
             checkpoint: metrics.snapshot.map_or(0, |log_id| log_id.index),
-            quorum: self.quorum(),
+            quorum: self.has_quorum(),
             members: self.member_status(),
             known: self.members(),
-            snapshots: inner.copies.progress(),
+            snapshots: inner.snapshots.progress(),
             failed,
             stopped_by_full_disk: inner.machine.stopped_by_full_disk(),
             log_full: inner.engine.is_full(),
@@ -199,7 +199,7 @@ impl Group {
             return Ok(LogEnd::default());
         };
         let mut end = LogEnd { term: last.leader_id.term, index: last.index, command: None };
-        for index in (last.index.saturating_sub(LOOK_BACK)..=last.index).rev() {
+        for index in (last.index.saturating_sub(LAST_COMMAND_SEARCH_DEPTH)..=last.index).rev() {
             let Some(entry) = log.limited_get_log_entries(index, index + 1).await?.pop() else {
                 break;
             };
@@ -240,7 +240,7 @@ impl Group {
 
     /// Returns whether this node is a leader in contact with a quorum, or a member in contact with
     /// a leader.
-    pub(super) fn quorum(&self) -> bool {
+    pub(super) fn has_quorum(&self) -> bool {
         let inner = &self.inner;
         if self.failure().is_some() {
             return false;
@@ -262,39 +262,39 @@ impl Group {
 
     /// Returns the time since the last message from a leader, or `None` if there was none.
     pub(crate) fn last_contact(&self) -> Option<Duration> {
-        let heard = Duration::from_millis(self.inner.heard.load(Ordering::Relaxed));
+        let heard = Duration::from_millis(self.inner.leader_heard_ms.load(Ordering::Relaxed));
         (!heard.is_zero()).then(|| self.inner.env.clock.monotonic().saturating_sub(heard))
     }
 
-    pub(crate) fn look(&self) -> GroupState {
+    pub(crate) fn current_state(&self) -> GroupState {
         let raft = self.inner.raft();
         let (leader, term) = {
             let metrics = raft.metrics();
             let metrics = metrics.borrow_watched();
             (metrics.current_leader.map(NodeId), metrics.current_term)
         };
-        GroupState { leader, term, quorum: self.quorum(), members: self.members() }
+        GroupState { leader, term, quorum: self.has_quorum(), members: self.members() }
     }
 }
 
 /// Spawns a task that keeps the watched state current until the group stops.
-pub(crate) fn follow(group: &Group) {
-    group.inner.state.send_replace(group.look());
+pub(crate) fn spawn_state_publisher(group: &Group) {
+    group.inner.state.send_replace(group.current_state());
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
-    env.spawner.spawn("group-state", Box::pin(follow_loop(weak)));
+    env.spawner.spawn("group-state", Box::pin(publish_loop(weak)));
 }
 
-async fn follow_loop(weak: Weak<Inner>) {
+async fn publish_loop(weak: Weak<GroupInner>) {
     loop {
         let Some(inner) = weak.upgrade() else { return };
-        if inner.waiting.is_closed() {
+        if inner.proposal_permits.is_closed() {
             return;
         }
         let clock = inner.env.clock.clone();
         let raft = inner.raft();
         let mut server = raft.server_metrics();
         let group = Group { inner };
-        let now = group.look();
+        let now = group.current_state();
         group.inner.state.send_if_modified(|state| {
             let changed = *state != now;
             if changed {
@@ -309,7 +309,7 @@ async fn follow_loop(weak: Weak<Inner>) {
                 std::future::pending::<()>().await;
             }
         };
-        select(pin!(changed), clock.sleep(LOOK)).await;
-        clock.sleep(PAUSE).await;
+        select(pin!(changed), clock.sleep(POLL_INTERVAL)).await;
+        clock.sleep(MIN_POLL_INTERVAL).await;
     }
 }

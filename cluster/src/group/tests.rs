@@ -10,30 +10,30 @@ use bytes::Bytes;
 use openraft::{raft::VoteRequest, vote::leader_id_adv::LeaderId};
 
 use crate::{
-    Environment, ForceError, Group, GroupId, GroupSpec, MemberError, Node, NodeId, NodeOptions,
+    Environment, ForceError, Group, GroupId, GroupSpec, MembershipError, Node, NodeId, NodeOptions,
     ProposeError,
     common::{Ledger, ledger_path, with_request_id},
     log::LogOptions,
     network::{LinkError, Service},
-    raft::{LogId, Vote, timing::Timing, wire::Question},
+    raft::{LogId, Vote, timing::RaftTiming, wire::RaftRequest},
 };
 
 mod local;
 
-mod copies;
 mod disk;
 mod lease;
+mod snapshots;
 
 use local::{Failure, Switch};
 
 const GROUP: GroupId = GroupId(3);
-const SOON: Duration = Duration::from_secs(10);
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node and its member of the test group.
 struct Member {
     node: Node,
     group: Group,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl Member {
@@ -41,26 +41,21 @@ impl Member {
         Self::start_in(switch, id, tempfile::tempdir().unwrap()).await
     }
 
-    async fn start_in(switch: &Switch, id: u64, folder: tempfile::TempDir) -> Self {
-        Self::start_with(switch, id, folder, LogOptions::default()).await
+    async fn start_in(switch: &Switch, id: u64, dir: tempfile::TempDir) -> Self {
+        Self::start_with(switch, id, dir, LogOptions::default()).await
     }
 
-    async fn start_with(
-        switch: &Switch,
-        id: u64,
-        folder: tempfile::TempDir,
-        log: LogOptions,
-    ) -> Self {
-        let (path, network) = (folder.path().join("log"), switch.port(id));
+    async fn start_with(switch: &Switch, id: u64, dir: tempfile::TempDir, log: LogOptions) -> Self {
+        let (path, network) = (dir.path().join("log"), switch.port(id));
         let options = NodeOptions { id: NodeId(id), log: path, network, level: crate::LEVEL };
         let node = Node::open_with(Environment::real(), options, log).await.unwrap();
-        let group = start_group(&node, folder.path(), id == 1).await;
-        Self { node, group, folder }
+        let group = start_group(&node, dir.path(), id == 1).await;
+        Self { node, group, dir }
     }
 
     /// Returns the contents of the ledger, or nothing if it cannot be read at the moment.
     fn content(&self) -> Vec<Vec<u8>> {
-        let path = ledger_path(self.folder.path(), GROUP.0);
+        let path = ledger_path(self.dir.path(), GROUP.0);
         let flags = rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY;
         let read = || {
             let ledger = rusqlite::Connection::open_with_flags(path, flags)?;
@@ -71,14 +66,14 @@ impl Member {
     }
 }
 
-async fn start_group(node: &Node, folder: &Path, bootstrap: bool) -> Group {
+async fn start_group(node: &Node, dir: &Path, bootstrap: bool) -> Group {
     let spec = GroupSpec { id: GROUP, name: "three".into(), bootstrap };
-    let ledger = Ledger::open(&ledger_path(folder, GROUP.0));
+    let ledger = Ledger::open(&ledger_path(dir, GROUP.0));
     node.start_group(spec, Box::new(ledger)).await.unwrap()
 }
 
 /// Starts nodes 1 to `count` as voters, with node 1 as the leader.
-async fn voters(count: u64) -> (Switch, Vec<Member>) {
+async fn start_voters(count: u64) -> (Switch, Vec<Member>) {
     let switch = Switch::default();
     let mut members = Vec::new();
     for id in 1..=count {
@@ -90,25 +85,25 @@ async fn voters(count: u64) -> (Switch, Vec<Member>) {
     }
     leader.set_voters((1..=count).map(NodeId).collect()).await.unwrap();
     let knows_leader = |member: &Member| member.group.watch().borrow().leader.is_some();
-    until("all know the leader", async || members.iter().all(knows_leader)).await;
+    wait_until("all know the leader", async || members.iter().all(knows_leader)).await;
     (switch, members)
 }
 
-async fn until(what: &str, mut reached: impl AsyncFnMut() -> bool) {
-    let end = Instant::now() + SOON;
+async fn wait_until(what: &str, mut reached: impl AsyncFnMut() -> bool) {
+    let end = Instant::now() + TEST_TIMEOUT;
     while !reached().await {
         assert!(Instant::now() < end, "not reached: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
-fn word(word: &'static str) -> Bytes {
+fn command(word: &'static str) -> Bytes {
     with_request_id(word.as_bytes())
 }
 
 /// Waits for a leader and returns it.
 async fn leader(members: &[Member]) -> &Member {
-    let end = Instant::now() + SOON;
+    let end = Instant::now() + TEST_TIMEOUT;
     loop {
         if let Some(member) = members.iter().find(|member| member.group.leads()) {
             return member;
@@ -119,18 +114,18 @@ async fn leader(members: &[Member]) -> &Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_one_member_accepts_all_members_have() {
-    let (_switch, members) = voters(3).await;
+async fn accepted_commands_replicate_to_all_members() {
+    let (_switch, members) = start_voters(3).await;
     assert!(members[0].group.leads() && !members[1].group.leads());
-    members[0].group.propose(word("one")).await.unwrap();
-    let refused = members[1].group.propose(word("two")).await;
+    members[0].group.propose(command("one")).await.unwrap();
+    let refused = members[1].group.propose(command("two")).await;
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: Some(NodeId(1)) }));
     // A follower forwards the command, and has applied it when it responds.
-    let answer = members[1].group.submit(word("two")).await.unwrap();
-    assert_eq!(answer[..], 2u64.to_le_bytes());
+    let response = members[1].group.submit(command("two")).await.unwrap();
+    assert_eq!(response[..], 2u64.to_le_bytes());
     assert_eq!(members[1].content(), [b"one", b"two"]);
     // A read barrier on a follower waits for commands that other members accepted.
-    members[0].group.propose(word("six")).await.unwrap();
+    members[0].group.propose(command("six")).await.unwrap();
     members[2].group.read_barrier().await.unwrap();
     assert_eq!(members[2].content(), [b"one", b"two", b"six"]);
     let status = members[0].group.status();
@@ -140,10 +135,10 @@ async fn what_one_member_accepts_all_members_have() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_barrier_of_a_leader_with_a_valid_lease_asks_nobody() {
-    let (switch, members) = voters(3).await;
+async fn read_barrier_with_valid_lease_sends_no_requests() {
+    let (switch, members) = start_voters(3).await;
     let leader = leader(&members).await;
-    leader.group.propose(word("one")).await.unwrap();
+    leader.group.propose(command("one")).await.unwrap();
     let (before, start) = (switch.asked(Service::RAFT), Instant::now());
     for _ in 0..1000 {
         leader.group.read_barrier().await.unwrap();
@@ -154,13 +149,13 @@ async fn a_barrier_of_a_leader_with_a_valid_lease_asks_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_lost_is_replaced_and_nothing_acknowledged_is_missing() {
+async fn failover_loses_no_acknowledged_command() {
     for failure in [Failure::Refuses, Failure::Silent] {
-        let (switch, members) = voters(3).await;
-        members[0].group.submit(word("one")).await.unwrap();
+        let (switch, members) = start_voters(3).await;
+        members[0].group.submit(command("one")).await.unwrap();
         let start = Instant::now();
         switch.fail(1, Some(failure));
-        members[1].group.submit(word("two")).await.unwrap();
+        members[1].group.submit(command("two")).await.unwrap();
         println!("{failure:?}: written again after {:?}", start.elapsed());
         // The old leader stops serving reads by the time the new one takes over.
         assert!(!members[0].group.leads());
@@ -168,39 +163,45 @@ async fn a_leader_that_is_lost_is_replaced_and_nothing_acknowledged_is_missing()
         let read = tokio::time::timeout(Duration::from_millis(500), alone).await;
         assert!(!matches!(read, Ok(Ok(()))), "a stale read");
         switch.fail(1, None);
-        until("the old leader follows", async || members[0].group.read_barrier().await.is_ok())
-            .await;
+        wait_until("the old leader follows", async || {
+            members[0].group.read_barrier().await.is_ok()
+        })
+        .await;
         assert_eq!(members[0].content(), [b"one", b"two"]);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_moves_on_request_with_a_short_gap() {
-    let (_switch, members) = voters(3).await;
-    members[0].group.submit(word("x")).await.unwrap();
+async fn leadership_transfers_on_request() {
+    let (_switch, members) = start_voters(3).await;
+    members[0].group.submit(command("x")).await.unwrap();
     for to in [2, 3, 1, 2, 3, 1] {
         let from = leader(&members).await;
         let start = Instant::now();
-        from.group.transfer(NodeId(to)).await.unwrap();
+        from.group.transfer_leadership(NodeId(to)).await.unwrap();
         assert!(!from.group.leads());
-        members[0].group.submit(word("x")).await.unwrap();
+        members[0].group.submit(command("x")).await.unwrap();
         println!("transferred and written after {:?}", start.elapsed());
-        until("it leads", async || members[to as usize - 1].group.leads()).await;
+        wait_until("it leads", async || members[to as usize - 1].group.leads()).await;
     }
     let from = leader(&members).await;
-    assert_eq!(from.group.transfer(NodeId(9)).await, Err(MemberError::NoVoter(NodeId(9))));
+    assert_eq!(
+        from.group.transfer_leadership(NodeId(9)).await,
+        Err(MembershipError::NotVoter(NodeId(9)))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_stops_hands_over_first() {
-    let (switch, members) = voters(3).await;
-    members[0].group.submit(word("one")).await.unwrap();
+async fn leader_transfers_leadership_before_shutdown() {
+    let (switch, members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
     let stopping = members[0].node.clone();
     let start = Instant::now();
     let stopped = tokio::spawn(async move { stopping.shutdown().await });
-    until("another leads", async || members[1..].iter().any(|member| member.group.leads())).await;
+    wait_until("another leads", async || members[1..].iter().any(|member| member.group.leads()))
+        .await;
     println!("another leads after {:?}", start.elapsed());
-    members[1].group.submit(word("two")).await.unwrap();
+    members[1].group.submit(command("two")).await.unwrap();
     stopped.await.unwrap().unwrap();
     switch.forget(1);
     members[2].group.read_barrier().await.unwrap();
@@ -208,22 +209,22 @@ async fn a_leader_that_stops_hands_over_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_hands_over_to_a_member_that_stops_and_so_nothing_waits() {
-    let (_switch, members) = voters(3).await;
+async fn transfer_to_stopping_member_fails_without_blocking_writes() {
+    let (_switch, members) = start_voters(3).await;
     let [first, second, _] = members.as_slice() else { panic!() };
-    first.group.transfer(NodeId(2)).await.unwrap();
+    first.group.transfer_leadership(NodeId(2)).await.unwrap();
     first.group.inner.leaving.store(true, std::sync::atomic::Ordering::SeqCst);
-    until("the second knows its voters", async || second.group.leads()).await;
+    wait_until("the second knows its voters", async || second.group.leads()).await;
     // This mimics returning leadership to a store's home node.
-    let refused = second.group.transfer(NodeId(1)).await;
-    assert_eq!(refused, Err(MemberError::NotTaken(NodeId(1))));
+    let refused = second.group.transfer_leadership(NodeId(1)).await;
+    assert_eq!(refused, Err(MembershipError::TransferFailed(NodeId(1))));
     assert!(second.group.leads(), "it goes on as if nobody had asked");
-    second.group.propose(word("still")).await.unwrap();
+    second.group.propose(command("still")).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn learners_become_voters_and_members_leave() {
-    let (switch, members) = voters(3).await;
+async fn learners_are_promoted_and_members_are_removed() {
+    let (switch, members) = start_voters(3).await;
     let fourth = Member::start(&switch, 4).await;
     let lead = leader(&members).await;
     lead.group.add_learner(NodeId(4)).await.unwrap();
@@ -231,9 +232,9 @@ async fn learners_become_voters_and_members_leave() {
     assert!(lead.group.members().learners.contains(&NodeId(4)));
     assert_eq!(
         lead.group.set_voters(BTreeSet::from([NodeId(9)])).await,
-        Err(MemberError::NoMember(NodeId(9)))
+        Err(MembershipError::NotMember(NodeId(9)))
     );
-    lead.group.propose(word("one")).await.unwrap();
+    lead.group.propose(command("one")).await.unwrap();
     fourth.group.read_barrier().await.unwrap();
     assert_eq!(fourth.content(), [b"one"]);
     lead.group.set_voters([1, 2, 4].map(NodeId).into()).await.unwrap();
@@ -242,45 +243,49 @@ async fn learners_become_voters_and_members_leave() {
     assert!(!lead.group.members().contains(NodeId(3)));
     // A leader that removes itself transfers leadership and names the new leader.
     let outcome = lead.group.remove_member(NodeId(1)).await;
-    let Err(MemberError::NotLeader { leader: Some(next) }) = outcome else { panic!("{outcome:?}") };
+    let Err(MembershipError::NotLeader { leader: Some(next) }) = outcome else {
+        panic!("{outcome:?}")
+    };
     let all = [&members[0], &members[1], &members[2], &fourth];
     let next = all[next.0 as usize - 1];
-    until("the next one removes it", async || next.group.remove_member(NodeId(1)).await.is_ok())
-        .await;
+    wait_until("the next one removes it", async || {
+        next.group.remove_member(NodeId(1)).await.is_ok()
+    })
+    .await;
     let members = next.group.members();
     assert_eq!(members.voters, BTreeSet::from([NodeId(2), NodeId(4)]));
     assert!(members.learners.is_empty());
-    next.group.propose(word("two")).await.unwrap();
+    next.group.propose(command("two")).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_of_voters_that_was_left_half_way_is_brought_to_its_end() {
-    let (switch, members) = voters(1).await;
+async fn interrupted_joint_consensus_is_completed() {
+    let (switch, members) = start_voters(1).await;
     let second = Member::start(&switch, 2).await;
     let lead = &members[0].group;
     lead.add_learner(NodeId(2)).await.unwrap();
-    let line = |cut| [(1, 2), (2, 1)].map(|(from, to)| switch.cut(from, to, cut));
-    line(true);
+    let cut_link = |cut| [(1, 2), (2, 1)].map(|(from, to)| switch.cut(from, to, cut));
+    cut_link(true);
     let both = BTreeSet::from([1, 2].map(NodeId));
-    assert_eq!(lead.set_voters(both.clone()).await, Err(MemberError::Unavailable));
-    assert!(lead.half_way().is_some(), "{:?}", lead.members());
-    line(false);
-    until("the old voters count no more", async || {
+    assert_eq!(lead.set_voters(both.clone()).await, Err(MembershipError::Unavailable));
+    assert!(lead.joint_change().is_some(), "{:?}", lead.members());
+    cut_link(false);
+    wait_until("the old voters count no more", async || {
         [lead, &second.group]
             .iter()
-            .all(|group| group.half_way().is_none() && group.members().voters == both)
+            .all(|group| group.joint_change().is_none() && group.members().voters == both)
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_only_voter_gives_its_vote_to_a_learner() {
-    let (switch, members) = voters(1).await;
+async fn sole_voter_is_replaced_by_learner() {
+    let (switch, members) = start_voters(1).await;
     let second = Member::start(&switch, 2).await;
-    members[0].group.propose(word("before")).await.unwrap();
+    members[0].group.propose(command("before")).await.unwrap();
     members[0].group.add_learner(NodeId(2)).await.unwrap();
     let wanted = std::collections::BTreeSet::from([NodeId(2)]);
-    until("node 2 votes alone", async || {
+    wait_until("node 2 votes alone", async || {
         for group in [&members[0].group, &second.group] {
             let _ = group.set_voters(wanted.clone()).await;
         }
@@ -288,80 +293,81 @@ async fn the_only_voter_gives_its_vote_to_a_learner() {
     })
     .await;
     second.group.remove_member(NodeId(1)).await.unwrap();
-    second.group.propose(word("after")).await.unwrap();
-    until("node 2 has everything", async || second.content().len() == 2).await;
+    second.group.propose(command("after")).await.unwrap();
+    wait_until("node 2 has everything", async || second.content().len() == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_no_member_raises_no_term_and_gets_no_answer() {
-    let (switch, members) = voters(3).await;
-    members[0].group.submit(word("one")).await.unwrap();
+async fn non_member_is_refused_and_cannot_raise_term() {
+    let (switch, members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
     let term = members[0].group.status().term;
-    let stranger = switch.port(7);
+    let non_member = switch.port(7);
     let vote = |node_id| Vote { leader_id: LeaderId { term: 99, node_id }, committed: false };
     let old = Some(LogId::new(LeaderId { term: 1, node_id: 1 }, 1));
     let mut transfer = VoteRequest::new(vote(7), old);
     transfer.leadership_transfer = true;
-    let questions = [
-        (Question::Vote(VoteRequest::new(vote(7), old)), "is no voter"),
-        (Question::PreVote(VoteRequest::new(vote(7), old)), "is no voter"),
-        (Question::Vote(transfer), "is no voter"),
-        (Question::Vote(VoteRequest::new(vote(2), old)), "speaks for node 2"),
+    let requests = [
+        (RaftRequest::Vote(VoteRequest::new(vote(7), old)), "is no voter"),
+        (RaftRequest::PreVote(VoteRequest::new(vote(7), old)), "is no voter"),
+        (RaftRequest::Vote(transfer), "is no voter"),
+        (RaftRequest::Vote(VoteRequest::new(vote(2), old)), "speaks for node 2"),
     ];
-    for (question, why) in questions {
-        let bytes = question.encode(GROUP).unwrap();
-        let answer = stranger.ask(NodeId(2), Service::RAFT, bytes.clone(), SOON).await;
+    for (request, reason) in requests {
+        let bytes = request.encode(GROUP).unwrap();
+        let response =
+            non_member.request(NodeId(2), Service::RAFT, bytes.clone(), TEST_TIMEOUT).await;
         assert!(
-            matches!(&answer, Err(LinkError::Refused(_, text)) if text.contains(why)),
-            "{answer:?}"
+            matches!(&response, Err(LinkError::Refused(_, text)) if text.contains(reason)),
+            "{response:?}"
         );
-        let other = Question::decode(bytes).unwrap().1.encode(GroupId(55)).unwrap();
-        let answer = stranger.ask(NodeId(2), Service::RAFT, other, SOON).await;
+        let other = RaftRequest::decode(bytes).unwrap().1.encode(GroupId(55)).unwrap();
+        let response = non_member.request(NodeId(2), Service::RAFT, other, TEST_TIMEOUT).await;
         assert!(
-            matches!(&answer, Err(LinkError::Refused(_, text)) if text.contains("does not run")),
-            "{answer:?}"
+            matches!(&response, Err(LinkError::Refused(_, text)) if text.contains("does not run")),
+            "{response:?}"
         );
     }
-    members[0].group.propose(word("two")).await.unwrap();
+    members[0].group.propose(command("two")).await.unwrap();
     assert_eq!(members[0].group.status().term, term);
     assert!(members[0].group.leads());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_was_away_comes_back_without_a_new_term() {
-    let (switch, members) = voters(3).await;
-    members[0].group.submit(word("one")).await.unwrap();
+async fn partitioned_member_rejoins_without_new_term() {
+    let (switch, members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
     let term = members[0].group.status().term;
     switch.fail(3, Some(Failure::Silent));
     // The outage lasts longer than several election timeouts.
     for _ in 0..20 {
-        members[0].group.propose(word("x")).await.unwrap();
+        members[0].group.propose(command("x")).await.unwrap();
         tokio::time::sleep(Duration::from_millis(80)).await;
     }
     switch.fail(3, None);
-    until("it has caught up", async || members[2].content().len() == 21).await;
+    wait_until("it has caught up", async || members[2].content().len() == 21).await;
     assert_eq!(members[0].group.status().term, term);
     assert!(members[0].group.leads());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_is_forgotten_for_good() {
-    let (switch, mut members) = voters(3).await;
-    members[0].group.submit(word("one")).await.unwrap();
+async fn forget_group_erases_log_permanently() {
+    let (switch, mut members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
     let third = members.remove(2);
     third.node.forget_group(GROUP).await.unwrap();
     assert!(third.node.group(GROUP).is_none());
-    std::fs::remove_file(ledger_path(third.folder.path(), GROUP.0)).unwrap();
+    std::fs::remove_file(ledger_path(third.dir.path(), GROUP.0)).unwrap();
     third.node.shutdown().await.unwrap();
     drop(third.group);
-    let (folder, node) = (third.folder, third.node);
+    let (dir, node) = (third.dir, third.node);
     drop(node);
     members[0].group.remove_member(NodeId(3)).await.unwrap();
     // The node starts as if new: leftover log entries would not match an empty state machine.
-    let third = Member::start_in(&switch, 3, folder).await;
+    let third = Member::start_in(&switch, 3, dir).await;
     assert_eq!(third.group.status().term, 0);
     members[0].group.add_learner(NodeId(3)).await.unwrap();
-    until("it has everything", async || third.content().len() == 1).await;
+    wait_until("it has everything", async || third.content().len() == 1).await;
 }
 
 const BLOCK: usize = 100 << 10;
@@ -374,7 +380,7 @@ async fn submit_blocks(group: &Group, count: u8) {
 }
 
 /// Starts a sole leader whose log has been purged after `count` blocks.
-async fn without_log(switch: &Switch, count: u8) -> Member {
+async fn leader_with_purged_log(switch: &Switch, count: u8) -> Member {
     let member = Member::start(switch, 1).await;
     submit_blocks(&member.group, count).await;
     member.group.checkpoint().await.unwrap();
@@ -382,84 +388,84 @@ async fn without_log(switch: &Switch, count: u8) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_empty_node_gets_a_copy_and_the_log_behind_it() {
+async fn empty_node_receives_snapshot_and_later_entries() {
     let switch = Switch::default();
-    let first = without_log(&switch, 20).await;
+    let first = leader_with_purged_log(&switch, 20).await;
     let second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
-    first.group.propose(word("after")).await.unwrap();
-    until("all is there", async || second.content().len() == 21).await;
+    first.group.propose(command("after")).await.unwrap();
+    wait_until("all is there", async || second.content().len() == 21).await;
     assert_eq!(first.content(), second.content());
-    until("nothing is under way", async || {
+    wait_until("nothing is under way", async || {
         first.group.status().snapshots.is_empty() && second.group.status().snapshots.is_empty()
     })
     .await;
     first.group.set_voters([1, 2].map(NodeId).into()).await.unwrap();
-    second.group.submit(word("voter")).await.unwrap();
+    second.group.submit(command("voter")).await.unwrap();
     // The node restarts from the installed snapshot.
     second.node.shutdown().await.unwrap();
-    let folder = second.folder;
+    let dir = second.dir;
     drop((second.group, second.node));
-    let second = Member::start_in(&switch, 2, folder).await;
-    until("it is current", async || second.group.read_barrier().await.is_ok()).await;
+    let second = Member::start_in(&switch, 2, dir).await;
+    wait_until("it is current", async || second.group.read_barrier().await.is_ok()).await;
     assert_eq!(second.content().len(), 22);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broken_copy_goes_on_where_it_was() {
+async fn interrupted_snapshot_transfer_resumes() {
     let switch = Switch::default();
-    let first = without_log(&switch, 40).await;
+    let first = leader_with_purged_log(&switch, 40).await;
     first.node.set_copy_rate(8 << 20);
     let mut second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
-    let far = |part: u64| {
+    let sent_tenths = |part: u64| {
         let group = &first.group;
         async move || {
-            let under = group.status().snapshots;
-            under.iter().any(|copy| copy.sending && copy.done * 10 > copy.total * part)
+            let transfers = group.status().snapshots;
+            transfers.iter().any(|copy| copy.sending && copy.done * 10 > copy.total * part)
         }
     };
-    until("a third has been sent", far(3)).await;
+    wait_until("a third has been sent", sent_tenths(3)).await;
     switch.fail(2, Some(Failure::Refuses));
     tokio::time::sleep(Duration::from_millis(50)).await;
     switch.fail(2, None);
-    until("half has been sent", far(5)).await;
+    wait_until("half has been sent", sent_tenths(5)).await;
     // The receiving node also restarts during the transfer.
     second.node.shutdown().await.unwrap();
-    let folder = second.folder;
+    let dir = second.dir;
     drop((second.group, second.node));
-    second = Member::start_in(&switch, 2, folder).await;
-    until("all is there", async || second.content().len() == 40).await;
+    second = Member::start_in(&switch, 2, dir).await;
+    wait_until("all is there", async || second.content().len() == 40).await;
     assert_eq!(first.content(), second.content());
     let parts = 40 * BLOCK as u64 / (64 << 10);
-    let asked = switch.asked(Service::SNAPSHOT);
-    assert!(asked < parts * 3 / 2, "{asked} questions for {parts} parts");
+    let requests = switch.asked(Service::SNAPSHOT);
+    assert!(requests < parts * 3 / 2, "{requests} questions for {parts} parts");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_that_is_kept_is_not_taken_for_a_newer_checkpoint() {
+async fn cached_snapshot_is_not_mistaken_for_newer_checkpoint() {
     let switch = Switch::default();
-    let first = without_log(&switch, 20).await;
+    let first = leader_with_purged_log(&switch, 20).await;
     let second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
-    until("the copy is there", async || second.content().len() == 20).await;
+    wait_until("the copy is there", async || second.content().len() == 20).await;
     submit_blocks(&first.group, 3).await;
     first.group.checkpoint().await.unwrap();
     // The third node receives the snapshot built for the second, and the later entries from the
     // log.
     let third = Member::start(&switch, 3).await;
     first.group.add_learner(NodeId(3)).await.unwrap();
-    first.group.propose(word("after")).await.unwrap();
-    until("all is there", async || third.content().len() == 24).await;
+    first.group.propose(command("after")).await.unwrap();
+    wait_until("all is there", async || third.content().len() == 24).await;
     assert_eq!(first.content(), third.content());
     assert_eq!(first.group.status().failed, None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_stays_away_does_not_hold_the_log_up() {
-    let (switch, folder) = (Switch::default(), tempfile::tempdir().unwrap());
-    let small = LogOptions { segment: 1 << 20, min_free: 0, cache: 1 << 20 };
-    let first = Member::start_with(&switch, 1, folder, small).await;
+async fn absent_member_does_not_block_log_purge() {
+    let (switch, dir) = (Switch::default(), tempfile::tempdir().unwrap());
+    let small = LogOptions { segment_size: 1 << 20, min_free: 0, cache_size: 1 << 20 };
+    let first = Member::start_with(&switch, 1, dir, small).await;
     let second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
     submit_blocks(&first.group, 1).await;
@@ -471,18 +477,18 @@ async fn a_member_that_stays_away_does_not_hold_the_log_up() {
         let first_index = first.group.inner.engine.state(GROUP).first;
         first.group.status().applied.saturating_sub(first_index)
     };
-    until("the log is purged", async || retained() < 70).await;
-    until("it leads on", async || first.group.leads()).await;
+    wait_until("the log is purged", async || retained() < 70).await;
+    wait_until("it leads on", async || first.group.leads()).await;
     switch.fail(2, None);
-    until("all is there", async || second.content().len() == 121).await;
+    wait_until("all is there", async || second.content().len() == 121).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_left_over_goes_on_alone_when_told_and_says_what_may_be_missing() {
-    let (switch, mut members) = voters(2).await;
+async fn forced_survivor_continues_alone_and_reports_possible_loss() {
+    let (switch, mut members) = start_voters(2).await;
     let third = Member::start(&switch, 3).await;
     members[0].group.add_learner(NodeId(3)).await.unwrap();
-    members[0].group.submit(word("one")).await.unwrap();
+    members[0].group.submit(command("one")).await.unwrap();
     third.group.read_barrier().await.unwrap();
     let refused = third.node.force_members(GROUP).await;
     assert!(matches!(refused, Err(ForceError::HasLeader(NodeId(1)))), "{refused:?}");
@@ -490,43 +496,43 @@ async fn who_is_left_over_goes_on_alone_when_told_and_says_what_may_be_missing()
         switch.fail(id, Some(Failure::Refuses));
     }
     members.clear();
-    until("it knows", async || third.node.would_force(GROUP).await.is_ok()).await;
+    wait_until("it knows", async || third.node.preview_force(GROUP).await.is_ok()).await;
     let forced = third.node.force_members(GROUP).await.unwrap();
     assert_eq!(forced.others, BTreeSet::from([NodeId(1), NodeId(2)]));
     assert!(forced.last_contact.is_some() && forced.last_index >= forced.committed);
-    let group = start_group(&third.node, third.folder.path(), false).await;
-    until("it leads", async || group.leads()).await;
+    let group = start_group(&third.node, third.dir.path(), false).await;
+    wait_until("it leads", async || group.leads()).await;
     assert_eq!(group.members().voters, BTreeSet::from([NodeId(3)]));
-    group.propose(word("two")).await.unwrap();
+    group.propose(command("two")).await.unwrap();
     assert_eq!(third.content(), [b"one", b"two"]);
     let nothing = third.node.force_members(GroupId(77)).await;
-    assert!(matches!(nothing, Err(ForceError::Nothing(_))), "{nothing:?}");
+    assert!(matches!(nothing, Err(ForceError::NoLog(_))), "{nothing:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn timings_follow_the_round_trip_and_a_far_group_is_steady() {
-    let (switch, members) = voters(3).await;
-    members[0].group.submit(word("one")).await.unwrap();
-    let class = |milliseconds| Timing::of(Duration::from_millis(milliseconds));
+async fn timings_adapt_to_round_trip_and_distant_group_is_stable() {
+    let (switch, members) = start_voters(3).await;
+    members[0].group.submit(command("one")).await.unwrap();
+    let class = |milliseconds| RaftTiming::for_round_trip(Duration::from_millis(milliseconds));
     let all = |timing| {
         let groups: Vec<_> = members.iter().map(|member| &member.group).collect();
         async move || groups.iter().all(|group| *group.inner.timing.read() == timing)
     };
     assert!(all(class(1))().await);
     switch.delay(Duration::from_millis(75));
-    until("all are slower", all(class(150))).await;
-    members[1].group.submit(word("two")).await.unwrap();
+    wait_until("all are slower", all(class(150))).await;
+    members[1].group.submit(command("two")).await.unwrap();
     let lead = leader(&members).await;
     let term = lead.group.status().term;
     for _ in 0..10 {
         let start = Instant::now();
-        members[2].group.submit(word("x")).await.unwrap();
+        members[2].group.submit(command("x")).await.unwrap();
         assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
     }
     assert_eq!(lead.group.status().term, term);
     switch.delay(Duration::ZERO);
-    until("all are fast again", all(class(1))).await;
-    members[0].group.submit(word("three")).await.unwrap();
+    wait_until("all are fast again", all(class(1))).await;
+    members[0].group.submit(command("three")).await.unwrap();
     members[1].group.read_barrier().await.unwrap();
     assert_eq!(members[1].content().len(), 13);
 }

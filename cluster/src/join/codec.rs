@@ -10,18 +10,18 @@ use super::{Admission, InviteId, JoinRefusal, JoinRequest};
 /// The version of the message format.
 pub(crate) const VERSION: u8 = 1;
 /// The maximum size of a request in bytes.
-pub(crate) const MAX_KNOCK: usize = 16 << 10;
+pub(crate) const MAX_REQUEST_SIZE: usize = 16 << 10;
 /// The maximum size of a response in bytes. A response lists all nodes.
-pub(crate) const MAX_ANSWER: usize = 4 << 20;
+pub(crate) const MAX_RESPONSE_SIZE: usize = 4 << 20;
 /// The maximum length in bytes of a string in a request: that of a host name (RFC 1035 §2.3.4).
-const MAX_TEXT: usize = 255;
+const MAX_TEXT_LEN: usize = 255;
 const MAX_ADDRESSES: usize = 16;
 /// The maximum length of a public key in bytes.
-const MAX_KEY: usize = 256;
+const MAX_KEY_LEN: usize = 256;
 
 /// The message that a new node sends.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Knock {
+pub(crate) struct SignedJoinRequest {
     pub(crate) invite: InviteId,
     /// An encoded [`JoinRequest`]. The signatures cover these exact bytes.
     pub(crate) request: Vec<u8>,
@@ -32,7 +32,7 @@ pub(crate) struct Knock {
 }
 
 /// The message that a member returns.
-pub(crate) type Answer = Result<Admission, JoinRefusal>;
+pub(crate) type JoinResponse = Result<Admission, JoinRefusal>;
 
 /// An error from encoding or decoding a join message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -58,15 +58,15 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, MessageErro
 }
 
 /// Validates the fields of a request. The error names the invalid field.
-pub(crate) fn check(request: &JoinRequest) -> Result<(), &'static str> {
-    let text = |text: &str| text.len() <= MAX_TEXT && !text.chars().any(char::is_control);
+pub(crate) fn validate_request(request: &JoinRequest) -> Result<(), &'static str> {
+    let text = |text: &str| text.len() <= MAX_TEXT_LEN && !text.chars().any(char::is_control);
     let checks = [
         (text(&request.host) && !request.host.is_empty(), "its host name"),
         (request.site.as_deref().is_none_or(text), "its site"),
         (text(&request.version), "its version"),
         (request.addresses.len() <= MAX_ADDRESSES, "the number of its addresses"),
         (request.addresses.iter().all(|address| text(address)), "its addresses"),
-        (request.public_key.len() <= MAX_KEY, "its key"),
+        (request.public_key.len() <= MAX_KEY_LEN, "its key"),
     ];
     checks.iter().find(|(good, _)| !good).map_or(Ok(()), |(_, what)| Err(*what))
 }

@@ -4,25 +4,25 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     InviteCode, JoinRequest, SecretVerifier,
-    codec::{self, Answer, Knock},
+    codec::{self, JoinResponse, SignedJoinRequest},
     session,
 };
 
 /// Decodes `bytes`, and checks that the value survives being encoded and decoded again.
-fn again<T: Serialize + DeserializeOwned + PartialEq>(bytes: &[u8]) -> Option<T> {
+fn round_trip<T: Serialize + DeserializeOwned + PartialEq>(bytes: &[u8]) -> Option<T> {
     let read: T = codec::decode(bytes).ok()?;
     let written = codec::encode(&read).ok()?;
-    assert!(codec::decode::<T>(&written).is_ok_and(|again| again == read));
+    assert!(codec::decode::<T>(&written).is_ok_and(|decoded| decoded == read));
     Some(read)
 }
 
 /// Fuzzes requests and responses. No input may pass verification.
 pub(crate) fn message(data: &[u8]) {
-    let _ = again::<Answer>(data);
-    if let Some(knock) = again::<Knock>(data)
-        && let Some(request) = again::<JoinRequest>(&knock.request)
+    let _ = round_trip::<JoinResponse>(data);
+    if let Some(signed) = round_trip::<SignedJoinRequest>(data)
+        && let Some(request) = round_trip::<JoinRequest>(&signed.request)
     {
-        let _ = codec::check(&request);
+        let _ = codec::validate_request(&request);
     }
     // The key is a valid curve point, so that signature verification actually runs.
     let verifier = SecretVerifier([
@@ -30,7 +30,7 @@ pub(crate) fn message(data: &[u8]) {
         0x3a, 0x0e, 0xe1, 0x72, 0xf3, 0xda, 0xa6, 0x23, 0x25, 0xaf, 0x02, 0x1a, 0x68, 0xf7, 0x07,
         0x51, 0x1a,
     ]);
-    assert!(session::judge(data, &[0; 32], |_| Some(verifier)).is_err());
+    assert!(session::verify_request(data, &[0; 32], |_| Some(verifier)).is_err());
 }
 
 /// Checks that any code that parses survives being formatted and parsed again.
@@ -44,10 +44,10 @@ mod tests {
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     use super::*;
-    use crate::{authority::NodeKey, join::JoinRefusal};
+    use crate::{ca::NodeKey, join::JoinRefusal};
 
     #[test]
-    fn mutated_messages_and_codes_are_read_the_same_or_refused() {
+    fn mutated_messages_and_codes_round_trip_or_are_rejected() {
         let addresses = vec!["192.0.2.7:4041".to_owned(), "host:1".to_owned()];
         let code = InviteCode::new(addresses.clone(), &[1; 32], [2; 16], [3; 16]);
         let key = NodeKey::generate().unwrap();
@@ -59,9 +59,9 @@ mod tests {
             level: 2,
             public_key: key.public_key().to_vec(),
         };
-        let knock = session::knock(&code, &request, &key, &[0; 32]).unwrap();
-        let refused: Answer = Err(JoinRefusal::NotNow("later".into()));
-        let seeds = [knock, codec::encode(&refused).unwrap(), code.to_string().into_bytes()];
+        let signed = session::sign_request(&code, &request, &key, &[0; 32]).unwrap();
+        let refused: JoinResponse = Err(JoinRefusal::NotNow("later".into()));
+        let seeds = [signed, codec::encode(&refused).unwrap(), code.to_string().into_bytes()];
         let mut random = StdRng::seed_from_u64(38);
         let mut read = 0;
         for round in 0..6000 {
@@ -74,7 +74,7 @@ mod tests {
                     _ => bytes.truncate(at.max(1)),
                 }
             }
-            read += usize::from(codec::decode::<Knock>(&bytes).is_ok());
+            read += usize::from(codec::decode::<SignedJoinRequest>(&bytes).is_ok());
             message(&bytes);
             super::code(&bytes);
         }

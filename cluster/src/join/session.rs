@@ -2,62 +2,62 @@
 
 use super::{
     InviteCode, InviteId, JoinRefusal, JoinRequest, SecretVerifier,
-    codec::{self, Knock, MessageError},
+    codec::{self, MessageError, SignedJoinRequest},
 };
-use crate::authority::{AuthorityError, NodeKey, sha256, verify};
+use crate::ca::{CaError, NodeKey, sha256, verify};
 
 /// The label of the keying material that only the two ends of a TLS connection can export
 /// (RFC 8446 §7.5).
-pub(super) const EXPORTER: &[u8] = b"EXPORTER-posthouse-join";
+pub(super) const EXPORTER_LABEL: &[u8] = b"EXPORTER-posthouse-join";
 
 /// The keying material exported from the connection.
-pub(super) type Exported = [u8; 32];
+pub(super) type KeyingMaterial = [u8; 32];
 
 /// Returns the data that both signatures cover: the connection, the invite and the whole request.
-fn transcript(exported: &Exported, invite: &InviteId, request: &[u8]) -> Vec<u8> {
+fn transcript(exported: &KeyingMaterial, invite: &InviteId, request: &[u8]) -> Vec<u8> {
     [&b"posthouse join 1"[..], exported, invite, &sha256(request)].concat()
 }
 
 /// An error from building a signed join request.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum KnockError {
+pub(super) enum SignRequestError {
     #[error(transparent)]
     Message(#[from] MessageError),
     #[error(transparent)]
-    Key(#[from] AuthorityError),
+    Key(#[from] CaError),
 }
 
 /// Builds the message that a new node sends.
-pub(super) fn knock(
+pub(super) fn sign_request(
     code: &InviteCode,
     request: &JoinRequest,
     key: &NodeKey,
-    exported: &Exported,
-) -> Result<Vec<u8>, KnockError> {
+    exported: &KeyingMaterial,
+) -> Result<Vec<u8>, SignRequestError> {
     let request = codec::encode(request)?;
     let transcript = transcript(exported, &code.invite, &request);
     let (proof, possession) = (code.prove(&transcript), key.sign(&transcript)?);
-    Ok(codec::encode(&Knock { invite: code.invite, request, proof, possession })?)
+    Ok(codec::encode(&SignedJoinRequest { invite: code.invite, request, proof, possession })?)
 }
 
 /// Verifies a new node's message. The secret is verified first, so that a client without it learns
 /// nothing else.
-pub(super) fn judge(
+pub(super) fn verify_request(
     message: &[u8],
-    exported: &Exported,
+    exported: &KeyingMaterial,
     verifier: impl FnOnce(&InviteId) -> Option<SecretVerifier>,
 ) -> Result<(InviteId, JoinRequest), JoinRefusal> {
     let invalid = |error: MessageError| JoinRefusal::Invalid(error.to_string());
-    let knock: Knock = codec::decode(message).map_err(invalid)?;
-    let verifier = verifier(&knock.invite).ok_or(JoinRefusal::Unknown)?;
-    let transcript = transcript(exported, &knock.invite, &knock.request);
-    if !verifier.proves(&transcript, &knock.proof) {
+    let signed: SignedJoinRequest = codec::decode(message).map_err(invalid)?;
+    let verifier = verifier(&signed.invite).ok_or(JoinRefusal::Unknown)?;
+    let transcript = transcript(exported, &signed.invite, &signed.request);
+    if !verifier.verify(&transcript, &signed.proof) {
         return Err(JoinRefusal::BadProof);
     }
-    let request: JoinRequest = codec::decode(&knock.request).map_err(invalid)?;
-    codec::check(&request).map_err(|what| JoinRefusal::Invalid(what.into()))?;
-    if !verify(&request.public_key, &transcript, &knock.possession) {
+    let request: JoinRequest = codec::decode(&signed.request).map_err(invalid)?;
+    codec::validate_request(&request).map_err(|what| JoinRefusal::Invalid(what.into()))?;
+    if !verify(&request.public_key, &transcript, &signed.possession) {
         return Err(JoinRefusal::Invalid("it does not have the key that it shows".into()));
     }
-    Ok((knock.invite, request))
+    Ok((signed.invite, request))
 }

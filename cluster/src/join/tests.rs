@@ -1,3 +1,3 @@
-mod code;
+mod invite_code;
+mod security;
 mod support;
-mod trust;

@@ -11,36 +11,36 @@ use tokio::{
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsStream};
 
 use super::{
-    Inner,
-    connection::{Connection, Control, Pace},
-    frame::{Hello, Kind, VERSION},
-    gate::Pass,
+    LinksInner,
+    connection::{Connection, ConnectionControl, KeepaliveConfig},
+    frame::{FrameKind, Hello, VERSION},
     hello,
-    judge::{self, Judge},
-    registry::Live,
-    roles::Answerer,
+    limiter::HandshakePermit,
+    registry::LiveConnection,
+    roles::ServerRole,
+    verifier::{self, PeerCertVerifier},
 };
-use crate::{NodeId, join::serve, network::Class, tls};
+use crate::{NodeId, join::server, network::TrafficClass, tls};
 
 /// The delay after an error from the listening socket.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long, and for how many bytes, a refused connection stays open so that its TLS alert arrives.
-const LINGER: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 const LINGER_BYTES: usize = 64 << 10;
 /// An inbound connection is closed after it has been silent for this multiple of the idle timeout.
-const PATIENCE: u32 = 6;
+const IDLE_TIMEOUT_FACTOR: u32 = 6;
 
 /// An authenticated connection from a peer, ready for requests.
-struct Accepted {
+struct InboundConnection {
     node: NodeId,
-    class: Class,
+    class: TrafficClass,
     certificate: CertificateDer<'static>,
     stream: TlsStream<TcpStream>,
 }
 
 /// Accepts connections until `stop` is set. The port is released before `_listening` is dropped.
 pub(super) async fn listen(
-    inner: Arc<Inner>,
+    inner: Arc<LinksInner>,
     _listening: oneshot::Sender<()>,
     listener: TcpListener,
     mut stop: watch::Receiver<bool>,
@@ -53,48 +53,52 @@ pub(super) async fn listen(
         };
         match accepted {
             Ok((tcp, from)) => {
-                let pass = inner.gate.enter(from.ip());
-                let task = greet(Arc::clone(&inner), tcp, from, pass, stop.clone());
+                let permit = inner.limiter.admit(from.ip());
+                let task = handle_connection(Arc::clone(&inner), tcp, from, permit, stop.clone());
                 inner.env.spawner.spawn("greet", Box::pin(task));
             }
             Err(error) => {
                 tracing::warn!(target: "operation", %error, "a connection cannot be accepted");
-                inner.env.clock.sleep(ACCEPT_PAUSE).await;
+                inner.env.clock.sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
 }
 
 /// Authenticates the client and then serves its connection.
-async fn greet(
-    inner: Arc<Inner>,
+async fn handle_connection(
+    inner: Arc<LinksInner>,
     tcp: TcpStream,
     from: SocketAddr,
-    mut pass: Pass,
+    mut permit: HandshakePermit,
     mut stop: watch::Receiver<bool>,
 ) {
-    super::socket::prepare(&tcp, &inner.timing);
-    let known = tokio::select! {
+    super::socket::configure(&tcp, &inner.timing);
+    let authenticated = tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => None,
-        known = handshake(&inner, tcp, from) => known,
-        _ = &mut pass.pushed_out => None,
-        () = inner.env.clock.sleep(inner.timing.handshake) => None,
+        authenticated = handshake(&inner, tcp, from) => authenticated,
+        _ = &mut permit.evicted => None,
+        () = inner.env.clock.sleep(inner.timing.handshake_timeout) => None,
     };
-    drop(pass);
-    match known {
-        Some(Known::Peer(accepted)) => run(inner, accepted, stop).await,
-        Some(Known::Joiner(knocked)) => knocked.admit(&inner.env).await,
+    drop(permit);
+    match authenticated {
+        Some(AuthenticatedClient::Peer(accepted)) => serve_peer(inner, accepted, stop).await,
+        Some(AuthenticatedClient::Joiner(join)) => join.admit(&inner.env).await,
         None => metrics::counter!("posthouse_links_refused_total").increment(1),
     }
 }
 
-enum Known {
-    Peer(Accepted),
-    Joiner(serve::Knocked),
+enum AuthenticatedClient {
+    Peer(InboundConnection),
+    Joiner(server::VerifiedJoin),
 }
 
-async fn handshake(inner: &Arc<Inner>, tcp: TcpStream, from: SocketAddr) -> Option<Known> {
+async fn handshake(
+    inner: &Arc<LinksInner>,
+    tcp: TcpStream,
+    from: SocketAddr,
+) -> Option<AuthenticatedClient> {
     let acceptor = LazyConfigAcceptor::new(Acceptor::default(), tcp);
     let start = match acceptor.await {
         Ok(start) => start,
@@ -103,62 +107,70 @@ async fn handshake(inner: &Arc<Inner>, tcp: TcpStream, from: SocketAddr) -> Opti
             return None;
         }
     };
-    let joins = start.client_hello().alpn().is_some_and(|mut all| all.any(|one| one == tls::JOIN));
-    let door = inner.door.read().clone();
-    match door.filter(|_| joins) {
-        Some(door) => {
-            let config = judge::from_joiner(&inner.trust).ok()?;
+    let joins =
+        start.client_hello().alpn().is_some_and(|mut all| all.any(|one| one == tls::ALPN_JOIN));
+    let join_handler = inner.join_handler.read().clone();
+    match join_handler.filter(|_| joins) {
+        Some(join_handler) => {
+            let config = verifier::join_server_config(&inner.trust).ok()?;
             let stream = start.into_stream(Arc::new(config)).await.ok()?;
-            serve::hear(stream, door, from).await.map(Known::Joiner)
+            server::receive_request(stream, join_handler, from)
+                .await
+                .map(AuthenticatedClient::Joiner)
         }
-        None => peer(inner, start, from).await.map(Known::Peer),
+        None => accept_peer(inner, start, from).await.map(AuthenticatedClient::Peer),
     }
 }
 
-async fn peer(
-    inner: &Arc<Inner>,
+async fn accept_peer(
+    inner: &Arc<LinksInner>,
     start: StartHandshake<TcpStream>,
     from: SocketAddr,
-) -> Option<Accepted> {
-    let judge = Judge::new(&inner.trust, None);
-    let config = judge::from_node(&inner.trust, Arc::clone(&judge)).ok()?;
+) -> Option<InboundConnection> {
+    let verifier = PeerCertVerifier::new(&inner.trust, None);
+    let config = verifier::server_config(&inner.trust, Arc::clone(&verifier)).ok()?;
     let stream = match start.into_stream(Arc::new(config)).into_fallible().await {
         Ok(stream) => stream,
         Err((error, tcp)) => {
-            refused(inner, from, &judge, &error);
+            log_refusal(inner, from, &verifier, &error);
             linger(inner, tcp).await;
             return None;
         }
     };
-    let Some(Ok(node)) = judge.outcome() else { return None };
+    let Some(Ok(node)) = verifier.outcome() else { return None };
     let connection = stream.get_ref().1;
-    if connection.alpn_protocol() != Some(tls::NODE) {
+    if connection.alpn_protocol() != Some(tls::ALPN_NODE) {
         return None;
     }
     let certificate = connection.peer_certificates()?.first()?.clone().into_owned();
     let mut stream = TlsStream::from(stream);
     let theirs = hello::receive(&mut stream).await.ok()?;
-    match hello::judge(&theirs, node.0, inner.trust.id.0) {
+    match hello::validate(&theirs, node.0, inner.trust.id.0) {
         Ok(class) => {
             let (level, id) = (inner.level, inner.trust.id.0);
             let ours = Hello { version: VERSION, level, from: id, to: node.0, class: theirs.class };
-            hello::send(&mut stream, Kind::Hello, &ours.encode()).await.ok()?;
-            inner.heard_from(node, theirs.level);
-            Some(Accepted { node, class, certificate, stream })
+            hello::send(&mut stream, FrameKind::Hello, &ours.encode()).await.ok()?;
+            inner.peer_connected(node, theirs.level);
+            Some(InboundConnection { node, class, certificate, stream })
         }
-        Err(why) => {
-            tracing::warn!(target: "operation", %node, ?why, "a node's connection was refused");
-            let _ = hello::send(&mut stream, Kind::Close, why.as_bytes()).await;
+        Err(reason) => {
+            tracing::warn!(target: "operation", %node, why = ?reason, "a node's connection was refused");
+            let _ = hello::send(&mut stream, FrameKind::Close, reason.as_bytes()).await;
             let _ = stream.shutdown().await;
             None
         }
     }
 }
 
-fn refused(inner: &Inner, from: SocketAddr, judge: &Judge, error: &io::Error) {
-    match judge.outcome() {
-        Some(Err(verdict)) if inner.may_log() => {
-            tracing::warn!(target: "security", %from, why = %verdict, "refused on the port for nodes");
+fn log_refusal(
+    inner: &LinksInner,
+    from: SocketAddr,
+    verifier: &PeerCertVerifier,
+    error: &io::Error,
+) {
+    match verifier.outcome() {
+        Some(Err(rejection)) if inner.may_log_refusal() => {
+            tracing::warn!(target: "security", %from, why = %rejection, "refused on the port for nodes");
         }
         _ => tracing::debug!(target: "debug", %from, %error, "refused on the port for nodes"),
     }
@@ -166,7 +178,7 @@ fn refused(inner: &Inner, from: SocketAddr, judge: &Judge, error: &io::Error) {
 
 /// Drains a refused connection. Closing with unread data would send a reset, which could discard
 /// the TLS alert.
-async fn linger(inner: &Inner, mut tcp: TcpStream) {
+async fn linger(inner: &LinksInner, mut tcp: TcpStream) {
     let drained = async {
         tcp.shutdown().await?;
         let mut buffer = [0; 4096];
@@ -181,38 +193,45 @@ async fn linger(inner: &Inner, mut tcp: TcpStream) {
     };
     tokio::select! {
         _ = drained => {}
-        () = inner.env.clock.sleep(LINGER) => {}
+        () = inner.env.clock.sleep(LINGER_TIMEOUT) => {}
     }
 }
 
-async fn run(inner: Arc<Inner>, accepted: Accepted, mut stop: watch::Receiver<bool>) {
-    let Accepted { node, class, certificate, stream } = accepted;
-    let number = inner.registry.number();
-    let control = Arc::new(Control::default());
-    let shown = certificate.clone();
-    let live = Live {
+async fn serve_peer(
+    inner: Arc<LinksInner>,
+    accepted: InboundConnection,
+    mut stop: watch::Receiver<bool>,
+) {
+    let InboundConnection { node, class, certificate, stream } = accepted;
+    let number = inner.registry.next_id();
+    let control = Arc::new(ConnectionControl::default());
+    let presented = certificate.clone();
+    let live = LiveConnection {
         node,
         class,
         certificate,
         control: Arc::clone(&control),
         renew: None,
-        doubted: None,
+        invalid_since: None,
     };
     inner.registry.add(number, live);
     // The trust settings may have changed during the handshake.
-    if let Err(verdict) = inner.trust.judge(&shown) {
-        control.cut(&verdict.to_string());
+    if let Err(rejection) = inner.trust.verify(&presented) {
+        control.abort(&rejection.to_string());
     }
-    let role = Answerer {
+    let role = ServerRole {
         env: inner.env.clone(),
         from: node,
         class,
         handlers: Arc::clone(&inner.handlers),
-        answers: Arc::default(),
+        responses: Arc::default(),
         ponged: false,
     };
-    let pace = Pace { tick: inner.timing.silence / 3, silent: 3 * PATIENCE };
-    let connection = Connection::new(&inner.env, stream, role, control, pace);
+    let keepalive = KeepaliveConfig {
+        tick: inner.timing.idle_timeout / 3,
+        max_idle_ticks: 3 * IDLE_TIMEOUT_FACTOR,
+    };
+    let connection = Connection::new(&inner.env, stream, role, control, keepalive);
     let end = tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => None,

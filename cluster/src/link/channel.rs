@@ -13,31 +13,31 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::{
-    assembly::Message,
-    frame::{Kind, reason},
-    output::Outgoing,
+    frame::{FrameKind, truncate_reason},
+    output::OutgoingMessage,
+    reassembly::Message,
 };
 use crate::{
     Environment, NodeId,
-    network::{Class, LinkError, MAX_MESSAGE, Service},
+    network::{LinkError, MAX_MESSAGE_SIZE, Service, TrafficClass},
 };
 
 /// Returns the maximum number of outstanding requests of a class to one peer.
-pub(crate) fn most_open(class: Class) -> usize {
+pub(crate) fn max_pending_requests(class: TrafficClass) -> usize {
     match class {
-        Class::Raft => 512,
-        Class::Request => 1024,
-        Class::Bulk => 16,
+        TrafficClass::Raft => 512,
+        TrafficClass::Request => 1024,
+        TrafficClass::Bulk => 16,
     }
 }
 
 /// The maximum size of unsent requests, per peer and class.
-pub(crate) const MAX_QUEUED: usize = 64 << 20;
-const UNIT: usize = 1 << 10;
+pub(crate) const MAX_QUEUED_BYTES: usize = 64 << 20;
+const BYTES_PER_PERMIT: usize = 1 << 10;
 
 /// The connection status of a channel.
 #[derive(Clone, Debug)]
-enum Status {
+enum ChannelStatus {
     /// The first attempt since the last connection is in progress.
     Connecting,
     Up,
@@ -45,80 +45,80 @@ enum Status {
     Down(String),
 }
 
-struct State {
-    status: Status,
-    queue: VecDeque<Outgoing>,
-    waiting: HashMap<u64, Waiting>,
-    next: u64,
+struct ChannelState {
+    status: ChannelStatus,
+    queue: VecDeque<OutgoingMessage>,
+    pending: HashMap<u64, PendingRequest>,
+    next_id: u64,
     /// The connection that consumes the queue, followed by its waker.
     current: u64,
     waker: Option<Waker>,
 }
 
-struct Waiting {
+struct PendingRequest {
     reply: oneshot::Sender<Result<Bytes, LinkError>>,
     /// The connection that has started to send the request.
-    begun: Option<u64>,
+    sent_on: Option<u64>,
 }
 
 /// The requests to one peer in one class.
 pub(crate) struct Channel {
     peer: NodeId,
-    state: Mutex<State>,
-    open: Semaphore,
-    queued: Arc<Semaphore>,
+    state: Mutex<ChannelState>,
+    request_permits: Semaphore,
+    byte_permits: Arc<Semaphore>,
 }
 
 impl Channel {
-    pub(crate) fn new(peer: NodeId, class: Class) -> Self {
-        let state = State {
-            status: Status::Connecting,
+    pub(crate) fn new(peer: NodeId, class: TrafficClass) -> Self {
+        let state = ChannelState {
+            status: ChannelStatus::Connecting,
             queue: VecDeque::new(),
-            waiting: HashMap::new(),
-            next: 1,
+            pending: HashMap::new(),
+            next_id: 1,
             current: 0,
             waker: None,
         };
         Self {
             peer,
             state: Mutex::new(state),
-            open: Semaphore::new(most_open(class)),
-            queued: Arc::new(Semaphore::new(MAX_QUEUED / UNIT)),
+            request_permits: Semaphore::new(max_pending_requests(class)),
+            byte_permits: Arc::new(Semaphore::new(MAX_QUEUED_BYTES / BYTES_PER_PERMIT)),
         }
     }
 
     /// Sends a request and waits at most `timeout` for the response.
-    pub(crate) async fn ask(
+    pub(crate) async fn request(
         &self,
         env: &Environment,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> Result<Bytes, LinkError> {
-        if question.len() > MAX_MESSAGE {
-            let text = format!("a question of {} bytes is too large", question.len());
+        if request.len() > MAX_MESSAGE_SIZE {
+            let text = format!("a question of {} bytes is too large", request.len());
             return Err(LinkError::Refused(self.peer, text));
         }
-        let mut asked = Asked { channel: self, id: None };
-        let answer = async {
-            let Ok(_open) = self.open.acquire().await else {
+        let mut guard = RequestGuard { channel: self, id: None };
+        let response = async {
+            let Ok(_open) = self.request_permits.acquire().await else {
                 return Err(self.unreachable("closed"));
             };
-            let units = question.len().div_ceil(UNIT) as u32;
-            let queued = Arc::clone(&self.queued).acquire_many_owned(units).await;
-            let Ok(permit) = queued else { return Err(self.unreachable("closed")) };
-            let reply = self.enqueue(service, question, permit, &mut asked.id)?;
+            let units = request.len().div_ceil(BYTES_PER_PERMIT) as u32;
+            let byte_permits = Arc::clone(&self.byte_permits).acquire_many_owned(units).await;
+            let Ok(permit) = byte_permits else { return Err(self.unreachable("closed")) };
+            let reply = self.enqueue(service, request, permit, &mut guard.id)?;
             reply.await.unwrap_or_else(|_| Err(self.unreachable("closed")))
         };
         tokio::select! {
             biased;
-            answer = answer => answer,
-            () = env.clock.sleep(patience) => Err(asked.late(patience)),
+            response = response => response,
+            () = env.clock.sleep(timeout) => Err(guard.timeout_error(timeout)),
         }
     }
 
-    fn unreachable(&self, why: &str) -> LinkError {
-        LinkError::Unreachable(self.peer, why.into())
+    fn unreachable(&self, reason: &str) -> LinkError {
+        LinkError::Unreachable(self.peer, reason.into())
     }
 
     fn enqueue(
@@ -126,20 +126,20 @@ impl Channel {
         service: Service,
         payload: Bytes,
         permit: OwnedSemaphorePermit,
-        asked: &mut Option<u64>,
+        assigned_id: &mut Option<u64>,
     ) -> Result<oneshot::Receiver<Result<Bytes, LinkError>>, LinkError> {
         let (sender, receiver) = oneshot::channel();
         let waker = {
             let mut state = self.state.lock();
-            if let Status::Down(why) = &state.status {
-                return Err(self.unreachable(why));
+            if let ChannelStatus::Down(reason) = &state.status {
+                return Err(self.unreachable(reason));
             }
-            let id = state.next;
-            state.next += 1;
-            *asked = Some(id);
-            state.waiting.insert(id, Waiting { reply: sender, begun: None });
-            let message = Message { kind: Kind::Question, service: service.0, id, payload };
-            state.queue.push_back(Outgoing { message, permit: Some(permit) });
+            let id = state.next_id;
+            state.next_id += 1;
+            *assigned_id = Some(id);
+            state.pending.insert(id, PendingRequest { reply: sender, sent_on: None });
+            let message = Message { kind: FrameKind::Request, service: service.0, id, payload };
+            state.queue.push_back(OutgoingMessage { message, permit: Some(permit) });
             state.waker.take()
         };
         if let Some(waker) = waker {
@@ -149,62 +149,62 @@ impl Channel {
     }
 
     /// Makes `connection` the one that sends new requests.
-    pub(crate) fn up(&self, connection: u64) {
+    pub(crate) fn set_up(&self, connection: u64) {
         let mut state = self.state.lock();
-        state.status = Status::Up;
+        state.status = ChannelStatus::Up;
         state.current = connection;
         state.waker = None;
     }
 
     /// Fails the requests that `connection` had started to send, which the peer may have received.
     /// Returns whether it was the current connection.
-    pub(crate) fn broken(&self, connection: u64, why: &str) -> bool {
+    pub(crate) fn connection_lost(&self, connection: u64, reason: &str) -> bool {
         let (lost, current) = {
             let mut state = self.state.lock();
-            let begun: Vec<u64> = state.begun(connection).collect();
-            let lost: Vec<_> = begun.iter().filter_map(|id| state.waiting.remove(id)).collect();
+            let begun: Vec<u64> = state.sent_on(connection).collect();
+            let lost: Vec<_> = begun.iter().filter_map(|id| state.pending.remove(id)).collect();
             let current = state.current == connection;
             if current {
-                state.status = Status::Connecting;
+                state.status = ChannelStatus::Connecting;
                 state.waker = None;
             }
             (lost, current)
         };
         for waiting in lost {
-            let _ = waiting.reply.send(Err(LinkError::Lost(self.peer, why.into())));
+            let _ = waiting.reply.send(Err(LinkError::Lost(self.peer, reason.into())));
         }
         current
     }
 
     /// Records that no connection can be established, and fails all unsent requests as unreachable.
-    pub(crate) fn down(&self, why: &str) {
+    pub(crate) fn set_down(&self, reason: &str) {
         let unsent = {
             let mut state = self.state.lock();
-            state.status = Status::Down(why.into());
+            state.status = ChannelStatus::Down(reason.into());
             state.queue.clear();
             let unsent: Vec<u64> = state
-                .waiting
+                .pending
                 .iter()
-                .filter(|(_, w)| w.begun.is_none())
+                .filter(|(_, w)| w.sent_on.is_none())
                 .map(|(id, _)| *id)
                 .collect();
-            unsent.iter().filter_map(|id| state.waiting.remove(id)).collect::<Vec<_>>()
+            unsent.iter().filter_map(|id| state.pending.remove(id)).collect::<Vec<_>>()
         };
         for waiting in unsent {
-            let _ = waiting.reply.send(Err(self.unreachable(why)));
+            let _ = waiting.reply.send(Err(self.unreachable(reason)));
         }
     }
 
     /// Returns the next request for `connection` to send. If there is none, `waker` is woken when
     /// one is queued.
-    pub(crate) fn take(&self, connection: u64, waker: &Waker) -> Option<Outgoing> {
+    pub(crate) fn next_request(&self, connection: u64, waker: &Waker) -> Option<OutgoingMessage> {
         let mut state = self.state.lock();
         if state.current != connection {
             return None;
         }
         while let Some(outgoing) = state.queue.pop_front() {
-            if let Some(waiting) = state.waiting.get_mut(&outgoing.message.id) {
-                waiting.begun = Some(connection);
+            if let Some(waiting) = state.pending.get_mut(&outgoing.message.id) {
+                waiting.sent_on = Some(connection);
                 return Some(outgoing);
             }
         }
@@ -213,68 +213,66 @@ impl Channel {
     }
 
     /// Delivers a response to its waiting caller.
-    pub(crate) fn answered(&self, message: Message) {
-        let Some(waiting) = self.state.lock().waiting.remove(&message.id) else { return };
-        let text = |payload: &Bytes| reason(&String::from_utf8_lossy(payload)).to_owned();
-        let answer = match message.kind {
-            Kind::Answer => Ok(message.payload),
-            Kind::Refused => Err(LinkError::Refused(self.peer, text(&message.payload))),
-            Kind::Busy => Err(self.unreachable("it has too many open questions")),
+    pub(crate) fn complete_request(&self, message: Message) {
+        let Some(waiting) = self.state.lock().pending.remove(&message.id) else { return };
+        let text = |payload: &Bytes| truncate_reason(&String::from_utf8_lossy(payload)).to_owned();
+        let response = match message.kind {
+            FrameKind::Response => Ok(message.payload),
+            FrameKind::Refused => Err(LinkError::Refused(self.peer, text(&message.payload))),
+            FrameKind::Busy => Err(self.unreachable("it has too many open questions")),
             _ => {
                 Err(LinkError::Refused(self.peer, "its program does not know such messages".into()))
             }
         };
-        let _ = waiting.reply.send(answer);
+        let _ = waiting.reply.send(response);
     }
 
     #[cfg(test)]
     pub(crate) fn is_up(&self) -> bool {
-        matches!(self.state.lock().status, Status::Up)
+        matches!(self.state.lock().status, ChannelStatus::Up)
     }
 
     /// Returns whether `connection` has been replaced and has received all its responses.
-    pub(crate) fn is_done(&self, connection: u64) -> bool {
+    pub(crate) fn is_drained(&self, connection: u64) -> bool {
         let state = self.state.lock();
-        state.current != connection && state.begun(connection).next().is_none()
+        state.current != connection && state.sent_on(connection).next().is_none()
     }
 }
 
-impl State {
-    fn begun(&self, connection: u64) -> impl Iterator<Item = u64> {
-        let begun = self.waiting.iter().filter(move |(_, w)| w.begun == Some(connection));
+impl ChannelState {
+    fn sent_on(&self, connection: u64) -> impl Iterator<Item = u64> {
+        let begun = self.pending.iter().filter(move |(_, w)| w.sent_on == Some(connection));
         begun.map(|(id, _)| *id)
     }
 }
 
 /// Removes a pending request when its caller stops waiting.
-struct Asked<'a> {
+struct RequestGuard<'a> {
     channel: &'a Channel,
     id: Option<u64>,
 }
 
-impl Asked<'_> {
+impl RequestGuard<'_> {
     /// Returns the error for a request that has timed out.
-    fn late(&self, patience: Duration) -> LinkError {
+    fn timeout_error(&self, timeout: Duration) -> LinkError {
         let peer = self.channel.peer;
         let state = self.channel.state.lock();
-        let begun = self.id.and_then(|id| state.waiting.get(&id)?.begun);
+        let begun = self.id.and_then(|id| state.pending.get(&id)?.sent_on);
         match (begun, self.id) {
-            (Some(_), _) => LinkError::Lost(peer, format!("nothing within {patience:?}")),
-            (None, Some(_)) => {
-                LinkError::Unreachable(peer, format!("not sent within {patience:?}"))
-            }
+            (Some(_), _) => LinkError::Lost(peer, format!("nothing within {timeout:?}")),
+            (None, Some(_)) => LinkError::Unreachable(peer, format!("not sent within {timeout:?}")),
             (None, None) => LinkError::Unreachable(
                 peer,
-                format!("too many questions before this one for {patience:?}"),
+                format!("too many questions before this one for {timeout:?}"),
             ),
         }
     }
 }
 
-impl Drop for Asked<'_> {
+impl Drop for RequestGuard<'_> {
     fn drop(&mut self) {
         if let Some(id) = self.id {
-            self.channel.state.lock().waiting.remove(&id);
+            self.channel.state.lock().pending.remove(&id);
         }
     }
 }

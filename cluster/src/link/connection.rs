@@ -19,29 +19,29 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::{
-    assembly::{Assembly, Message},
-    output::{Outgoing, Output, SLICES},
+    output::{MAX_SLICES, OutgoingMessage, OutputBuffer},
+    reassembly::{Message, Reassembler},
 };
 use crate::{Environment, env::BoxFuture};
 
-const READ: usize = 32 << 10;
+const READ_BUFFER_SIZE: usize = 32 << 10;
 /// Frame payloads of at least this size are read directly into their message, bypassing the read
 /// buffer.
-const DIRECT: usize = 8 << 10;
+const MIN_DIRECT_READ: usize = 8 << 10;
 /// The bytes transferred before the task yields.
-const TURN: usize = 256 << 10;
+const YIELD_AFTER_BYTES: usize = 256 << 10;
 /// The maximum number of incomplete inbound messages. It exceeds the number that a sender
 /// interleaves.
 const MAX_INCOMPLETE: usize = 16;
 
 /// The client or server logic of a connection.
-pub(crate) trait Role: Send + Unpin {
+pub(crate) trait ConnectionRole: Send + Unpin {
     /// Returns the next message to send. If there is none, `waker` is woken when one is available.
-    fn next(&mut self, waker: &Waker) -> Option<Outgoing>;
+    fn next_outgoing(&mut self, waker: &Waker) -> Option<OutgoingMessage>;
     /// Handles a received message, and optionally returns an immediate reply.
-    fn received(&mut self, message: Message) -> Result<Option<Message>, End>;
+    fn on_message(&mut self, message: Message) -> Result<Option<Message>, CloseReason>;
     /// Handles a keepalive tick. `heard` says whether bytes have arrived since the previous tick.
-    fn tick(&mut self, heard: bool) -> Option<Message>;
+    fn on_tick(&mut self, heard: bool) -> Option<Message>;
     /// Returns whether more input may be read. If not, the waker of `next_outgoing` is woken when
     /// reading may resume.
     fn wants_input(&self) -> bool {
@@ -53,13 +53,13 @@ pub(crate) trait Role: Send + Unpin {
 
 /// The reason why a connection ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum End {
+pub(crate) enum CloseReason {
     #[error("replaced by a newer connection")]
     Drained,
     #[error("{0}")]
-    Cut(String),
+    Aborted(String),
     #[error("nothing was heard from it for {0:?}")]
-    Silent(Duration),
+    IdleTimeout(Duration),
     #[error("the connection was closed by the other side ({0})")]
     Closed(String),
     #[error("it sent what no program sends: {0}")]
@@ -68,16 +68,16 @@ pub(crate) enum End {
 
 /// Lets another task close a connection.
 #[derive(Debug, Default)]
-pub(crate) struct Control {
-    cut: Mutex<Option<String>>,
+pub(crate) struct ConnectionControl {
+    abort: Mutex<Option<String>>,
     drain: AtomicBool,
     waker: AtomicWaker,
 }
 
-impl Control {
+impl ConnectionControl {
     /// Closes the connection immediately.
-    pub(crate) fn cut(&self, why: &str) {
-        self.cut.lock().get_or_insert_with(|| why.to_owned());
+    pub(crate) fn abort(&self, reason: &str) {
+        self.abort.lock().get_or_insert_with(|| reason.to_owned());
         self.waker.wake();
     }
 
@@ -90,12 +90,12 @@ impl Control {
 
 /// The keepalive settings of a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct KeepaliveConfig {
     /// The interval between ticks.
     pub(crate) tick: Duration,
     /// The number of ticks without input after which the connection is closed. Ticks are counted
     /// instead of time, so that a suspension of the machine counts only once.
-    pub(crate) silent: u32,
+    pub(crate) max_idle_ticks: u32,
 }
 
 /// A future that drives one connection until it closes.
@@ -103,49 +103,49 @@ pub(crate) struct Connection<S, R> {
     env: Environment,
     stream: S,
     role: R,
-    control: Arc<Control>,
-    pace: Pace,
-    input: Assembly,
-    output: Output,
+    control: Arc<ConnectionControl>,
+    keepalive: KeepaliveConfig,
+    input: Reassembler,
+    output: OutputBuffer,
     buffer: Box<[u8]>,
     timer: BoxFuture<()>,
     heard: bool,
-    silent: u32,
+    idle_ticks: u32,
     unflushed: bool,
 }
 
 impl<S, R> Connection<S, R>
 where
     S: AsyncRead + AsyncWrite + Unpin,
-    R: Role,
+    R: ConnectionRole,
 {
     pub(crate) fn new(
         env: &Environment,
         stream: S,
         role: R,
-        control: Arc<Control>,
-        pace: Pace,
+        control: Arc<ConnectionControl>,
+        keepalive: KeepaliveConfig,
     ) -> Self {
         Self {
             env: env.clone(),
             stream,
             role,
             control,
-            pace,
-            input: Assembly::new(MAX_INCOMPLETE),
-            output: Output::default(),
-            buffer: vec![0; READ].into(),
+            keepalive,
+            input: Reassembler::new(MAX_INCOMPLETE),
+            output: OutputBuffer::default(),
+            buffer: vec![0; READ_BUFFER_SIZE].into(),
             timer: env.clock.sleep(Duration::ZERO),
             heard: true,
-            silent: 0,
+            idle_ticks: 0,
             unflushed: false,
         }
     }
 
-    fn run(&mut self, cx: &mut Context<'_>) -> Poll<End> {
+    fn run(&mut self, cx: &mut Context<'_>) -> Poll<CloseReason> {
         self.control.waker.register(cx.waker());
-        if let Some(why) = self.control.cut.lock().take() {
-            return Poll::Ready(End::Cut(why));
+        if let Some(reason) = self.control.abort.lock().take() {
+            return Poll::Ready(CloseReason::Aborted(reason));
         }
         let mut moved = 0;
         loop {
@@ -167,14 +167,14 @@ where
                     moved += bytes(written) + bytes(read.map_err(|_| io::ErrorKind::Other.into()));
                 }
             }
-            if moved > TURN {
+            if moved > YIELD_AFTER_BYTES {
                 cx.waker().wake_by_ref();
                 break;
             }
         }
         let draining = self.control.drain.load(Ordering::Acquire);
         if draining && self.output.is_empty() && self.role.is_done() {
-            return Poll::Ready(End::Drained);
+            return Poll::Ready(CloseReason::Drained);
         }
         Poll::Pending
     }
@@ -182,11 +182,11 @@ where
     /// Writes pending output and returns the number of bytes written.
     fn write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         while self.output.has_room() {
-            let Some(outgoing) = self.role.next(cx.waker()) else { break };
+            let Some(outgoing) = self.role.next_outgoing(cx.waker()) else { break };
             self.output.push(outgoing);
         }
         self.output.fill();
-        let mut slices = [io::IoSlice::new(&[]); SLICES];
+        let mut slices = [io::IoSlice::new(&[]); MAX_SLICES];
         let count = self.output.slices(&mut slices);
         if count == 0 {
             if self.unflushed {
@@ -200,24 +200,26 @@ where
         if n == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
         }
-        self.output.written(n);
+        self.output.advance(n);
         self.unflushed = true;
         Poll::Ready(Ok(n))
     }
 
     /// Reads available input, passes complete messages to the role, and returns the number of bytes
     /// read.
-    fn read(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, End>> {
+    fn read(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, CloseReason>> {
         if !self.wants_input() {
             return Poll::Pending;
         }
         let stream = Pin::new(&mut self.stream);
-        if let Some((bytes, left)) = self.input.direct().filter(|(_, left)| *left >= DIRECT) {
+        if let Some((bytes, left)) =
+            self.input.direct_buffer().filter(|(_, left)| *left >= MIN_DIRECT_READ)
+        {
             let mut rest = bytes.limit(left);
             let n = ready!(tokio_util::io::poll_read_buf(stream, cx, &mut rest));
             let n = self.heard(n.map_err(|error| closed(&error))?)?;
-            if let Some(message) = self.input.direct_done(n) {
-                self.received(message)?;
+            if let Some(message) = self.input.advance_direct(n) {
+                self.dispatch(message)?;
             }
             return Poll::Ready(Ok(n));
         }
@@ -231,8 +233,10 @@ where
             let before = data.len();
             let message = self.input.feed(&mut data);
             at += before - data.len();
-            if let Some(message) = message.map_err(|error| End::Protocol(error.to_string()))? {
-                self.received(message)?;
+            if let Some(message) =
+                message.map_err(|error| CloseReason::Protocol(error.to_string()))?
+            {
+                self.dispatch(message)?;
             }
         }
         Poll::Ready(Ok(n))
@@ -243,51 +247,53 @@ where
         self.role.wants_input() && !self.output.is_full()
     }
 
-    fn heard(&mut self, n: usize) -> Result<usize, End> {
+    fn heard(&mut self, n: usize) -> Result<usize, CloseReason> {
         if n == 0 {
-            return Err(End::Closed("end".into()));
+            return Err(CloseReason::Closed("end".into()));
         }
         self.heard = true;
         Ok(n)
     }
 
-    fn received(&mut self, message: Message) -> Result<(), End> {
-        if let Some(answer) = self.role.received(message)? {
-            self.output.push(answer);
+    fn dispatch(&mut self, message: Message) -> Result<(), CloseReason> {
+        if let Some(response) = self.role.on_message(message)? {
+            self.output.push(response);
         }
         Ok(())
     }
 
     /// Runs the keepalive timer. Returns a close reason if the peer has been idle for too long.
-    fn tick(&mut self, cx: &mut Context<'_>) -> Poll<Option<End>> {
+    fn tick(&mut self, cx: &mut Context<'_>) -> Poll<Option<CloseReason>> {
         ready!(self.timer.as_mut().poll(cx));
-        self.timer = self.env.clock.sleep(self.pace.tick);
+        self.timer = self.env.clock.sleep(self.keepalive.tick);
         // The peer does not count as idle while reading is suspended. TCP_USER_TIMEOUT detects a
         // host that accepts no data.
         let heard = std::mem::take(&mut self.heard) || !self.wants_input();
-        self.silent = if heard { 0 } else { self.silent + 1 };
-        if self.silent > self.pace.silent {
-            return Poll::Ready(Some(End::Silent(self.pace.tick * self.pace.silent)));
+        self.idle_ticks = if heard { 0 } else { self.idle_ticks + 1 };
+        if self.idle_ticks > self.keepalive.max_idle_ticks {
+            return Poll::Ready(Some(CloseReason::IdleTimeout(
+                self.keepalive.tick * self.keepalive.max_idle_ticks,
+            )));
         }
-        if let Some(message) = self.role.tick(heard) {
+        if let Some(message) = self.role.on_tick(heard) {
             self.output.push(message);
         }
         Poll::Ready(None)
     }
 }
 
-fn closed(error: &io::Error) -> End {
-    End::Closed(crate::tls::explain(error))
+fn closed(error: &io::Error) -> CloseReason {
+    CloseReason::Closed(crate::tls::describe_error(error))
 }
 
 impl<S, R> Future for Connection<S, R>
 where
     S: AsyncRead + AsyncWrite + Unpin,
-    R: Role,
+    R: ConnectionRole,
 {
-    type Output = End;
+    type Output = CloseReason;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<End> {
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<CloseReason> {
         self.run(cx)
     }
 }

@@ -20,62 +20,62 @@ use tokio::{
 use tokio_rustls::{TlsConnector, TlsStream};
 
 use super::{
-    Inner,
+    LinksInner,
     channel::Channel,
-    connection::{Connection, Control, End, Pace},
-    frame::{Hello, Kind, VERSION},
+    connection::{CloseReason, Connection, ConnectionControl, KeepaliveConfig},
+    frame::{FrameKind, Hello, VERSION},
     hello::{self, HelloError},
-    judge::{self, Judge},
     peer::PeerLinks,
-    registry::Live,
-    roles::Asker,
+    registry::LiveConnection,
+    roles::ClientRole,
+    verifier::{self, PeerCertVerifier},
 };
 use crate::{
-    network::{Class, Hint},
-    tls::{self, Verdict},
+    network::{PeerEvent, TrafficClass},
+    tls::{self, PeerVerifyError},
 };
 
 /// The delay before the second connection attempt. It doubles up to the maximum backoff.
-const FIRST_PAUSE: Duration = Duration::from_millis(25);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
 /// The delay before the next address is tried in parallel with those that have not responded yet.
-const STAGGER: Duration = Duration::from_millis(250);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// How long a replaced connection may wait for its last responses.
-const DRAIN: Duration = Duration::from_secs(60);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The retry delay after a peer reports that this node was removed.
-const REMOVED_PAUSE: Duration = Duration::from_secs(30);
+const REMOVED_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// Connections of the Raft and bulk classes are pinged less often, by this factor.
-const SLOWER: u32 = 5;
+const SLOW_PING_FACTOR: u32 = 5;
 
 /// An established connection.
-struct Made {
+struct OutboundConnection {
     stream: TlsStream<TcpStream>,
     certificate: CertificateDer<'static>,
 }
 
 /// The reason why a connection attempt failed.
 #[derive(Debug)]
-struct Failed {
-    text: String,
+struct DialError {
+    message: String,
     /// The connection was refused: the host is up, but the process is not.
     refused: bool,
     /// The peer reports that this node was removed.
     removed: bool,
     /// One side rejects the other's certificate, which is not a transient failure.
-    distrust: bool,
+    untrusted: bool,
 }
 
-impl Failed {
-    fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), refused: false, removed: false, distrust: false }
+impl DialError {
+    fn new(message: impl Into<String>) -> Self {
+        Self { message: message.into(), refused: false, removed: false, untrusted: false }
     }
 
-    fn io(error: &io::Error) -> Self {
+    fn from_io(error: &io::Error) -> Self {
         Self {
-            text: tls::explain(error),
+            message: tls::describe_error(error),
             refused: error.kind() == io::ErrorKind::ConnectionRefused,
-            removed: tls::alert(error) == Some(AlertDescription::CertificateRevoked),
-            distrust: matches!(
-                tls::alert(error),
+            removed: tls::received_alert(error) == Some(AlertDescription::CertificateRevoked),
+            untrusted: matches!(
+                tls::received_alert(error),
                 Some(AlertDescription::UnknownCA | AlertDescription::CertificateExpired)
             ),
         }
@@ -84,11 +84,11 @@ impl Failed {
 
 /// The task that keeps one peer connected in one class.
 pub(super) struct Dialer {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Arc<LinksInner>,
     pub(super) peer: Arc<PeerLinks>,
-    pub(super) class: Class,
+    pub(super) class: TrafficClass,
     /// Becomes true when the link to the peer is stopped.
-    pub(super) end: watch::Receiver<bool>,
+    pub(super) stop: watch::Receiver<bool>,
 }
 
 impl Dialer {
@@ -98,33 +98,34 @@ impl Dialer {
 
     /// Runs until the link to the peer is stopped.
     pub(super) async fn run(self) {
-        let mut end = self.end.clone();
+        let mut stop = self.stop.clone();
         tokio::select! {
             biased;
-            _ = end.wait_for(|end| *end) => {}
-            () = self.keep() => {}
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = self.reconnect_loop() => {}
         }
-        self.channel().down("it is not a node of the cluster any more, or this node stops");
+        self.channel().set_down("it is not a node of the cluster any more, or this node stops");
     }
 
-    async fn keep(&self) {
-        let mut pause = FIRST_PAUSE;
+    async fn reconnect_loop(&self) {
+        let mut backoff = INITIAL_BACKOFF;
         let mut was_up = false;
         loop {
             match self.dial().await {
-                Ok(made) => {
-                    (pause, was_up) = (FIRST_PAUSE, true);
-                    let end = self.keep_one(made).await;
-                    self.ended(&end);
+                Ok(outbound) => {
+                    (backoff, was_up) = (INITIAL_BACKOFF, true);
+                    let close_reason = self.run_connections(outbound).await;
+                    self.on_closed(&close_reason);
                 }
-                Err(failed) => {
-                    self.failed(&failed, std::mem::take(&mut was_up));
-                    let wait = if failed.removed { REMOVED_PAUSE } else { self.jittered(pause) };
-                    pause = (pause * 2).min(self.inner.timing.longest_pause);
+                Err(failure) => {
+                    self.on_dial_error(&failure, std::mem::take(&mut was_up));
+                    let wait =
+                        if failure.removed { REMOVED_RETRY_DELAY } else { self.jittered(backoff) };
+                    backoff = (backoff * 2).min(self.inner.timing.max_backoff);
                     tokio::select! {
                         () = self.inner.env.clock.sleep(wait) => {}
                         () = self.peer.redial[self.class as usize].notified() => {
-                            pause = FIRST_PAUSE;
+                            backoff = INITIAL_BACKOFF;
                         }
                     }
                 }
@@ -133,85 +134,88 @@ impl Dialer {
     }
 
     /// Returns a random delay between half and all of `backoff`.
-    fn jittered(&self, pause: Duration) -> Duration {
+    fn jittered(&self, backoff: Duration) -> Duration {
         let part = self.inner.env.random.u64() % 512;
-        pause.mul_f64(0.5 + part as f64 / 1024.0)
+        backoff.mul_f64(0.5 + part as f64 / 1024.0)
     }
 
-    fn ended(&self, end: &End) {
-        tracing::debug!(target: "debug", peer = %self.peer.node, class = ?self.class, why = %end, "link ended");
-        if matches!(end, End::Silent(_)) {
-            let text = end.to_string();
-            self.channel().down(&text);
-            if self.class == Class::Request {
-                self.down(&text, Some(Hint::Silent));
-                self.inner.registry.cut(self.peer.node, Some(self.class), &text);
+    fn on_closed(&self, close_reason: &CloseReason) {
+        tracing::debug!(target: "debug", peer = %self.peer.node, class = ?self.class, why = %close_reason, "link ended");
+        if matches!(close_reason, CloseReason::IdleTimeout(_)) {
+            let text = close_reason.to_string();
+            self.channel().set_down(&text);
+            if self.class == TrafficClass::Request {
+                self.mark_down(&text, Some(PeerEvent::Silent));
+                self.inner.registry.abort_outbound(self.peer.node, Some(self.class), &text);
             }
         }
     }
 
-    fn failed(&self, failed: &Failed, was_up: bool) {
-        self.channel().down(&failed.text);
-        if failed.removed {
+    fn on_dial_error(&self, failure: &DialError, was_up: bool) {
+        self.channel().set_down(&failure.message);
+        if failure.removed {
             self.inner.note_removed(self.peer.node);
         }
-        let died = failed.refused && was_up;
-        if self.class == Class::Request {
-            let news = self.peer.measure.lock().problem() != Some(&failed.text);
-            if !self.down(&failed.text, died.then_some(Hint::Died)) && failed.distrust && news {
-                self.tell(&failed.text);
+        let died = failure.refused && was_up;
+        if self.class == TrafficClass::Request {
+            let changed = self.peer.stats.lock().problem() != Some(&failure.message);
+            if !self.mark_down(&failure.message, died.then_some(PeerEvent::Died))
+                && failure.untrusted
+                && changed
+            {
+                self.log_unreachable(&failure.message);
             }
         } else if died {
-            self.inner.hint(self.peer.node, Hint::Died);
+            self.inner.notify_watchers(self.peer.node, PeerEvent::Died);
         }
     }
 
     /// Marks the peer as unreachable, and returns whether it was reachable before.
-    fn down(&self, why: &str, hint: Option<Hint>) -> bool {
-        let new = self.peer.measure.lock().down(self.inner.env.clock.monotonic(), why);
+    fn mark_down(&self, reason: &str, hint: Option<PeerEvent>) -> bool {
+        let new = self.peer.stats.lock().mark_down(self.inner.env.clock.monotonic(), reason);
         if new {
-            self.tell(why);
+            self.log_unreachable(reason);
         }
-        if let Some(hint) = hint.filter(|hint| new || *hint == Hint::Died) {
-            self.inner.hint(self.peer.node, hint);
+        if let Some(hint) = hint.filter(|hint| new || *hint == PeerEvent::Died) {
+            self.inner.notify_watchers(self.peer.node, hint);
         }
         new
     }
 
-    fn tell(&self, why: &str) {
-        tracing::warn!(target: "operation", peer = %self.peer.node, ?why, "node cannot be reached");
+    fn log_unreachable(&self, reason: &str) {
+        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?reason, "node cannot be reached");
     }
 
-    fn up(&self) {
-        if self.class == Class::Request
-            && self.peer.measure.lock().up(self.inner.env.clock.monotonic())
+    fn mark_up(&self) {
+        if self.class == TrafficClass::Request
+            && self.peer.stats.lock().mark_up(self.inner.env.clock.monotonic())
         {
             tracing::info!(target: "operation", peer = %self.peer.node, "node can be reached");
-            self.inner.hint(self.peer.node, Hint::Up);
+            self.inner.notify_watchers(self.peer.node, PeerEvent::Up);
         }
     }
 
     /// Runs a connection and its renewals until one of them fails.
-    async fn keep_one(&self, mut made: Made) -> End {
-        let mut old: Option<Arc<Control>> = None;
+    async fn run_connections(&self, mut outbound: OutboundConnection) -> CloseReason {
+        let mut old: Option<Arc<ConnectionControl>> = None;
         loop {
             let renew = Arc::new(Notify::new());
-            let (control, mut done) = self.begin(made, &renew);
-            self.up();
+            let (control, mut done) = self.spawn_connection(outbound, &renew);
+            self.mark_up();
             if let Some(old) = old.replace(control) {
                 self.drain(old);
             }
-            made = loop {
+            outbound = loop {
                 tokio::select! {
                     biased;
-                    end = &mut done => return end.unwrap_or(End::Drained),
+                    close_reason = &mut done => return close_reason.unwrap_or(CloseReason::Drained),
                     () = renew.notified() => {}
                 }
                 match self.dial().await {
                     Ok(new) => break new,
-                    Err(failed) => {
-                        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?failed.text, "connection cannot be renewed");
-                        self.inner.env.clock.sleep(self.inner.timing.longest_pause).await;
+                    Err(failure) => {
+                        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?failure.message, "connection cannot be renewed");
+                        self.inner.env.clock.sleep(self.inner.timing.max_backoff).await;
                         renew.notify_one();
                     }
                 }
@@ -221,139 +225,147 @@ impl Dialer {
 
     /// Closes a connection once its responses have arrived. Its replacement must already be sending
     /// new requests.
-    fn drain(&self, control: Arc<Control>) {
+    fn drain(&self, control: Arc<ConnectionControl>) {
         control.drain();
         let env = self.inner.env.clone();
         let late = async move {
-            env.clock.sleep(DRAIN).await;
-            control.cut("replaced, and its last answers did not come");
+            env.clock.sleep(DRAIN_TIMEOUT).await;
+            control.abort("replaced, and its last answers did not come");
         };
         self.inner.env.spawner.spawn("drain", Box::pin(late));
     }
 
-    fn begin(&self, made: Made, renew: &Arc<Notify>) -> (Arc<Control>, oneshot::Receiver<End>) {
+    fn spawn_connection(
+        &self,
+        outbound: OutboundConnection,
+        renew: &Arc<Notify>,
+    ) -> (Arc<ConnectionControl>, oneshot::Receiver<CloseReason>) {
         let inner = &self.inner;
-        let number = inner.registry.number();
-        let control = Arc::new(Control::default());
-        let live = Live {
+        let number = inner.registry.next_id();
+        let control = Arc::new(ConnectionControl::default());
+        let live = LiveConnection {
             node: self.peer.node,
             class: self.class,
-            certificate: made.certificate,
+            certificate: outbound.certificate,
             control: Arc::clone(&control),
             renew: Some(Arc::clone(renew)),
-            doubted: None,
+            invalid_since: None,
         };
         inner.registry.add(number, live);
-        let request = self.class == Class::Request;
-        let tick = inner.timing.ping * if request { 1 } else { SLOWER };
-        let silent = inner.timing.silence.as_nanos().div_ceil(tick.as_nanos().max(1)).max(1) as u32;
-        let role = Asker {
+        let request = self.class == TrafficClass::Request;
+        let tick = inner.timing.ping_interval * if request { 1 } else { SLOW_PING_FACTOR };
+        let max_idle_ticks =
+            inner.timing.idle_timeout.as_nanos().div_ceil(tick.as_nanos().max(1)).max(1) as u32;
+        let role = ClientRole {
             env: inner.env.clone(),
             number,
             channel: Arc::clone(self.channel()),
-            measure: request.then(|| Arc::clone(&self.peer.measure)),
+            stats: request.then(|| Arc::clone(&self.peer.stats)),
             pings: VecDeque::new(),
             next_ping: 0,
         };
-        let pace = Pace { tick, silent };
-        let connection = Connection::new(&inner.env, made.stream, role, Arc::clone(&control), pace);
-        self.channel().up(number);
+        let keepalive = KeepaliveConfig { tick, max_idle_ticks };
+        let connection =
+            Connection::new(&inner.env, outbound.stream, role, Arc::clone(&control), keepalive);
+        self.channel().set_up(number);
         let (sender, done) = oneshot::channel();
-        let (channel, inner, mut end) =
-            (Arc::clone(self.channel()), Arc::clone(inner), self.end.clone());
+        let (channel, inner, mut stop) =
+            (Arc::clone(self.channel()), Arc::clone(inner), self.stop.clone());
         let task = async move {
-            let why = tokio::select! {
+            let reason = tokio::select! {
                 biased;
-                _ = end.wait_for(|end| *end) => End::Cut("this link was ended".into()),
-                why = connection => why,
+                _ = stop.wait_for(|stop| *stop) => CloseReason::Aborted("this link was ended".into()),
+                reason = connection => reason,
             };
             inner.registry.remove(number);
-            channel.broken(number, &why.to_string());
-            let _ = sender.send(why);
+            channel.connection_lost(number, &reason.to_string());
+            let _ = sender.send(reason);
         };
         self.inner.env.spawner.spawn("link", Box::pin(task));
         (control, done)
     }
 
     /// Tries all addresses concurrently, with staggered starts.
-    async fn dial(&self) -> Result<Made, Failed> {
+    async fn dial(&self) -> Result<OutboundConnection, DialError> {
         let addresses = self.peer.addresses();
         let mut attempts: FuturesUnordered<_> = addresses
             .iter()
             .enumerate()
             .map(|(at, address)| async move {
-                self.inner.env.clock.sleep(STAGGER * at as u32).await;
+                self.inner.env.clock.sleep(ATTEMPT_DELAY * at as u32).await;
                 (address, self.attempt(address).await)
             })
             .collect();
         let mut failures = Vec::new();
         while let Some((address, result)) = attempts.next().await {
             match result {
-                Ok(made) => return Ok(made),
-                Err(failed) => failures.push((address, failed)),
+                Ok(outbound) => return Ok(outbound),
+                Err(failure) => failures.push((address, failure)),
             }
         }
         // A stable order lets the caller recognise a repeated error message.
         failures.sort_by_key(|(address, _)| *address);
-        let text = failures.iter().map(|(address, failed)| format!("{address}: {}", failed.text));
+        let text =
+            failures.iter().map(|(address, failure)| format!("{address}: {}", failure.message));
         let text = text.collect::<Vec<_>>().join("; ");
-        Err(Failed {
-            text: if text.is_empty() { "it has no address".into() } else { text },
-            refused: !failures.is_empty() && failures.iter().all(|(_, failed)| failed.refused),
-            removed: failures.iter().any(|(_, failed)| failed.removed),
-            distrust: failures.iter().any(|(_, failed)| failed.distrust),
+        Err(DialError {
+            message: if text.is_empty() { "it has no address".into() } else { text },
+            refused: !failures.is_empty() && failures.iter().all(|(_, failure)| failure.refused),
+            removed: failures.iter().any(|(_, failure)| failure.removed),
+            untrusted: failures.iter().any(|(_, failure)| failure.untrusted),
         })
     }
 
-    async fn attempt(&self, address: &str) -> Result<Made, Failed> {
-        let limit = self.inner.timing.handshake;
+    async fn attempt(&self, address: &str) -> Result<OutboundConnection, DialError> {
+        let limit = self.inner.timing.handshake_timeout;
         tokio::select! {
-            made = self.connect(address) => made,
+            outbound = self.connect(address) => outbound,
             () = self.inner.env.clock.sleep(limit) => {
-                Err(Failed::new(format!("no answer within {limit:?}")))
+                Err(DialError::new(format!("no answer within {limit:?}")))
             }
         }
     }
 
-    async fn connect(&self, address: &str) -> Result<Made, Failed> {
+    async fn connect(&self, address: &str) -> Result<OutboundConnection, DialError> {
         let inner = &self.inner;
-        let tcp = TcpStream::connect(address).await.map_err(|error| Failed::io(&error))?;
-        super::socket::prepare(&tcp, &inner.timing);
-        let judge = Judge::new(&inner.trust, Some(self.peer.node));
-        let config = judge::to_node(&inner.trust, Arc::clone(&judge))
-            .map_err(|error| Failed::new(error.to_string()))?;
+        let tcp = TcpStream::connect(address).await.map_err(|error| DialError::from_io(&error))?;
+        super::socket::configure(&tcp, &inner.timing);
+        let verifier = PeerCertVerifier::new(&inner.trust, Some(self.peer.node));
+        let config = verifier::client_config(&inner.trust, Arc::clone(&verifier))
+            .map_err(|error| DialError::new(error.to_string()))?;
         // The name is not sent. Nodes are identified by id and key.
-        let name = ServerName::try_from("node.invalid").map_err(|e| Failed::new(e.to_string()))?;
+        let name =
+            ServerName::try_from("node.invalid").map_err(|e| DialError::new(e.to_string()))?;
         let stream = TlsConnector::from(Arc::new(config)).connect(name, tcp).await;
-        let stream = stream.map_err(|error| match judge.outcome() {
-            Some(Err(verdict)) => Failed {
-                distrust: matches!(verdict, Verdict::Certificate(_)),
-                ..Failed::new(verdict.to_string())
+        let stream = stream.map_err(|error| match verifier.outcome() {
+            Some(Err(rejection)) => DialError {
+                untrusted: matches!(rejection, PeerVerifyError::Certificate(_)),
+                ..DialError::new(rejection.to_string())
             },
-            _ => Failed::io(&error),
+            _ => DialError::from_io(&error),
         })?;
-        let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let certificate = shown.ok_or_else(|| Failed::new("it showed no certificate"))?;
+        let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        let certificate = presented.ok_or_else(|| DialError::new("it showed no certificate"))?;
         let certificate = certificate.clone().into_owned();
         let mut stream = TlsStream::from(stream);
-        let theirs = self.greet(&mut stream).await.map_err(|error| match error {
-            HelloError::Io(error) => Failed::io(&error),
-            other => Failed::new(other.to_string()),
+        let theirs = self.exchange_hello(&mut stream).await.map_err(|error| match error {
+            HelloError::Io(error) => DialError::from_io(&error),
+            other => DialError::new(other.to_string()),
         })?;
         self.peer.level.store(theirs.level, Ordering::Relaxed);
-        Ok(Made { stream, certificate })
+        Ok(OutboundConnection { stream, certificate })
     }
 
-    async fn greet(&self, stream: &mut TlsStream<TcpStream>) -> Result<Hello, HelloError> {
+    async fn exchange_hello(&self, stream: &mut TlsStream<TcpStream>) -> Result<Hello, HelloError> {
         let ours = Hello {
             version: VERSION,
             level: self.inner.level,
             from: self.inner.trust.id.0,
             to: self.peer.node.0,
-            class: hello::number_of(self.class),
+            class: hello::encode_class(self.class),
         };
         // If the peer refuses the connection, its reason can be read even if sending failed.
-        let sent = hello::send(stream, Kind::Hello, &ours.encode()).await;
+        let sent = hello::send(stream, FrameKind::Hello, &ours.encode()).await;
         let received = hello::receive(stream).await;
         received.or_else(|error| sent.map_err(HelloError::from).and(Err(error)))
     }

@@ -5,25 +5,25 @@
 //! request id (8), the kind (1), the service (1), zero (2) and the payload. The first frame in each
 //! direction is [`FrameKind::Hello`].
 
-use crate::network::MAX_MESSAGE;
+use crate::network::MAX_MESSAGE_SIZE;
 
 /// The version of the frame format.
 pub(crate) const VERSION: u8 = 1;
-pub(crate) const HEADER: usize = 20;
+pub(crate) const HEADER_LEN: usize = 20;
 /// The maximum payload of a frame in bytes.
-pub(crate) const MAX_PART: usize = 64 << 10;
+pub(crate) const MAX_FRAME_PAYLOAD: usize = 64 << 10;
 /// The maximum payload in bytes of a control frame, such as a hello or a ping.
-pub(crate) const MAX_CONTROL: usize = 1024;
+pub(crate) const MAX_CONTROL_PAYLOAD: usize = 1024;
 
 /// The type of a frame. A server replies to an unrecognised type with [`FrameKind::Unknown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum FrameKind {
     /// The first frame of each side, which carries a [`Hello`].
     Hello,
     /// A request to a service.
-    Question,
+    Request,
     /// The response to a request.
-    Answer,
+    Response,
     /// The service refused the request. The payload is the reason (UTF-8).
     Refused,
     /// Too many requests are outstanding. The service has not seen this one.
@@ -36,47 +36,47 @@ pub(crate) enum Kind {
     Pong,
     /// Sent while bytes are arriving, so that the sender of a long message knows that the receiver
     /// is alive.
-    Alive,
+    Keepalive,
     /// The connection is closing. The payload is the reason (UTF-8).
     Close,
     /// A type from a newer release.
     Other(u8),
 }
 
-const KINDS: [Kind; 10] = [
-    Kind::Hello,
-    Kind::Question,
-    Kind::Answer,
-    Kind::Refused,
-    Kind::Busy,
-    Kind::Unknown,
-    Kind::Ping,
-    Kind::Pong,
-    Kind::Alive,
-    Kind::Close,
+const KINDS: [FrameKind; 10] = [
+    FrameKind::Hello,
+    FrameKind::Request,
+    FrameKind::Response,
+    FrameKind::Refused,
+    FrameKind::Busy,
+    FrameKind::Unknown,
+    FrameKind::Ping,
+    FrameKind::Pong,
+    FrameKind::Keepalive,
+    FrameKind::Close,
 ];
 
-impl From<u8> for Kind {
+impl From<u8> for FrameKind {
     fn from(number: u8) -> Self {
         KINDS.get(usize::from(number)).copied().unwrap_or(Self::Other(number))
     }
 }
 
-impl From<Kind> for u8 {
-    fn from(kind: Kind) -> Self {
+impl From<FrameKind> for u8 {
+    fn from(kind: FrameKind) -> Self {
         match kind {
-            Kind::Other(number) => number,
+            FrameKind::Other(number) => number,
             known => KINDS.iter().position(|kind| *kind == known).unwrap_or(0) as Self,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Header {
-    pub(crate) part: u32,
-    pub(crate) total: u32,
+pub(crate) struct FrameHeader {
+    pub(crate) frame_len: u32,
+    pub(crate) message_len: u32,
     pub(crate) id: u64,
-    pub(crate) kind: Kind,
+    pub(crate) kind: FrameKind,
     pub(crate) service: u8,
 }
 
@@ -84,22 +84,22 @@ pub(crate) struct Header {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
     #[error("a part of {0} bytes")]
-    Part(u32),
+    FrameSize(u32),
     #[error("a message of {0} bytes")]
-    Message(u32),
+    MessageSize(u32),
     #[error("parts that do not fit together")]
-    Parts,
+    Inconsistent,
     #[error("more messages at a time than allowed")]
-    Open,
+    TooManyIncomplete,
     #[error("a hello that cannot be read")]
-    Hello,
+    BadHello,
 }
 
-impl Header {
-    pub(crate) fn encode(&self) -> [u8; HEADER] {
-        let mut bytes = [0; HEADER];
-        bytes[..4].copy_from_slice(&self.part.to_be_bytes());
-        bytes[4..8].copy_from_slice(&self.total.to_be_bytes());
+impl FrameHeader {
+    pub(crate) fn encode(&self) -> [u8; HEADER_LEN] {
+        let mut bytes = [0; HEADER_LEN];
+        bytes[..4].copy_from_slice(&self.frame_len.to_be_bytes());
+        bytes[4..8].copy_from_slice(&self.message_len.to_be_bytes());
         bytes[8..16].copy_from_slice(&self.id.to_be_bytes());
         bytes[16] = self.kind.into();
         bytes[17] = self.service;
@@ -107,47 +107,49 @@ impl Header {
     }
 
     /// Decodes a header and validates its lengths.
-    pub(crate) fn decode(bytes: &[u8; HEADER]) -> Result<Self, FrameError> {
+    pub(crate) fn decode(bytes: &[u8; HEADER_LEN]) -> Result<Self, FrameError> {
         let word = |at: usize| {
             bytes[at..at + 4].iter().fold(0u32, |sum, byte| sum << 8 | u32::from(*byte))
         };
         let header = Self {
-            part: word(0),
-            total: word(4),
+            frame_len: word(0),
+            message_len: word(4),
             id: u64::from(word(8)) << 32 | u64::from(word(12)),
             kind: bytes[16].into(),
             service: bytes[17],
         };
-        if header.part as usize > MAX_PART || (header.part == 0 && header.total > 0) {
-            return Err(FrameError::Part(header.part));
+        if header.frame_len as usize > MAX_FRAME_PAYLOAD
+            || (header.frame_len == 0 && header.message_len > 0)
+        {
+            return Err(FrameError::FrameSize(header.frame_len));
         }
-        if header.total as usize > header.kind.largest() {
-            return Err(FrameError::Message(header.total));
+        if header.message_len as usize > header.kind.max_message_len() {
+            return Err(FrameError::MessageSize(header.message_len));
         }
-        if header.part > header.total {
-            return Err(FrameError::Parts);
+        if header.frame_len > header.message_len {
+            return Err(FrameError::Inconsistent);
         }
         Ok(header)
     }
 }
 
 /// The maximum length of a refusal's reason in bytes.
-pub(crate) const MAX_REASON: usize = 16 << 10;
+pub(crate) const MAX_REASON_LEN: usize = 16 << 10;
 
 /// Truncates `text` to [`MAX_REASON_LEN`] bytes at a character boundary.
-pub(crate) fn reason(text: &str) -> &str {
-    let mut end = text.len().min(MAX_REASON);
+pub(crate) fn truncate_reason(text: &str) -> &str {
+    let mut end = text.len().min(MAX_REASON_LEN);
     while !text.is_char_boundary(end) {
         end -= 1;
     }
     text.get(..end).unwrap_or_default()
 }
 
-impl Kind {
-    fn largest(self) -> usize {
+impl FrameKind {
+    fn max_message_len(self) -> usize {
         match self {
-            Self::Question | Self::Answer | Self::Refused | Self::Other(_) => MAX_MESSAGE,
-            _ => MAX_CONTROL,
+            Self::Request | Self::Response | Self::Refused | Self::Other(_) => MAX_MESSAGE_SIZE,
+            _ => MAX_CONTROL_PAYLOAD,
         }
     }
 }
@@ -167,7 +169,7 @@ pub(crate) struct Hello {
     pub(crate) class: u8,
 }
 
-const HELLO: usize = 22;
+const HELLO_LEN: usize = 22;
 
 impl Hello {
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -180,8 +182,8 @@ impl Hello {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
-        let Some(&[version, ref level @ .., class]) = bytes.first_chunk::<HELLO>() else {
-            return Err(FrameError::Hello);
+        let Some(&[version, ref level @ .., class]) = bytes.first_chunk::<HELLO_LEN>() else {
+            return Err(FrameError::BadHello);
         };
         let number = |part: &[u8]| part.iter().fold(0u64, |sum, byte| sum << 8 | u64::from(*byte));
         Ok(Self {

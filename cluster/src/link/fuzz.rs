@@ -3,20 +3,20 @@
 use std::io::IoSlice;
 
 use super::{
-    assembly::{Assembly, Message},
     frame::{FrameError, Hello},
-    output::{Output, SLICES},
+    output::{MAX_SLICES, OutputBuffer},
+    reassembly::{Message, Reassembler},
 };
-use crate::network::MAX_MESSAGE;
+use crate::network::MAX_MESSAGE_SIZE;
 
-const INCOMPLETE: usize = 16;
+const MAX_INCOMPLETE: usize = 16;
 
 /// Feeds `bytes` in chunks, and returns the complete messages up to the first error.
-fn messages(bytes: &[u8], piece: usize) -> (Vec<Message>, Result<(), FrameError>) {
-    let (mut assembly, mut messages) = (Assembly::new(INCOMPLETE), Vec::new());
-    for mut data in bytes.chunks(piece) {
+fn messages(bytes: &[u8], chunk_size: usize) -> (Vec<Message>, Result<(), FrameError>) {
+    let (mut reassembler, mut messages) = (Reassembler::new(MAX_INCOMPLETE), Vec::new());
+    for mut data in bytes.chunks(chunk_size) {
         while !data.is_empty() {
-            match assembly.feed(&mut data) {
+            match reassembler.feed(&mut data) {
                 Ok(message) => messages.extend(message),
                 Err(error) => return (messages, Err(error)),
             }
@@ -25,29 +25,29 @@ fn messages(bytes: &[u8], piece: usize) -> (Vec<Message>, Result<(), FrameError>
     (messages, Ok(()))
 }
 
-fn written(message: &Message) -> Vec<u8> {
-    let (mut output, mut bytes) = (Output::default(), Vec::new());
+fn encode_message(message: &Message) -> Vec<u8> {
+    let (mut output, mut bytes) = (OutputBuffer::default(), Vec::new());
     output.push(message.clone());
     while !output.is_empty() {
         output.fill();
-        let mut slices = [IoSlice::new(&[]); SLICES];
+        let mut slices = [IoSlice::new(&[]); MAX_SLICES];
         let count = output.slices(&mut slices);
         let before = bytes.len();
         slices.iter().take(count).for_each(|slice| bytes.extend_from_slice(slice));
-        output.written(bytes.len() - before);
+        output.advance(bytes.len() - before);
     }
     bytes
 }
 
 /// Checks that the messages do not depend on the chunk size, respect the size limit and round-trip.
 pub(crate) fn frames(data: &[u8]) {
-    let Some((piece, bytes)) = data.split_first() else { return };
+    let Some((chunk_size, bytes)) = data.split_first() else { return };
     let (whole, end) = messages(bytes, bytes.len().max(1));
-    let (pieces, other_end) = messages(bytes, usize::from(*piece).max(1));
+    let (pieces, other_end) = messages(bytes, usize::from(*chunk_size).max(1));
     assert_eq!((&whole, &end), (&pieces, &other_end));
     for message in whole {
-        assert!(message.payload.len() <= MAX_MESSAGE);
-        assert_eq!(messages(&written(&message), 4096), (vec![message], Ok(())));
+        assert!(message.payload.len() <= MAX_MESSAGE_SIZE);
+        assert_eq!(messages(&encode_message(&message), 4096), (vec![message], Ok(())));
     }
 }
 
@@ -63,10 +63,10 @@ mod tests {
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     use super::*;
-    use crate::link::frame::Kind;
+    use crate::link::frame::FrameKind;
 
     #[test]
-    fn mutated_frames_and_hellos_are_read_the_same_or_refused() {
+    fn mutated_frames_and_hellos_round_trip_or_are_rejected() {
         let message = |kind, id, size: usize| Message {
             kind,
             service: 16,
@@ -74,12 +74,16 @@ mod tests {
             payload: vec![7; size].into(),
         };
         let hello = Hello { version: 1, level: 2, from: 1, to: 2, class: 1 };
-        let large = written(&message(Kind::Question, 1, 70_000));
-        let mixed: Vec<u8> =
-            [(Kind::Question, 3), (Kind::Answer, 200), (Kind::Ping, 0), (Kind::Other(77), 5)]
-                .into_iter()
-                .flat_map(|(kind, size)| written(&message(kind, size as u64, size)))
-                .collect();
+        let large = encode_message(&message(FrameKind::Request, 1, 70_000));
+        let mixed: Vec<u8> = [
+            (FrameKind::Request, 3),
+            (FrameKind::Response, 200),
+            (FrameKind::Ping, 0),
+            (FrameKind::Other(77), 5),
+        ]
+        .into_iter()
+        .flat_map(|(kind, size)| encode_message(&message(kind, size as u64, size)))
+        .collect();
         let seeds = [large[..5000].to_vec(), mixed, hello.encode()];
         let mut random = StdRng::seed_from_u64(41);
         let mut read = 0;

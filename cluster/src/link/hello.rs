@@ -4,13 +4,13 @@ use std::io;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::frame::{FrameError, HEADER, Header, Hello, Kind, VERSION};
-use crate::network::Class;
+use super::frame::{FrameError, FrameHeader, FrameKind, HEADER_LEN, Hello, VERSION};
+use crate::network::TrafficClass;
 
 /// An error from exchanging hellos.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HelloError {
-    #[error("{}", crate::tls::explain(.0))]
+    #[error("{}", crate::tls::describe_error(.0))]
     Io(#[from] io::Error),
     #[error("it sent what no program sends: {0}")]
     Frame(#[from] FrameError),
@@ -20,53 +20,57 @@ pub(super) enum HelloError {
 }
 
 /// Returns the number that represents a class in a hello.
-pub(super) fn number_of(class: Class) -> u8 {
+pub(super) fn encode_class(class: TrafficClass) -> u8 {
     match class {
-        Class::Raft => 0,
-        Class::Request => 1,
-        Class::Bulk => 2,
+        TrafficClass::Raft => 0,
+        TrafficClass::Request => 1,
+        TrafficClass::Bulk => 2,
     }
 }
 
-fn class_of(number: u8) -> Option<Class> {
-    [Class::Raft, Class::Request, Class::Bulk].get(usize::from(number)).copied()
+fn decode_class(number: u8) -> Option<TrafficClass> {
+    [TrafficClass::Raft, TrafficClass::Request, TrafficClass::Bulk]
+        .get(usize::from(number))
+        .copied()
 }
 
 /// Validates a hello on the accepting side. Returns its class, or the reason for refusing it.
-pub(super) fn judge(hello: &Hello, from: u64, own: u64) -> Result<Class, String> {
+pub(super) fn validate(hello: &Hello, from: u64, own: u64) -> Result<TrafficClass, String> {
     if hello.version != VERSION {
         return Err(format!("version {} of the protocol; this is {VERSION}", hello.version));
     }
     if hello.to != own || hello.from != from {
         return Err(format!("this is node {own}, you are node {from}"));
     }
-    class_of(hello.class).ok_or_else(|| format!("class {} is not known here", hello.class))
+    decode_class(hello.class).ok_or_else(|| format!("class {} is not known here", hello.class))
 }
 
 /// Sends one control frame.
 pub(super) async fn send<S: AsyncWrite + Unpin>(
     stream: &mut S,
-    kind: Kind,
+    kind: FrameKind,
     payload: &[u8],
 ) -> io::Result<()> {
     let length = payload.len() as u32;
-    let header = Header { part: length, total: length, id: 0, kind, service: 0 };
+    let header = FrameHeader { frame_len: length, message_len: length, id: 0, kind, service: 0 };
     stream.write_all(&[&header.encode()[..], payload].concat()).await?;
     stream.flush().await
 }
 
 /// Reads the peer's hello.
 pub(super) async fn receive<S: AsyncRead + Unpin>(stream: &mut S) -> Result<Hello, HelloError> {
-    let mut header = [0; HEADER];
+    let mut header = [0; HEADER_LEN];
     stream.read_exact(&mut header).await?;
-    let header = Header::decode(&header)?;
-    if !matches!(header.kind, Kind::Hello | Kind::Close) || header.part != header.total {
-        return Err(FrameError::Hello.into());
+    let header = FrameHeader::decode(&header)?;
+    if !matches!(header.kind, FrameKind::Hello | FrameKind::Close)
+        || header.frame_len != header.message_len
+    {
+        return Err(FrameError::BadHello.into());
     }
-    let mut payload = vec![0; header.part as usize];
+    let mut payload = vec![0; header.frame_len as usize];
     stream.read_exact(&mut payload).await?;
     match header.kind {
-        Kind::Hello => Ok(Hello::decode(&payload)?),
+        FrameKind::Hello => Ok(Hello::decode(&payload)?),
         _ => Err(HelloError::Closed(String::from_utf8_lossy(&payload).into_owned())),
     }
 }

@@ -8,51 +8,51 @@ use std::sync::{
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::{Inner, Peer, channel::Channel, dial::Dialer, measure::Measure};
-use crate::{NodeId, network::Class};
+use super::{LinksInner, Peer, channel::Channel, dial::Dialer, peer_stats::PeerStats};
+use crate::{NodeId, network::TrafficClass};
 
-const CLASSES: [Class; 3] = [Class::Raft, Class::Request, Class::Bulk];
+const CLASSES: [TrafficClass; 3] = [TrafficClass::Raft, TrafficClass::Request, TrafficClass::Bulk];
 
 /// The channels, addresses and measurements of one peer.
 pub(super) struct PeerLinks {
     pub(super) node: NodeId,
     addresses: Mutex<Vec<String>>,
     channels: [Arc<Channel>; 3],
-    pub(super) measure: Arc<Mutex<Measure>>,
+    pub(super) stats: Arc<Mutex<PeerStats>>,
     /// The highest level that the peer advertises, or zero if it is unknown.
     pub(super) level: AtomicU32,
     /// Interrupts the reconnection backoff, per class.
     pub(super) redial: [Notify; 3],
-    end: watch::Sender<bool>,
+    stop_signal: watch::Sender<bool>,
 }
 
 impl PeerLinks {
     /// Starts connecting to a peer.
-    pub(super) fn start(inner: &Arc<Inner>, peer: &Peer) -> Arc<Self> {
+    pub(super) fn start(inner: &Arc<LinksInner>, peer: &Peer) -> Arc<Self> {
         let links = Arc::new(Self {
             node: peer.node,
             addresses: Mutex::new(peer.addresses.clone()),
             channels: CLASSES.map(|class| Arc::new(Channel::new(peer.node, class))),
-            measure: Arc::new(Mutex::new(Measure::new(peer.node, inner.env.clock.monotonic()))),
+            stats: Arc::new(Mutex::new(PeerStats::new(peer.node, inner.env.clock.monotonic()))),
             level: AtomicU32::new(0),
             redial: [const { Notify::const_new() }; 3],
-            end: watch::Sender::new(false),
+            stop_signal: watch::Sender::new(false),
         });
         for class in CLASSES {
             let (inner, peer) = (Arc::clone(inner), Arc::clone(&links));
-            let dialer = Dialer { inner, peer, class, end: links.end.subscribe() };
+            let dialer = Dialer { inner, peer, class, stop: links.stop_signal.subscribe() };
             let spawner = Arc::clone(&dialer.inner.env.spawner);
             spawner.spawn("dial", Box::pin(dialer.run()));
         }
         links
     }
 
-    pub(super) fn channel(&self, class: Class) -> &Arc<Channel> {
+    pub(super) fn channel(&self, class: TrafficClass) -> &Arc<Channel> {
         let [raft, request, bulk] = &self.channels;
         match class {
-            Class::Raft => raft,
-            Class::Request => request,
-            Class::Bulk => bulk,
+            TrafficClass::Raft => raft,
+            TrafficClass::Request => request,
+            TrafficClass::Bulk => bulk,
         }
     }
 
@@ -66,12 +66,12 @@ impl PeerLinks {
         if *current != addresses {
             *current = addresses.to_vec();
             drop(current);
-            self.try_now();
+            self.reconnect_now();
         }
     }
 
     /// Wakes the dialers that are waiting to retry.
-    pub(super) fn try_now(&self) {
+    pub(super) fn reconnect_now(&self) {
         for redial in &self.redial {
             redial.notify_waiters();
         }
@@ -88,6 +88,6 @@ impl PeerLinks {
 
     /// Closes all outbound connections to the peer.
     pub(super) fn stop(&self) {
-        self.end.send_replace(true);
+        self.stop_signal.send_replace(true);
     }
 }

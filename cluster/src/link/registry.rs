@@ -14,50 +14,50 @@ use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use tokio::sync::Notify;
 
-use super::{connection::Control, trust::Trust};
-use crate::{NodeId, network::Class, tls::Verdict};
+use super::{connection::ConnectionControl, trust::TrustStore};
+use crate::{NodeId, network::TrafficClass, tls::PeerVerifyError};
 
 /// How long a connection with an invalid certificate may stay open while a replacement is
 /// established.
-pub(crate) const GRACE: Duration = Duration::from_secs(10);
+pub(crate) const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// The maximum number of inbound connections per peer and class. The oldest is closed first.
-const MAX_ACCEPTED: usize = 4;
+const MAX_INBOUND_PER_CLASS: usize = 4;
 
-pub(crate) struct Live {
+pub(crate) struct LiveConnection {
     pub(crate) node: NodeId,
-    pub(crate) class: Class,
+    pub(crate) class: TrafficClass,
     /// The certificate that the peer presented.
     pub(crate) certificate: CertificateDer<'static>,
-    pub(crate) control: Arc<Control>,
+    pub(crate) control: Arc<ConnectionControl>,
     /// Requests a replacement connection. `None` for an inbound connection.
     pub(crate) renew: Option<Arc<Notify>>,
     /// The time at which the certificate was first found invalid.
-    pub(crate) doubted: Option<Duration>,
+    pub(crate) invalid_since: Option<Duration>,
 }
 
 /// All open connections of a node.
 #[derive(Default)]
-pub(crate) struct Registry {
+pub(crate) struct ConnectionRegistry {
     next: AtomicU64,
-    live: Mutex<BTreeMap<u64, Live>>,
+    live: Mutex<BTreeMap<u64, LiveConnection>>,
 }
 
-impl Registry {
+impl ConnectionRegistry {
     /// Allocates a connection id.
-    pub(crate) fn number(&self) -> u64 {
+    pub(crate) fn next_id(&self) -> u64 {
         self.next.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    pub(crate) fn add(&self, number: u64, live: Live) {
+    pub(crate) fn add(&self, number: u64, live: LiveConnection) {
         let mut all = self.live.lock();
         if live.renew.is_none() {
             let same = all.values().filter(|other| {
                 other.renew.is_none() && other.node == live.node && other.class == live.class
             });
             let same: Vec<_> = same.map(|other| Arc::clone(&other.control)).collect();
-            if let Some(surplus) = (same.len() + 1).checked_sub(MAX_ACCEPTED) {
+            if let Some(surplus) = (same.len() + 1).checked_sub(MAX_INBOUND_PER_CLASS) {
                 for control in same.iter().take(surplus) {
-                    control.cut("too many connections of one node");
+                    control.abort("too many connections of one node");
                 }
             }
         }
@@ -69,21 +69,21 @@ impl Registry {
     }
 
     /// Verifies the certificates of all connections again.
-    pub(crate) fn check(&self, trust: &Trust, now: Duration) {
+    pub(crate) fn revalidate(&self, trust: &TrustStore, now: Duration) {
         let mut all = self.live.lock();
         for live in all.values_mut() {
-            match trust.judge(&live.certificate) {
-                Ok(_) => live.doubted = None,
-                Err(Verdict::Certificate(problem)) => {
-                    let since = *live.doubted.get_or_insert(now);
+            match trust.verify(&live.certificate) {
+                Ok(_) => live.invalid_since = None,
+                Err(PeerVerifyError::Certificate(problem)) => {
+                    let since = *live.invalid_since.get_or_insert(now);
                     if let Some(renew) = &live.renew {
                         renew.notify_one();
                     }
-                    if now.saturating_sub(since) >= GRACE {
-                        live.control.cut(&problem.to_string());
+                    if now.saturating_sub(since) >= RENEWAL_GRACE_PERIOD {
+                        live.control.abort(&problem.to_string());
                     }
                 }
-                Err(verdict) => live.control.cut(&verdict.to_string()),
+                Err(rejection) => live.control.abort(&rejection.to_string()),
             }
         }
     }
@@ -93,12 +93,12 @@ impl Registry {
     }
 
     /// Returns whether any connection is in its grace period.
-    pub(crate) fn has_doubts(&self) -> bool {
-        self.live.lock().values().any(|live| live.doubted.is_some())
+    pub(crate) fn has_invalid_certificates(&self) -> bool {
+        self.live.lock().values().any(|live| live.invalid_since.is_some())
     }
 
     /// Renews all outbound connections.
-    pub(crate) fn renew(&self) {
+    pub(crate) fn renew_all(&self) {
         for live in self.live.lock().values() {
             if let Some(renew) = &live.renew {
                 renew.notify_one();
@@ -107,29 +107,29 @@ impl Registry {
     }
 
     /// Closes the outbound connections to `node`, apart from those of the class `except`.
-    pub(crate) fn cut(&self, node: NodeId, but: Option<Class>, why: &str) {
+    pub(crate) fn abort_outbound(&self, node: NodeId, except: Option<TrafficClass>, reason: &str) {
         for live in self.live.lock().values() {
-            if live.node == node && live.renew.is_some() && Some(live.class) != but {
-                live.control.cut(why);
+            if live.node == node && live.renew.is_some() && Some(live.class) != except {
+                live.control.abort(reason);
             }
         }
     }
 
     /// Closes all connections.
-    pub(crate) fn cut_all(&self, why: &str) {
+    pub(crate) fn abort_all(&self, reason: &str) {
         for live in self.live.lock().values() {
-            live.control.cut(why);
+            live.control.abort(reason);
         }
     }
 }
 
 #[cfg(test)]
-impl Registry {
+impl ConnectionRegistry {
     pub(super) fn len(&self) -> usize {
         self.live.lock().len()
     }
 
-    pub(super) fn rests_on(
+    pub(super) fn all_valid_under(
         &self,
         authorities: &[&[u8]],
         accepted: bool,
@@ -140,7 +140,8 @@ impl Registry {
             roots.add(authority.to_vec().into()).unwrap();
         }
         let all = self.live.lock();
-        let mut asked = all.values().filter(|live| !accepted || live.renew.is_none());
-        asked.all(|live| crate::authority::identify(&live.certificate, &roots, now).is_ok())
+        let mut selected = all.values().filter(|live| !accepted || live.renew.is_none());
+        selected
+            .all(|live| crate::ca::verify_node_certificate(&live.certificate, &roots, now).is_ok())
     }
 }

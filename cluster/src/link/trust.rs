@@ -9,71 +9,74 @@ use rustls::{
     sign::CertifiedKey,
 };
 
-use super::{Peer, StartError};
+use super::{LinkConfigError, Peer};
 use crate::{
     Environment, NodeId,
-    authority::{Identified, NodeKey, identify},
-    tls::{Verdict, provider},
+    ca::{NodeIdentity, NodeKey, verify_node_certificate},
+    tls::{PeerVerifyError, provider},
 };
 
 /// The trusted CAs, the pinned peer keys and this node's own certificate.
-pub(crate) struct Trust {
+pub(crate) struct TrustStore {
     env: Environment,
     pub(crate) id: NodeId,
     key: NodeKey,
-    state: RwLock<State>,
+    state: RwLock<TrustState>,
 }
 
-struct State {
+struct TrustState {
     roots: Arc<RootCertStore>,
-    authorities: Vec<Vec<u8>>,
+    ca_certificates: Vec<Vec<u8>>,
     certificate: Vec<u8>,
     /// The chain presented to members: only the node certificate.
-    shown: Arc<CertifiedKey>,
+    certified_key: Arc<CertifiedKey>,
     /// The chain presented to joining nodes. It includes all CA certificates, because those nodes
     /// know only a CA fingerprint.
-    shown_at_door: Arc<CertifiedKey>,
+    join_certified_key: Arc<CertifiedKey>,
     peers: BTreeMap<NodeId, Peer>,
 }
 
-impl std::fmt::Debug for Trust {
+impl std::fmt::Debug for TrustStore {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Trust of {}", self.id)
     }
 }
 
-impl Trust {
+impl TrustStore {
     pub(crate) fn new(
         env: &Environment,
         id: NodeId,
         key: NodeKey,
         certificate: Vec<u8>,
-        authorities: Vec<Vec<u8>>,
-    ) -> Result<Self, StartError> {
-        let state = State {
-            roots: Arc::new(roots(&authorities)?),
-            shown: shown(&key, &certificate, &[])?,
-            shown_at_door: shown(&key, &certificate, &authorities)?,
-            authorities,
+        ca_certificates: Vec<Vec<u8>>,
+    ) -> Result<Self, LinkConfigError> {
+        let state = TrustState {
+            roots: Arc::new(roots(&ca_certificates)?),
+            certified_key: certified_key(&key, &certificate, &[])?,
+            join_certified_key: certified_key(&key, &certificate, &ca_certificates)?,
+            ca_certificates,
             certificate,
             peers: BTreeMap::new(),
         };
         Ok(Self { env: env.clone(), id, key, state: RwLock::new(state) })
     }
 
-    pub(crate) fn set_certificate(&self, certificate: Vec<u8>) -> Result<(), StartError> {
+    pub(crate) fn set_certificate(&self, certificate: Vec<u8>) -> Result<(), LinkConfigError> {
         let mut state = self.state.write();
-        state.shown = shown(&self.key, &certificate, &[])?;
-        state.shown_at_door = shown(&self.key, &certificate, &state.authorities)?;
+        state.certified_key = certified_key(&self.key, &certificate, &[])?;
+        state.join_certified_key = certified_key(&self.key, &certificate, &state.ca_certificates)?;
         state.certificate = certificate;
         Ok(())
     }
 
-    pub(crate) fn set_authorities(&self, authorities: Vec<Vec<u8>>) -> Result<(), StartError> {
-        let roots = Arc::new(roots(&authorities)?);
+    pub(crate) fn set_ca_certificates(
+        &self,
+        ca_certificates: Vec<Vec<u8>>,
+    ) -> Result<(), LinkConfigError> {
+        let roots = Arc::new(roots(&ca_certificates)?);
         let mut state = self.state.write();
-        state.shown_at_door = shown(&self.key, &state.certificate, &authorities)?;
-        (state.roots, state.authorities) = (roots, authorities);
+        state.join_certified_key = certified_key(&self.key, &state.certificate, &ca_certificates)?;
+        (state.roots, state.ca_certificates) = (roots, ca_certificates);
         Ok(())
     }
 
@@ -87,52 +90,58 @@ impl Trust {
         changed
     }
 
-    pub(crate) fn shown(&self) -> Arc<CertifiedKey> {
-        Arc::clone(&self.state.read().shown)
+    pub(crate) fn certified_key(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.state.read().certified_key)
     }
 
-    pub(crate) fn shown_at_door(&self) -> Arc<CertifiedKey> {
-        Arc::clone(&self.state.read().shown_at_door)
+    pub(crate) fn join_certified_key(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.state.read().join_certified_key)
     }
 
     /// Verifies a certificate against the current trust settings, and returns its node id.
-    pub(crate) fn judge(&self, certificate: &CertificateDer<'_>) -> Result<NodeId, Verdict> {
+    pub(crate) fn verify(
+        &self,
+        certificate: &CertificateDer<'_>,
+    ) -> Result<NodeId, PeerVerifyError> {
         let roots = Arc::clone(&self.state.read().roots);
-        let Identified { node, key } = identify(certificate, &roots, self.env.clock.now())?;
+        let NodeIdentity { node, key } =
+            verify_node_certificate(certificate, &roots, self.env.clock.now())?;
         let state = self.state.read();
         match state.peers.get(&node) {
             // Only the holder of a removed node's key may learn that the node was removed.
-            Some(peer) if peer.key != key => Err(Verdict::OtherKey(node)),
-            Some(peer) if peer.removed => Err(Verdict::Removed(node)),
+            Some(peer) if peer.key != key => Err(PeerVerifyError::KeyMismatch(node)),
+            Some(peer) if peer.removed => Err(PeerVerifyError::Removed(node)),
             Some(_) => Ok(node),
-            None => Err(Verdict::Stranger(node)),
+            None => Err(PeerVerifyError::UnknownNode(node)),
         }
     }
 }
 
-fn roots(authorities: &[Vec<u8>]) -> Result<RootCertStore, StartError> {
+fn roots(ca_certificates: &[Vec<u8>]) -> Result<RootCertStore, LinkConfigError> {
     let mut roots = RootCertStore::empty();
-    for authority in authorities {
+    for authority in ca_certificates {
         roots.add(authority.clone().into()).map_err(|error| {
-            StartError::Certificate(format!("the certificate of an authority is unusable: {error}"))
+            LinkConfigError::Certificate(format!(
+                "the certificate of an authority is unusable: {error}"
+            ))
         })?;
     }
     if roots.is_empty() {
-        return Err(StartError::Certificate("there is no authority to believe".into()));
+        return Err(LinkConfigError::Certificate("there is no authority to believe".into()));
     }
     Ok(roots)
 }
 
-fn shown(
+fn certified_key(
     key: &NodeKey,
     certificate: &[u8],
     more: &[Vec<u8>],
-) -> Result<Arc<CertifiedKey>, StartError> {
+) -> Result<Arc<CertifiedKey>, LinkConfigError> {
     let key = PrivatePkcs8KeyDer::from(key.to_bytes().to_vec());
     let chain = std::iter::once(certificate).chain(more.iter().map(Vec::as_slice));
     let chain = chain.map(|der| CertificateDer::from(der.to_vec())).collect();
-    let made = CertifiedKey::from_der(chain, key.into(), &provider());
-    made.map(Arc::new).map_err(|error| {
-        StartError::Certificate(format!("this node's certificate is unusable: {error}"))
+    let certified = CertifiedKey::from_der(chain, key.into(), &provider());
+    certified.map(Arc::new).map_err(|error| {
+        LinkConfigError::Certificate(format!("this node's certificate is unusable: {error}"))
     })
 }

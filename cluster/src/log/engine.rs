@@ -15,37 +15,37 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
-    Done, GroupState, LogEngine, LogError, LogOptions,
-    mark::Marks,
-    memory::{Found, GroupLog, Location},
-    record::{Decoded, Kind, Record, decode, size},
-    recover::{head, recover},
-    segment::{Files, Segments},
-    writer::{Op, Writer},
+    Completion, GroupLogState, LogEngine, LogError, LogOptions,
+    memory::{EntryLookup, GroupLog, RecordLocation},
+    record::{DecodeResult, Record, RecordKind, decode, encoded_size},
+    recover::{recover, state_record},
+    segment::{OpenSegments, SegmentFiles},
+    segment_tag::SegmentTags,
+    writer::{LogWriter, WriterOp},
 };
 use crate::{Environment, GroupId, OpenError};
 
 /// The tracing target of the log's messages.
-pub(super) const TARGET: &str = "operation";
+pub(super) const LOG_TARGET: &str = "operation";
 
 /// The state that callers and the writer share.
-pub(super) struct Shared {
+pub(super) struct SharedLogState {
     groups: Mutex<HashMap<GroupId, GroupLog>>,
     /// The commit positions that are waiting for the next write.
     committed: Mutex<HashMap<GroupId, Bytes>>,
-    files: Files,
-    marks: Arc<Marks>,
-    cache: usize,
-    pub failed: OnceLock<String>,
+    files: OpenSegments,
+    tags: Arc<SegmentTags>,
+    cache_size: usize,
+    pub failure: OnceLock<String>,
     full: AtomicBool,
     pub syncs: AtomicU64,
     pinning: Mutex<Vec<GroupId>>,
     lock: Mutex<Option<Box<dyn Send + Sync>>>,
 }
 
-impl Shared {
+impl SharedLogState {
     pub(super) fn fail(&self, reason: &str) {
-        let _ = self.failed.set(reason.to_owned());
+        let _ = self.failure.set(reason.to_owned());
     }
 
     pub(super) fn set_full(&self, full: bool) {
@@ -53,7 +53,7 @@ impl Shared {
             if full {
                 tracing::warn!(target: "warning", "disk full: the log takes no new proposals");
             } else {
-                tracing::info!(target: TARGET, "the log has space again");
+                tracing::info!(target: LOG_TARGET, "the log has space again");
             }
         }
         metrics::gauge!("posthouse_log_full").set(f64::from(u8::from(full)));
@@ -73,11 +73,11 @@ impl Shared {
         *self.pinning.lock() = groups;
     }
 
-    pub(super) fn written(&self, entries: &[(GroupId, u64, u64, Location)]) {
+    pub(super) fn mark_written(&self, entries: &[(GroupId, u64, u64, RecordLocation)]) {
         let mut groups = self.groups.lock();
         for (group, index, stamp, at) in entries {
             if let Some(log) = groups.get_mut(group) {
-                log.written(*index, *stamp, *at, self.cache);
+                log.mark_written(*index, *stamp, *at, self.cache_size);
             }
         }
         metrics::counter!("posthouse_log_entries_total").increment(entries.len() as u64);
@@ -91,8 +91,8 @@ impl Shared {
 
 /// The segmented write-ahead log. See `docs/decisions/0001-own-segmented-log.md`.
 pub(crate) struct SegmentedLog {
-    shared: Arc<Shared>,
-    queue: UnboundedSender<Op>,
+    shared: Arc<SharedLogState>,
+    queue: UnboundedSender<WriterOp>,
     options: LogOptions,
     stamps: AtomicU64,
 }
@@ -101,27 +101,27 @@ impl SegmentedLog {
     /// Opens or creates the log in `dir`, and starts its writer. Blocks.
     pub(crate) fn open(
         env: &Environment,
-        folder: &Path,
+        dir: &Path,
         options: LogOptions,
     ) -> Result<Self, OpenError> {
         let storage = |error: io::Error| OpenError::Storage(error.to_string());
-        env.disk.create_dir_all(folder).map_err(storage)?;
-        let lock = env.disk.lock(folder).map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => OpenError::InUse(folder.to_owned()),
+        env.disk.create_dir_all(dir).map_err(storage)?;
+        let lock = env.disk.lock(dir).map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => OpenError::InUse(dir.to_owned()),
             _ => storage(error),
         })?;
         let (mut segments, numbers) =
-            Segments::open(env, folder, options.segment, options.min_free)?;
+            SegmentFiles::open(env, dir, options.segment_size, options.min_free)?;
         let recovered = recover(&segments, &numbers)?;
         let current = segments.start_first(recovered.next_segment).map_err(storage)?;
-        let room = segments.make_room().map_err(storage)?;
-        let shared = Arc::new(Shared {
+        let room = segments.ensure_space().map_err(storage)?;
+        let shared = Arc::new(SharedLogState {
             groups: Mutex::new(recovered.groups),
             committed: Mutex::default(),
             files: segments.files.clone(),
-            marks: segments.marks.clone(),
-            cache: options.cache,
-            failed: OnceLock::new(),
+            tags: segments.tags.clone(),
+            cache_size: options.cache_size,
+            failure: OnceLock::new(),
             full: AtomicBool::new(false),
             syncs: AtomicU64::new(0),
             pinning: Mutex::default(),
@@ -129,7 +129,7 @@ impl SegmentedLog {
         });
         shared.set_full(!room);
         let (queue, ops) = unbounded_channel();
-        let writer = Writer::new(shared.clone(), segments, current, recovered.written);
+        let writer = LogWriter::new(shared.clone(), segments, current, recovered.written);
         env.spawner.worker("log-writer", Box::pin(writer.run(ops))).map_err(storage)?;
         Ok(Self { shared, queue, options, stamps: AtomicU64::new(1) })
     }
@@ -140,8 +140,8 @@ impl SegmentedLog {
         self.shared.syncs.load(Ordering::Relaxed)
     }
 
-    fn check(&self) -> Result<(), LogError> {
-        match self.shared.failed.get() {
+    fn check_not_failed(&self) -> Result<(), LogError> {
+        match self.shared.failure.get() {
             Some(reason) => Err(LogError::Storage(reason.clone())),
             None => Ok(()),
         }
@@ -151,31 +151,33 @@ impl SegmentedLog {
     fn write(
         &self,
         group: GroupId,
-        done: Done,
+        done: Completion,
         change: impl FnOnce(&mut GroupLog) -> Result<Vec<(Record, u64)>, LogError>,
     ) -> Result<(), LogError> {
-        self.check()?;
+        self.check_not_failed()?;
         let mut groups = self.shared.groups.lock();
         let records = change(groups.entry(group).or_default())?;
-        self.queue.send(Op::Write(records, done)).map_err(|_| LogError::Closed)
+        self.queue.send(WriterOp::Write(records, done)).map_err(|_| LogError::Closed)
     }
 
-    fn read_file(&self, group: GroupId, index: u64, at: Location) -> Result<Bytes, LogError> {
-        let mark = self.shared.marks.of(at.segment);
+    fn read_file(&self, group: GroupId, index: u64, at: RecordLocation) -> Result<Bytes, LogError> {
+        let tag = self.shared.tags.for_segment(at.segment);
         let damaged = |what: &str| {
-            let (name, offset) = (mark.name(), at.offset);
+            let (name, offset) = (tag.file_name(), at.offset);
             LogError::Damaged(format!("{name} at offset {offset}: {what}"))
         };
         let file = self.shared.files.read().get(&at.segment).cloned();
         let file = file.ok_or_else(|| damaged("the segment is gone"))?;
-        let mut bytes = vec![0; size(at.payload)];
+        let mut bytes = vec![0; encoded_size(at.payload_len)];
         let read = file
             .read_at(&mut bytes, at.offset)
             .map_err(|error| LogError::Storage(error.to_string()))?;
         bytes.truncate(read);
-        match decode(&bytes, &mark, bytes.len()) {
-            Decoded::Record(record, _, _)
-                if record.kind == Kind::Entry && record.group == group && record.index == index =>
+        match decode(&bytes, &tag, bytes.len()) {
+            DecodeResult::Record(record, _, _)
+                if record.kind == RecordKind::Entry
+                    && record.group == group
+                    && record.index == index =>
             {
                 Ok(record.payload)
             }
@@ -183,7 +185,7 @@ impl SegmentedLog {
         }
     }
 
-    fn find(&self, group: GroupId, index: u64) -> Option<Found> {
+    fn find(&self, group: GroupId, index: u64) -> Option<EntryLookup> {
         self.shared.groups.lock().get(&group)?.find(index)
     }
 }
@@ -191,13 +193,13 @@ impl SegmentedLog {
 impl LogEngine for SegmentedLog {
     fn groups(&self) -> Vec<GroupId> {
         let groups = self.shared.groups.lock();
-        let there = groups.iter().filter(|(_, log)| log.state() != GroupState::default());
-        let mut there: Vec<_> = there.map(|(group, _)| *group).collect();
-        there.sort_unstable();
-        there
+        let stored = groups.iter().filter(|(_, log)| log.state() != GroupLogState::default());
+        let mut stored: Vec<_> = stored.map(|(group, _)| *group).collect();
+        stored.sort_unstable();
+        stored
     }
 
-    fn state(&self, group: GroupId) -> GroupState {
+    fn state(&self, group: GroupId) -> GroupLogState {
         self.shared.groups.lock().get(&group).map(GroupLog::state).unwrap_or_default()
     }
 
@@ -205,10 +207,10 @@ impl LogEngine for SegmentedLog {
         &self,
         group: GroupId,
         entries: Vec<(u64, Bytes)>,
-        done: Done,
+        done: Completion,
     ) -> Result<(), LogError> {
-        let largest = entries.iter().map(|(_, data)| size(data.len())).max().unwrap_or(0);
-        if largest as u64 > self.options.segment / 2 {
+        let largest = entries.iter().map(|(_, data)| encoded_size(data.len())).max().unwrap_or(0);
+        if largest as u64 > self.options.segment_size / 2 {
             return Err(LogError::TooLarge(largest));
         }
         self.write(group, done, |log| {
@@ -216,16 +218,16 @@ impl LogEngine for SegmentedLog {
             for (index, payload) in entries {
                 let stamp = self.stamps.fetch_add(1, Ordering::Relaxed);
                 log.append(index, payload.clone(), stamp)?;
-                records.push((Record { kind: Kind::Entry, group, index, payload }, stamp));
+                records.push((Record { kind: RecordKind::Entry, group, index, payload }, stamp));
             }
             Ok(records)
         })
     }
 
-    fn save_vote(&self, group: GroupId, vote: Bytes, done: Done) -> Result<(), LogError> {
+    fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) -> Result<(), LogError> {
         self.write(group, done, |log| {
             log.vote = Some(vote.clone());
-            Ok(vec![(Record { kind: Kind::Vote, group, index: 0, payload: vote }, 0)])
+            Ok(vec![(Record { kind: RecordKind::Vote, group, index: 0, payload: vote }, 0)])
         })
     }
 
@@ -235,32 +237,38 @@ impl LogEngine for SegmentedLog {
         self.shared.committed.lock().insert(group, committed.unwrap_or_default());
     }
 
-    fn truncate(&self, group: GroupId, next: u64, done: Done) -> Result<(), LogError> {
+    fn truncate(&self, group: GroupId, next: u64, done: Completion) -> Result<(), LogError> {
         self.write(group, done, |log| {
             log.truncate(next);
             // The record stores the actual end, because `next` may be before the first or after the
             // last entry.
             let (index, payload) = (log.next(), Bytes::new());
-            Ok(vec![(Record { kind: Kind::Truncate, group, index, payload }, 0)])
+            Ok(vec![(Record { kind: RecordKind::Truncate, group, index, payload }, 0)])
         })
     }
 
-    fn purge(&self, group: GroupId, first: u64, id: Bytes, done: Done) -> Result<(), LogError> {
+    fn purge(
+        &self,
+        group: GroupId,
+        first: u64,
+        id: Bytes,
+        done: Completion,
+    ) -> Result<(), LogError> {
         self.write(group, done, |log| {
             if first < log.first() {
                 return Ok(Vec::new());
             }
             log.purge(first);
             log.purged = Some(id.clone());
-            Ok(vec![(Record { kind: Kind::Purge, group, index: first, payload: id }, 0)])
+            Ok(vec![(Record { kind: RecordKind::Purge, group, index: first, payload: id }, 0)])
         })
     }
 
-    fn forget(&self, group: GroupId, done: Done) -> Result<(), LogError> {
+    fn forget(&self, group: GroupId, done: Completion) -> Result<(), LogError> {
         self.write(group, done, |log| {
             *log = GroupLog::default();
             self.shared.committed.lock().remove(&group);
-            Ok(vec![(head(group, &GroupState::default()), 0)])
+            Ok(vec![(state_record(group, &GroupLogState::default()), 0)])
         })
     }
 
@@ -275,8 +283,8 @@ impl LogEngine for SegmentedLog {
         for index in from..to {
             let entry = match self.find(group, index) {
                 None => break,
-                Some(Found::Here(data)) => data,
-                Some(Found::At(at)) => match self.read_file(group, index, at) {
+                Some(EntryLookup::Cached(data)) => data,
+                Some(EntryLookup::OnDisk(at)) => match self.read_file(group, index, at) {
                     Ok(data) => data,
                     // The entry was purged between the lookup and the read, so it counts as absent.
                     Err(_) if self.find(group, index).is_none() => break,
@@ -298,8 +306,8 @@ impl LogEngine for SegmentedLog {
         for index in from..to {
             match groups.get(&group).and_then(|log| log.find(index)) {
                 None => break,
-                Some(Found::At(_)) => return None,
-                Some(Found::Here(data)) => {
+                Some(EntryLookup::OnDisk(_)) => return None,
+                Some(EntryLookup::Cached(data)) => {
                     bytes += data.len();
                     if bytes > max && !found.is_empty() {
                         break;
@@ -311,8 +319,8 @@ impl LogEngine for SegmentedLog {
         Some(found)
     }
 
-    fn failed(&self) -> Option<String> {
-        self.shared.failed.get().cloned()
+    fn failure(&self) -> Option<String> {
+        self.shared.failure.get().cloned()
     }
 
     fn is_full(&self) -> bool {
@@ -320,20 +328,20 @@ impl LogEngine for SegmentedLog {
     }
 
     fn check_space(&self) {
-        let _ = self.queue.send(Op::Retry);
+        let _ = self.queue.send(WriterOp::Retry);
     }
 
-    fn pinning(&self) -> Vec<GroupId> {
+    fn pinning_groups(&self) -> Vec<GroupId> {
         self.shared.pinning.lock().clone()
     }
 
     fn in_flight_limit(&self) -> usize {
-        (self.options.segment / 4) as usize
+        (self.options.segment_size / 4) as usize
     }
 
-    fn close(&self, done: Done) {
-        if let Err(unsent) = self.queue.send(Op::Close(done))
-            && let Op::Close(done) = unsent.0
+    fn close(&self, done: Completion) {
+        if let Err(unsent) = self.queue.send(WriterOp::Close(done))
+            && let WriterOp::Close(done) = unsent.0
         {
             done(Err(LogError::Closed));
         }

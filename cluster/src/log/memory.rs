@@ -4,37 +4,37 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::{GroupState, LogError};
+use super::{GroupLogState, LogError};
 
 /// The position of an entry's record on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Location {
+pub(super) struct RecordLocation {
     pub segment: u64,
     pub offset: u64,
-    pub payload: usize,
+    pub payload_len: usize,
 }
 
 #[derive(Debug)]
-struct Slot {
+struct EntrySlot {
     /// Distinguishes this entry from an earlier one with the same index that is still being
     /// written.
     stamp: u64,
-    at: Option<Location>,
+    location: Option<RecordLocation>,
     data: Option<Bytes>,
 }
 
 /// The result of looking up an entry.
-pub(super) enum Found {
-    Here(Bytes),
-    At(Location),
+pub(super) enum EntryLookup {
+    Cached(Bytes),
+    OnDisk(RecordLocation),
 }
 
 /// The log of one group in memory.
 #[derive(Debug, Default)]
 pub(super) struct GroupLog {
     first: u64,
-    slots: VecDeque<Slot>,
-    cached: usize,
+    slots: VecDeque<EntrySlot>,
+    cached_bytes: usize,
     /// Entries before this index are not cached.
     cached_from: u64,
     pub vote: Option<Bytes>,
@@ -43,13 +43,15 @@ pub(super) struct GroupLog {
 }
 
 impl GroupLog {
-    pub(super) fn recovered(state: GroupState, locations: Vec<Location>) -> Self {
-        let slots =
-            locations.into_iter().map(|at| Slot { stamp: 0, at: Some(at), data: None }).collect();
+    pub(super) fn from_recovered(state: GroupLogState, locations: Vec<RecordLocation>) -> Self {
+        let slots = locations
+            .into_iter()
+            .map(|at| EntrySlot { stamp: 0, location: Some(at), data: None })
+            .collect();
         Self {
             first: state.first,
             slots,
-            cached: 0,
+            cached_bytes: 0,
             cached_from: state.next,
             vote: state.vote,
             committed: state.committed,
@@ -65,8 +67,8 @@ impl GroupLog {
         self.first + self.slots.len() as u64
     }
 
-    pub(super) fn state(&self) -> GroupState {
-        GroupState {
+    pub(super) fn state(&self) -> GroupLogState {
+        GroupLogState {
             first: self.first,
             next: self.next(),
             vote: self.vote.clone(),
@@ -85,15 +87,15 @@ impl GroupLog {
             return Err(LogError::Gap { got: index, next: self.next() });
         }
         self.truncate(index);
-        self.cached += data.len();
-        self.slots.push_back(Slot { stamp, at: None, data: Some(data) });
+        self.cached_bytes += data.len();
+        self.slots.push_back(EntrySlot { stamp, location: None, data: Some(data) });
         Ok(())
     }
 
     pub(super) fn truncate(&mut self, next: u64) {
         while self.next() > next {
             let Some(slot) = self.slots.pop_back() else { return };
-            self.cached -= slot.data.map_or(0, |data| data.len());
+            self.cached_bytes -= slot.data.map_or(0, |data| data.len());
         }
         self.cached_from = self.cached_from.min(self.next());
     }
@@ -101,7 +103,7 @@ impl GroupLog {
     pub(super) fn purge(&mut self, first: u64) {
         while self.first < first {
             if let Some(slot) = self.slots.pop_front() {
-                self.cached -= slot.data.map_or(0, |data| data.len());
+                self.cached_bytes -= slot.data.map_or(0, |data| data.len());
                 self.first += 1;
             } else {
                 self.first = first;
@@ -112,34 +114,40 @@ impl GroupLog {
 
     /// Records that an entry is on disk, and evicts old entries until at most `cache` bytes are
     /// cached.
-    pub(super) fn written(&mut self, index: u64, stamp: u64, at: Location, cache: usize) {
+    pub(super) fn mark_written(
+        &mut self,
+        index: u64,
+        stamp: u64,
+        at: RecordLocation,
+        cache: usize,
+    ) {
         if let Some(slot) = self.slot_mut(index)
             && slot.stamp == stamp
         {
-            slot.at = Some(at);
+            slot.location = Some(at);
         }
-        while self.cached > cache {
+        while self.cached_bytes > cache {
             let from = self.cached_from;
             let Some(slot) = self.slot_mut(from) else { return };
-            if slot.at.is_none() {
+            if slot.location.is_none() {
                 return;
             }
             let freed = slot.data.take().map_or(0, |data| data.len());
-            self.cached -= freed;
+            self.cached_bytes -= freed;
             self.cached_from += 1;
         }
     }
 
-    pub(super) fn find(&self, index: u64) -> Option<Found> {
+    pub(super) fn find(&self, index: u64) -> Option<EntryLookup> {
         let slot = self.slots.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;
-        match (&slot.data, slot.at) {
-            (Some(data), _) => Some(Found::Here(data.clone())),
-            (None, Some(at)) => Some(Found::At(at)),
+        match (&slot.data, slot.location) {
+            (Some(data), _) => Some(EntryLookup::Cached(data.clone())),
+            (None, Some(at)) => Some(EntryLookup::OnDisk(at)),
             (None, None) => None,
         }
     }
 
-    fn slot_mut(&mut self, index: u64) -> Option<&mut Slot> {
+    fn slot_mut(&mut self, index: u64) -> Option<&mut EntrySlot> {
         self.slots.get_mut(usize::try_from(index.checked_sub(self.first)?).ok()?)
     }
 }

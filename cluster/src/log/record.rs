@@ -9,10 +9,10 @@
 
 use bytes::Bytes;
 
-use super::mark::{Mark, PROOF};
+use super::segment_tag::{SegmentTag, TOKEN_LEN};
 use crate::GroupId;
 
-pub(super) const HEADER: usize = 40;
+pub(super) const HEADER_LEN: usize = 40;
 /// Records start at multiples of this many bytes.
 pub(super) const ALIGN: usize = 8;
 /// The flag that says that all earlier records were on disk before this one was written. An invalid
@@ -22,7 +22,7 @@ const SYNCED_BEFORE: u8 = 1;
 /// The type of a record. The discriminants are part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum Kind {
+pub(super) enum RecordKind {
     /// The entry at `index`. It replaces any entries at or after that index.
     Entry = 1,
     /// The payload is the vote.
@@ -40,7 +40,7 @@ pub(super) enum Kind {
     Seal = 7,
 }
 
-impl Kind {
+impl RecordKind {
     pub(super) fn from_u8(byte: u8) -> Option<Self> {
         [
             Self::Entry,
@@ -59,25 +59,25 @@ impl Kind {
 /// A decoded record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    pub kind: Kind,
+    pub kind: RecordKind,
     pub group: GroupId,
     pub index: u64,
     pub payload: Bytes,
 }
 
 /// Returns the size on disk of a record with this payload length.
-pub(super) fn size(payload: usize) -> usize {
-    (HEADER + payload).next_multiple_of(ALIGN)
+pub(super) fn encoded_size(payload: usize) -> usize {
+    (HEADER_LEN + payload).next_multiple_of(ALIGN)
 }
 
 /// Appends the record's bytes to `out`, whose length must be a multiple of [`ALIGN`].
-pub(super) fn encode(record: &Record, mark: &Mark, synced_before: bool, out: &mut Vec<u8>) {
+pub(super) fn encode(record: &Record, tag: &SegmentTag, synced_before: bool, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&(record.payload.len() as u32).to_le_bytes());
-    out.extend_from_slice(&mark.segment.to_le_bytes());
+    out.extend_from_slice(&tag.segment.to_le_bytes());
     out.extend_from_slice(&[record.kind as u8, u8::from(synced_before) * SYNCED_BEFORE]);
-    out.extend_from_slice(&mark.proof.unwrap_or_default());
+    out.extend_from_slice(&tag.token.unwrap_or_default());
     out.extend_from_slice(&record.group.0.to_le_bytes());
     out.extend_from_slice(&record.index.to_le_bytes());
     out.extend_from_slice(&record.payload);
@@ -90,13 +90,13 @@ pub(super) fn encode(record: &Record, mark: &Mark, synced_before: bool, out: &mu
 
 /// The result of decoding a record.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Decoded {
+pub(super) enum DecodeResult {
     /// A record, its size in bytes, and whether all earlier records were synced before it.
     Record(Record, usize, bool),
     /// This many bytes are needed to decide whether there is a record.
     NeedMore(usize),
     /// The bytes are not a record of this segment.
-    Nothing,
+    Invalid,
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
@@ -109,41 +109,43 @@ fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
 
 /// Decodes a record with this tag from the start of `bytes`. `limit` is the number of bytes up to
 /// the end of the file.
-pub(super) fn decode(bytes: &[u8], mark: &Mark, limit: usize) -> Decoded {
-    if limit < HEADER {
-        return Decoded::Nothing;
+pub(super) fn decode(bytes: &[u8], tag: &SegmentTag, limit: usize) -> DecodeResult {
+    if limit < HEADER_LEN {
+        return DecodeResult::Invalid;
     }
-    if bytes.len() < HEADER {
-        return Decoded::NeedMore(HEADER);
+    if bytes.len() < HEADER_LEN {
+        return DecodeResult::NeedMore(HEADER_LEN);
     }
     // The cheap comparison comes first, because the search after an invalid record tries every
     // aligned offset.
-    let proof = bytes.get(18..18 + PROOF);
-    if u64_at(bytes, 8) != Some(mark.segment) || proof != Some(&mark.proof.unwrap_or_default()[..])
-    {
-        return Decoded::Nothing;
+    let token = bytes.get(18..18 + TOKEN_LEN);
+    if u64_at(bytes, 8) != Some(tag.segment) || token != Some(&tag.token.unwrap_or_default()[..]) {
+        return DecodeResult::Invalid;
     }
     let len = u32_at(bytes, 4).unwrap_or(u32::MAX) as usize;
-    let whole = size(len);
+    let whole = encoded_size(len);
     if whole > limit {
-        return Decoded::Nothing;
+        return DecodeResult::Invalid;
     }
-    let Some(body) = bytes.get(4..HEADER + len) else { return Decoded::NeedMore(whole) };
+    let Some(body) = bytes.get(4..HEADER_LEN + len) else { return DecodeResult::NeedMore(whole) };
     if bytes.len() < whole {
-        return Decoded::NeedMore(whole);
+        return DecodeResult::NeedMore(whole);
     }
     if u32_at(bytes, 0) != Some(crc32fast::hash(body)) {
-        return Decoded::Nothing;
+        return DecodeResult::Invalid;
     }
-    let (Some(kind), Some(flags)) = (bytes.get(16).copied().and_then(Kind::from_u8), bytes.get(17))
+    let (Some(kind), Some(flags)) =
+        (bytes.get(16).copied().and_then(RecordKind::from_u8), bytes.get(17))
     else {
-        return Decoded::Nothing;
+        return DecodeResult::Invalid;
     };
     let record = Record {
         kind,
         group: GroupId(u64_at(bytes, 24).unwrap_or_default()),
         index: u64_at(bytes, 32).unwrap_or_default(),
-        payload: Bytes::copy_from_slice(bytes.get(HEADER..HEADER + len).unwrap_or_default()),
+        payload: Bytes::copy_from_slice(
+            bytes.get(HEADER_LEN..HEADER_LEN + len).unwrap_or_default(),
+        ),
     };
-    Decoded::Record(record, whole, flags & SYNCED_BEFORE != 0)
+    DecodeResult::Record(record, whole, flags & SYNCED_BEFORE != 0)
 }

@@ -9,26 +9,26 @@ use std::{
 
 use parking_lot::RwLock;
 
-use super::mark::{Mark, Marks, OLD_SEGMENT, SEGMENT};
+use super::segment_tag::{SEGMENT_SUFFIX, SegmentTag, SegmentTags, V1_SEGMENT_SUFFIX};
 use crate::{
     Environment, OpenError,
-    env::{Disk, File, Open},
+    env::{Disk, File, OpenMode},
 };
 
 /// The open segments by number, shared with readers.
-pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<dyn File>>>>;
+pub(super) type OpenSegments = Arc<RwLock<BTreeMap<u64, Arc<dyn File>>>>;
 
 /// The maximum number of spare files. Further files are deleted.
-const SPARES: usize = 2;
+const MAX_SPARES: usize = 2;
 /// A new segment is zero-filled this far ahead of its tail, so that not every sync waits for file
 /// system metadata.
-const ZERO_AHEAD: u64 = 1 << 20;
+const ZERO_FILL_AHEAD: u64 = 1 << 20;
 /// On a full disk, the first segment has the normal size divided by this value.
-const SMALL: u64 = 16;
+const EMERGENCY_SEGMENT_DIVISOR: u64 = 16;
 
 /// The segment that is being written.
-pub(super) struct Current {
-    pub mark: Mark,
+pub(super) struct ActiveSegment {
+    pub tag: SegmentTag,
     pub file: Arc<dyn File>,
     pub size: u64,
     pub tail: u64,
@@ -37,47 +37,47 @@ pub(super) struct Current {
 }
 
 /// All files in the log directory.
-pub(super) struct Segments {
+pub(super) struct SegmentFiles {
     disk: Arc<dyn Disk>,
-    folder: PathBuf,
+    dir: PathBuf,
     size: u64,
     min_free: u64,
-    pub marks: Arc<Marks>,
-    pub files: Files,
+    pub tags: Arc<SegmentTags>,
+    pub files: OpenSegments,
     spares: Vec<PathBuf>,
-    spare_names: u64,
+    next_spare_number: u64,
 }
 
-const ANY_SEGMENT: &str = ".segment";
-const SPARE: &str = ".spare";
+const ANY_SEGMENT_SUFFIX: &str = ".segment";
+const SPARE_SUFFIX: &str = ".spare";
 
 fn storage(error: io::Error) -> OpenError {
     OpenError::Storage(error.to_string())
 }
 
-fn parse(path: &Path, suffix: &str) -> Option<u64> {
+fn parse_file_number(path: &Path, suffix: &str) -> Option<u64> {
     let name = path.file_name()?.to_str()?;
     u64::from_str_radix(name.strip_suffix(suffix)?, 16).ok()
 }
 
-impl Segments {
+impl SegmentFiles {
     /// Scans `dir`, and also returns the segment numbers in ascending order.
     pub(super) fn open(
         env: &Environment,
-        folder: &Path,
+        dir: &Path,
         size: u64,
         min_free: u64,
     ) -> Result<(Self, Vec<u64>), OpenError> {
         let disk = env.disk.clone();
         let (mut old, mut present, mut found) = (Vec::new(), Vec::new(), Vec::new());
-        for path in disk.list(folder).map_err(storage)? {
-            if let Some(number) = parse(&path, SEGMENT) {
+        for path in disk.list(dir).map_err(storage)? {
+            if let Some(number) = parse_file_number(&path, SEGMENT_SUFFIX) {
                 present.push(number);
-            } else if let Some(number) = parse(&path, OLD_SEGMENT) {
+            } else if let Some(number) = parse_file_number(&path, V1_SEGMENT_SUFFIX) {
                 old.push(number);
-            } else if let Some(number) = parse(&path, SPARE) {
+            } else if let Some(number) = parse_file_number(&path, SPARE_SUFFIX) {
                 found.push((number, path));
-            } else if path.to_str().is_some_and(|path| path.ends_with(ANY_SEGMENT)) {
+            } else if path.to_str().is_some_and(|path| path.ends_with(ANY_SEGMENT_SUFFIX)) {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
                 let what = format!("{name} was written by another version of this program");
                 return Err(OpenError::Damaged(what));
@@ -85,17 +85,17 @@ impl Segments {
         }
         old.sort_unstable();
         present.sort_unstable();
-        let marks = Arc::new(Marks::open(env, folder, &old, &present)?);
-        let spare_names = found.iter().map(|(number, _)| number + 1).max().unwrap_or(0);
+        let tags = Arc::new(SegmentTags::open(env, dir, &old, &present)?);
+        let next_spare_number = found.iter().map(|(number, _)| number + 1).max().unwrap_or(0);
         let mut segments = Self {
             disk,
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             size,
             min_free,
-            marks,
-            files: Files::default(),
+            tags,
+            files: OpenSegments::default(),
             spares: Vec::new(),
-            spare_names,
+            next_spare_number,
         };
         for (_, path) in found {
             segments.keep_or_remove(path).map_err(storage)?;
@@ -105,8 +105,8 @@ impl Segments {
     }
 
     fn keep_or_remove(&mut self, spare: PathBuf) -> io::Result<()> {
-        let whole = self.disk.open(&spare, Open::Read)?.len()? == self.size;
-        if whole && self.spares.len() < SPARES {
+        let whole = self.disk.open(&spare, OpenMode::Read)?.len()? == self.size;
+        if whole && self.spares.len() < MAX_SPARES {
             self.spares.push(spare);
             return Ok(());
         }
@@ -114,25 +114,25 @@ impl Segments {
     }
 
     pub(super) fn path(&self, number: u64) -> PathBuf {
-        self.folder.join(self.marks.of(number).name())
+        self.dir.join(self.tags.for_segment(number).file_name())
     }
 
     pub(super) fn open_segment(&self, number: u64) -> io::Result<Arc<dyn File>> {
-        let file = self.disk.open(&self.path(number), Open::Write)?;
+        let file = self.disk.open(&self.path(number), OpenMode::Write)?;
         self.files.write().insert(number, file.clone());
         Ok(file)
     }
 
     /// Creates a spare if necessary. Returns whether a spare is available and the file system has
     /// enough free space.
-    pub(super) fn make_room(&mut self) -> io::Result<bool> {
-        if self.disk.free_space(&self.folder)? < self.min_free {
+    pub(super) fn ensure_space(&mut self) -> io::Result<bool> {
+        if self.disk.free_space(&self.dir)? < self.min_free {
             return Ok(false);
         }
         if !self.spares.is_empty() {
             return Ok(true);
         }
-        match self.make_spare(self.size) {
+        match self.create_spare(self.size) {
             Ok(()) => Ok(true),
             Err(error) if is_no_space(&error) => Ok(false),
             Err(error) => Err(error),
@@ -140,14 +140,15 @@ impl Segments {
     }
 
     fn spare_path(&mut self) -> PathBuf {
-        self.spare_names += 1;
-        self.folder.join(format!("{:016x}{SPARE}", self.spare_names - 1))
+        self.next_spare_number += 1;
+        self.dir.join(format!("{:016x}{SPARE_SUFFIX}", self.next_spare_number - 1))
     }
 
-    fn make_spare(&mut self, size: u64) -> io::Result<()> {
+    fn create_spare(&mut self, size: u64) -> io::Result<()> {
         let path = self.spare_path();
-        let made = self.disk.open(&path, Open::New).and_then(|file| file.set_len(size));
-        if let Err(error) = made {
+        let created =
+            self.disk.open(&path, OpenMode::CreateNew).and_then(|file| file.set_len(size));
+        if let Err(error) = created {
             let _ = self.disk.remove(&path);
             return Err(error);
         }
@@ -158,10 +159,10 @@ impl Segments {
     /// Like [`Self::start`], but falls back to a small segment if a full one does not fit. A node
     /// with a full disk must start so that it can serve its data. It then accepts votes but no
     /// proposals.
-    pub(super) fn start_first(&mut self, number: u64) -> io::Result<Current> {
+    pub(super) fn start_first(&mut self, number: u64) -> io::Result<ActiveSegment> {
         match self.start(number) {
             Err(error) if is_no_space(&error) => {
-                self.make_spare(self.size / SMALL)?;
+                self.create_spare(self.size / EMERGENCY_SEGMENT_DIVISOR)?;
                 self.start(number)
             }
             started => started,
@@ -170,20 +171,20 @@ impl Segments {
 
     /// Turns a spare into segment `number`. The new name is durable on return. Any existing content
     /// is stale and carries other segment numbers.
-    pub(super) fn start(&mut self, number: u64) -> io::Result<Current> {
+    pub(super) fn start(&mut self, number: u64) -> io::Result<ActiveSegment> {
         if self.spares.is_empty() {
-            self.make_spare(self.size)?;
+            self.create_spare(self.size)?;
         }
         let Some(spare) = self.spares.last() else { return Err(io::ErrorKind::NotFound.into()) };
         self.disk.rename(spare, &self.path(number))?;
         self.spares.pop();
-        self.disk.sync_dir(&self.folder)?;
+        self.disk.sync_dir(&self.dir)?;
         let file = self.open_segment(number)?;
-        let mut first = [0; super::record::HEADER];
+        let mut first = [0; super::record::HEADER_LEN];
         file.read_at(&mut first, 0)?;
         let size = file.len()?;
         let filled = if first.iter().all(|byte| *byte == 0) { 0 } else { size };
-        Ok(Current { mark: self.marks.of(number), file, size, tail: 0, filled })
+        Ok(ActiveSegment { tag: self.tags.for_segment(number), file, size, tail: 0, filled })
     }
 
     /// Recycles or deletes the segments before `keep`. The records that make them obsolete must
@@ -196,7 +197,7 @@ impl Segments {
             };
             self.files.write().remove(&number);
             let path = self.path(number);
-            if self.spares.len() < SPARES && file.len()? == self.size {
+            if self.spares.len() < MAX_SPARES && file.len()? == self.size {
                 let spare = self.spare_path();
                 self.disk.rename(&path, &spare)?;
                 self.spares.push(spare);
@@ -205,7 +206,7 @@ impl Segments {
             }
             // Segments are released one at a time and in order, so that a crash cannot leave a gap
             // between segments.
-            self.disk.sync_dir(&self.folder)?;
+            self.disk.sync_dir(&self.dir)?;
         }
     }
 
@@ -214,7 +215,7 @@ impl Segments {
     }
 }
 
-impl Current {
+impl ActiveSegment {
     /// Returns how many zeros to write after `data` bytes, to keep the segment filled ahead of its
     /// tail.
     pub(super) fn zeros_after(&self, data: u64) -> u64 {
@@ -222,13 +223,13 @@ impl Current {
         if end <= self.filled {
             return 0;
         }
-        let step = ZERO_AHEAD.min(self.size / 8).max(1);
+        let step = ZERO_FILL_AHEAD.min(self.size / 8).max(1);
         (end + step).min(self.size).saturating_sub(end)
     }
 
     /// Returns whether `bytes` more bytes and a seal record fit.
     pub(super) fn fits(&self, bytes: usize) -> bool {
-        self.tail + (bytes + super::record::HEADER) as u64 <= self.size
+        self.tail + (bytes + super::record::HEADER_LEN) as u64 <= self.size
     }
 }
 

@@ -9,80 +9,80 @@ use std::{
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::{
-    Done, GroupState, LogError,
-    engine::{Shared, TARGET},
-    memory::Location,
-    record::{self, Kind, Record},
-    recover::{Written, head},
-    segment::{Current, Segments, is_no_space},
+    Completion, GroupLogState, LogError,
+    engine::{LOG_TARGET, SharedLogState},
+    memory::RecordLocation,
+    record::{self, Record, RecordKind},
+    recover::{DurableGroup, state_record},
+    segment::{ActiveSegment, SegmentFiles, is_no_space},
 };
 use crate::{
     GroupId, failpoint,
-    sim::plant::{self, Plant},
+    sim::injected_bug::{self, InjectedBug},
 };
 
 /// The maximum size of a batch, unless a single record is larger.
-const BATCH: usize = 4 << 20;
-const TAKE: usize = 1024;
+const MAX_BATCH_BYTES: usize = 4 << 20;
+const MAX_OPS_PER_RECEIVE: usize = 1024;
 /// The number of older segments in use at which the groups that pin the oldest are asked to
 /// checkpoint.
-const MANY_SEGMENTS: u64 = 6;
+const PINNING_THRESHOLD: u64 = 6;
 
 /// An operation for the writer.
-pub(super) enum Op {
+pub(super) enum WriterOp {
     /// Records, and the callback to run when all of them are on disk.
-    Write(Vec<(Record, u64)>, Done),
+    Write(Vec<(Record, u64)>, Completion),
     /// Checks the free space and retries writes that did not fit.
     Retry,
     /// Writes all earlier operations, seals the segment and exits.
-    Close(Done),
+    Close(Completion),
 }
 
-struct Queued {
+struct QueuedRecord {
     record: Record,
     stamp: u64,
-    done: Option<Done>,
+    done: Option<Completion>,
 }
 
 /// The records that go to disk in one write.
-struct Batch {
+struct WriteBatch {
     bytes: Vec<u8>,
-    entries: Vec<(GroupId, u64, u64, Location)>,
+    entries: Vec<(GroupId, u64, u64, RecordLocation)>,
     records: Vec<Record>,
-    done: Vec<Done>,
+    done: Vec<Completion>,
 }
 
-pub(super) struct Writer {
-    pub shared: Arc<Shared>,
-    pub segments: Segments,
-    pub current: Current,
-    pub written: HashMap<GroupId, Written>,
+pub(super) struct LogWriter {
+    pub shared: Arc<SharedLogState>,
+    pub segments: SegmentFiles,
+    pub current: ActiveSegment,
+    pub written: HashMap<GroupId, DurableGroup>,
     pub synced: bool,
-    pending: VecDeque<Queued>,
-    batch: Option<Batch>,
+    pending: VecDeque<QueuedRecord>,
+    batch: Option<WriteBatch>,
 }
 
-impl Writer {
+impl LogWriter {
     pub(super) fn new(
-        shared: Arc<Shared>,
-        segments: Segments,
-        current: Current,
-        written: HashMap<GroupId, Written>,
+        shared: Arc<SharedLogState>,
+        segments: SegmentFiles,
+        current: ActiveSegment,
+        written: HashMap<GroupId, DurableGroup>,
     ) -> Self {
         let (pending, batch) = (VecDeque::new(), None);
         Self { shared, segments, current, written, synced: true, pending, batch }
     }
 
     /// Runs until the log is closed or dropped.
-    pub(super) async fn run(mut self, mut queue: UnboundedReceiver<Op>) {
+    pub(super) async fn run(mut self, mut queue: UnboundedReceiver<WriterOp>) {
         let mut ops = Vec::new();
-        while queue.recv_many(&mut ops, TAKE).await > 0 {
+        while queue.recv_many(&mut ops, MAX_OPS_PER_RECEIVE).await > 0 {
             let mut close = None;
             for op in ops.drain(..) {
                 match op {
-                    Op::Write(records, done) => self.accept(records, done),
-                    Op::Retry => self.look_for_space(),
-                    Op::Close(done) => close = Some(done),
+                    WriterOp::Write(records, done) => self.enqueue(records, done),
+                    WriterOp::Retry => self.recheck_space(),
+                    WriterOp::Close(done) => close = Some(done),
                 }
             }
             self.write_pending();
@@ -96,15 +96,15 @@ impl Writer {
         self.shared.release_lock();
     }
 
-    fn accept(&mut self, records: Vec<(Record, u64)>, done: Done) {
-        if let Some(reason) = self.shared.failed.get() {
+    fn enqueue(&mut self, records: Vec<(Record, u64)>, done: Completion) {
+        if let Some(reason) = self.shared.failure.get() {
             return done(Err(LogError::Storage(reason.clone())));
         }
         let mut done = Some(done);
         let last = records.len().saturating_sub(1);
         for (position, (record, stamp)) in records.into_iter().enumerate() {
             let done = if position == last { done.take() } else { None };
-            self.pending.push_back(Queued { record, stamp, done });
+            self.pending.push_back(QueuedRecord { record, stamp, done });
         }
         if let Some(done) = done {
             done(Ok(()));
@@ -143,14 +143,14 @@ impl Writer {
         let Some(batch) = self.batch.take() else { return Ok(()) };
         self.current.tail += batch.bytes.len() as u64;
         self.current.filled = self.current.filled.max(self.current.tail + zeros);
-        self.committed(batch);
-        self.after_sync()
+        self.complete_batch(batch);
+        self.release_segments()
     }
 
     /// Syncs the active segment. A failed sync must never be retried: the kernel may have dropped
     /// the unwritten pages and would then report success.
     fn sync(&mut self) -> io::Result<()> {
-        if plant::is(Plant::NoSync) {
+        if injected_bug::is_active(InjectedBug::NoSync) {
             return Ok(());
         }
         self.current.file.sync_data().map_err(|error| io::Error::other(error.to_string()))?;
@@ -160,52 +160,59 @@ impl Writer {
     }
 
     fn build_batch(&mut self) -> io::Result<()> {
-        let first =
-            self.pending.front().map_or(0, |queued| record::size(queued.record.payload.len()));
-        self.roll_for(first)?;
-        let mut batch =
-            Batch { bytes: Vec::new(), entries: Vec::new(), records: Vec::new(), done: Vec::new() };
+        let first = self
+            .pending
+            .front()
+            .map_or(0, |queued| record::encoded_size(queued.record.payload.len()));
+        self.roll_over_if_needed(first)?;
+        let mut batch = WriteBatch {
+            bytes: Vec::new(),
+            entries: Vec::new(),
+            records: Vec::new(),
+            done: Vec::new(),
+        };
         if self.current.tail == 0 {
             for (group, written) in sorted(&self.written) {
-                self.put(&mut batch, head(group, &written.state), 0);
+                self.add_to_batch(&mut batch, state_record(group, &written.state), 0);
             }
         }
         for (group, payload) in self.shared.take_committed() {
-            let record = Record { kind: Kind::Committed, group, index: 0, payload };
-            self.put(&mut batch, record, 0);
+            let record = Record { kind: RecordKind::Committed, group, index: 0, payload };
+            self.add_to_batch(&mut batch, record, 0);
         }
-        let limit = BATCH.min(self.segments.size() as usize / 4);
+        let limit = MAX_BATCH_BYTES.min(self.segments.size() as usize / 4);
         while let Some(queued) = self.pending.front() {
-            let size = record::size(queued.record.payload.len());
+            let size = record::encoded_size(queued.record.payload.len());
             let full =
                 batch.bytes.len() + size > limit || !self.current.fits(batch.bytes.len() + size);
             if full && !batch.records.is_empty() {
                 break;
             }
             let Some(queued) = self.pending.pop_front() else { break };
-            self.put(&mut batch, queued.record, queued.stamp);
+            self.add_to_batch(&mut batch, queued.record, queued.stamp);
             batch.done.extend(queued.done);
         }
         self.batch = Some(batch);
         Ok(())
     }
 
-    fn put(&self, batch: &mut Batch, record: Record, stamp: u64) {
+    fn add_to_batch(&self, batch: &mut WriteBatch, record: Record, stamp: u64) {
         let offset = self.current.tail + batch.bytes.len() as u64;
         let first = batch.bytes.is_empty();
-        record::encode(&record, &self.current.mark, first && self.synced, &mut batch.bytes);
-        if record.kind == Kind::Entry {
-            let payload = record.payload.len();
-            let at = Location { segment: self.current.mark.segment, offset, payload };
+        record::encode(&record, &self.current.tag, first && self.synced, &mut batch.bytes);
+        if record.kind == RecordKind::Entry {
+            let payload_len = record.payload.len();
+            let at = RecordLocation { segment: self.current.tag.segment, offset, payload_len };
             batch.entries.push((record.group, record.index, stamp, at));
         }
         // The payload is already in `bytes`, and only an entry's index is needed later.
-        let payload = if record.kind == Kind::Entry { Default::default() } else { record.payload };
-        batch.records.push(Record { payload, ..record });
+        let payload_len =
+            if record.kind == RecordKind::Entry { Default::default() } else { record.payload };
+        batch.records.push(Record { payload: payload_len, ..record });
     }
 
     /// Starts the next segment if a record of `size` bytes does not fit into the active one.
-    fn roll_for(&mut self, size: usize) -> io::Result<()> {
+    fn roll_over_if_needed(&mut self, size: usize) -> io::Result<()> {
         // This reserves room for the commit positions of all groups, which precede the record.
         let extra = self.written.len() * 128;
         let whole = self.current.size >= self.segments.size();
@@ -213,23 +220,25 @@ impl Writer {
             return Ok(());
         }
         self.seal()?;
-        self.current = self.segments.start(self.current.mark.segment + 1)?;
-        self.make_room()
+        self.current = self.segments.start(self.current.tag.segment + 1)?;
+        self.ensure_space()
     }
 
     fn seal(&mut self) -> io::Result<()> {
         let (group, payload) = (GroupId(0), Default::default());
-        let record = Record { kind: Kind::Seal, group, index: 0, payload };
+        let record = Record { kind: RecordKind::Seal, group, index: 0, payload };
         let mut bytes = Vec::new();
-        record::encode(&record, &self.current.mark, self.synced, &mut bytes);
+        record::encode(&record, &self.current.tag, self.synced, &mut bytes);
         self.current.file.write_at(&bytes, self.current.tail)?;
         self.sync()
     }
 
     /// Updates the durable state after a sync, and runs the batch's callbacks.
-    fn committed(&mut self, batch: Batch) {
+    fn complete_batch(&mut self, batch: WriteBatch) {
         for record in batch.records {
-            if record.kind == Kind::State && record == head(record.group, &GroupState::default()) {
+            if record.kind == RecordKind::State
+                && record == state_record(record.group, &GroupLogState::default())
+            {
                 // A state record at the head of a segment describes an existing group. An empty one
                 // elsewhere removes a group.
                 self.written.remove(&record.group);
@@ -237,26 +246,27 @@ impl Writer {
             }
             let written = self.written.entry(record.group).or_default();
             match record.kind {
-                Kind::Entry => written.entry(record.index, self.current.mark.segment),
-                Kind::Vote => written.state.vote = Some(record.payload),
-                Kind::Truncate => written.truncate(record.index),
-                Kind::Purge => written.purge(record.index, record.payload),
-                Kind::Committed => {
+                RecordKind::Entry => written.add_entry(record.index, self.current.tag.segment),
+                RecordKind::Vote => written.state.vote = Some(record.payload),
+                RecordKind::Truncate => written.truncate(record.index),
+                RecordKind::Purge => written.purge(record.index, record.payload),
+                RecordKind::Committed => {
                     written.state.committed = Some(record.payload).filter(|p| !p.is_empty());
                 }
-                Kind::State | Kind::Seal => {}
+                RecordKind::State | RecordKind::Seal => {}
             }
         }
-        self.shared.written(&batch.entries);
+        self.shared.mark_written(&batch.entries);
         for done in batch.done {
             done(Ok(()));
         }
     }
 
     /// Releases the segments that no group needs.
-    fn after_sync(&mut self) -> io::Result<()> {
-        let current = self.current.mark.segment;
-        let keep = self.written.values().filter_map(Written::pin).min().unwrap_or(current);
+    fn release_segments(&mut self) -> io::Result<()> {
+        let current = self.current.tag.segment;
+        let keep =
+            self.written.values().filter_map(DurableGroup::oldest_segment).min().unwrap_or(current);
         let oldest = self.segments.files.read().keys().next().copied().unwrap_or(current);
         // An older segment holds the groups' states until the head of the active segment has been
         // written.
@@ -264,29 +274,30 @@ impl Writer {
             self.segments.release_before(keep.min(current))?;
         }
         let mut pinning = Vec::new();
-        if current - keep.min(current) >= MANY_SEGMENTS {
-            let pins = self.written.iter().filter(|(_, written)| written.pin() == Some(keep));
+        if current - keep.min(current) >= PINNING_THRESHOLD {
+            let pins =
+                self.written.iter().filter(|(_, written)| written.oldest_segment() == Some(keep));
             pinning.extend(pins.map(|(group, _)| *group));
         }
         self.shared.set_pinning(pinning);
         Ok(())
     }
 
-    fn make_room(&mut self) -> io::Result<()> {
-        let room = self.segments.make_room()?;
+    fn ensure_space(&mut self) -> io::Result<()> {
+        let room = self.segments.ensure_space()?;
         self.shared.set_full(!room);
         Ok(())
     }
 
-    fn look_for_space(&mut self) {
-        if let Err(error) = self.make_room() {
+    fn recheck_space(&mut self) {
+        if let Err(error) = self.ensure_space() {
             tracing::warn!(target: "warning", %error, "cannot see whether the log has space");
         }
     }
 
     fn fail(&mut self, error: &io::Error) {
         let reason = error.to_string();
-        tracing::error!(target: TARGET, %error, "the log failed and acknowledges nothing more");
+        tracing::error!(target: LOG_TARGET, %error, "the log failed and acknowledges nothing more");
         self.shared.fail(&reason);
         let waiting = self.batch.take().map(|batch| batch.done).unwrap_or_default();
         let queued = self.pending.drain(..).filter_map(|queued| queued.done);
@@ -296,7 +307,7 @@ impl Writer {
     }
 
     fn close(&mut self) -> Result<(), LogError> {
-        if let Some(reason) = self.shared.failed.get() {
+        if let Some(reason) = self.shared.failure.get() {
             return Err(LogError::Storage(reason.clone()));
         }
         let positions = self.shared.has_committed();
@@ -313,7 +324,7 @@ impl Writer {
     }
 }
 
-fn sorted(written: &HashMap<GroupId, Written>) -> Vec<(GroupId, &Written)> {
+fn sorted(written: &HashMap<GroupId, DurableGroup>) -> Vec<(GroupId, &DurableGroup)> {
     let mut groups: Vec<_> = written.iter().map(|(group, written)| (*group, written)).collect();
     groups.sort_unstable_by_key(|(group, _)| *group);
     groups

@@ -15,7 +15,7 @@ use crate::{
 
 /// Describes what may have been lost by [`Node::force_members`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Forced {
+pub struct ForceReport {
     /// The last entry on this node's disk. Later entries that other members acknowledged are lost.
     pub last_index: u64,
     /// The last entry that this node knew to be committed.
@@ -38,7 +38,7 @@ pub enum ForceError {
     HasLeader(NodeId),
     /// This node has no log entries of the group.
     #[error("nothing of group {} is on this node", .0.0)]
-    Nothing(GroupId),
+    NoLog(GroupId),
     /// A file could not be read or written.
     #[error("storage failed: {0}")]
     Storage(String),
@@ -52,14 +52,14 @@ impl From<std::io::Error> for ForceError {
 
 impl Node {
     /// Returns what [`Self::force_members`] would report, without changing anything.
-    pub(crate) async fn would_force(&self, id: GroupId) -> Result<Forced, ForceError> {
-        let mut log = self.log_of(id);
+    pub(crate) async fn preview_force(&self, id: GroupId) -> Result<ForceReport, ForceError> {
+        let mut log = self.raft_log(id);
         let last = log.get_log_state().await?.last_log_id;
-        let Some(last) = last else { return Err(ForceError::Nothing(id)) };
+        let Some(last) = last else { return Err(ForceError::NoLog(id)) };
         let committed = log.read_committed().await?.map_or(0, |log_id| log_id.index);
         let (mut last_contact, mut others) = (None, BTreeSet::new());
         if let Some(group) = self.group(id) {
-            let state = group.look();
+            let state = group.current_state();
             if let Some(leader) = state.leader.filter(|_| state.quorum) {
                 return Err(ForceError::HasLeader(leader));
             }
@@ -68,7 +68,7 @@ impl Node {
             others.remove(&self.id());
         }
         let uncertain = last.index.saturating_sub(committed);
-        Ok(Forced { last_index: last.index, committed, uncertain, last_contact, others })
+        Ok(ForceReport { last_index: last.index, committed, uncertain, last_contact, others })
     }
 
     /// Makes this node the only member and voter of a group, with the entries on its disk. This is
@@ -78,13 +78,13 @@ impl Node {
     /// must remove the group ([`Self::forget_group`]) before they are added again, or they would
     /// continue as a separate group with the same name. The group is stopped, and the caller must
     /// restart it.
-    pub async fn force_members(&self, id: GroupId) -> Result<Forced, ForceError> {
-        let forced = self.would_force(id).await?;
+    pub async fn force_members(&self, id: GroupId) -> Result<ForceReport, ForceError> {
+        let forced = self.preview_force(id).await?;
         self.stop_group(id).await.map_err(|error| ForceError::Storage(error.to_string()))?;
-        let mut log = self.log_of(id);
-        log.flushed().await?;
+        let mut log = self.raft_log(id);
+        log.flush().await?;
         let LogState { last_log_id, .. } = log.get_log_state().await?;
-        let Some(last) = last_log_id else { return Err(ForceError::Nothing(id)) };
+        let Some(last) = last_log_id else { return Err(ForceError::NoLog(id)) };
         let voted = log.read_vote().await?.map_or(0, |vote| vote.leader_id.term);
         let term = voted.max(last.leader_id.term) + 1;
         let leader_id = LeaderId { term, node_id: self.id().0 };
@@ -113,7 +113,7 @@ impl Node {
         written.map_err(|error| storage(&error))
     }
 
-    pub(super) fn log_of(&self, group: GroupId) -> RaftLog {
+    pub(super) fn raft_log(&self, group: GroupId) -> RaftLog {
         RaftLog { engine: self.inner.engine.clone(), group, files: self.inner.files.clone() }
     }
 }

@@ -16,13 +16,13 @@ use tokio::sync::{Semaphore, oneshot};
 use super::Node;
 use crate::{
     Group, GroupId, GroupSpec, NodeId, OpenError, StateMachine,
-    group::{History, Neighbours, Peers, checkpoint},
+    group::{DivergenceState, PeerFactory, WeakGroupRegistry, checkpoint},
     log::LogError,
     raft::{
         self,
-        machine::{Handle, RaftMachine},
-        snapshot::{Copies, Source},
-        timing::Timing,
+        machine::{MachineHandle, RaftMachine},
+        snapshot::{SnapshotSource, SnapshotTransfers},
+        timing::RaftTiming,
     },
     watch,
 };
@@ -57,65 +57,70 @@ impl Node {
                 return Err(OpenError::Group(format!("group {} runs already", spec.id.0)));
             }
             let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
-            let handle = Handle::start(&inner.env, &spec.name, machine, scratch.clone())?;
-            let (bulk, engine) = (inner.bulk.clone(), inner.engine.clone());
-            let copies = Copies::new(spec.id, scratch, bulk, handle.clone(), engine);
+            let handle = MachineHandle::start(&inner.env, &spec.name, machine, scratch.clone())?;
+            let (snapshot_io, engine) = (inner.snapshot_io.clone(), inner.engine.clone());
+            let snapshots =
+                SnapshotTransfers::new(spec.id, scratch, snapshot_io, handle.clone(), engine);
             let mut raft_machine = RaftMachine::open(handle.clone()).await?;
             match self.check_positions(&spec, &raft_machine) {
-                Err(OpenError::Behind(_)) if !others.is_empty() => {
-                    self.refill(&spec, &copies, others).await?;
+                Err(OpenError::StateBehindLog(_)) if !others.is_empty() => {
+                    self.restore_state(&spec, &snapshots, others).await?;
                     raft_machine = RaftMachine::open(handle.clone()).await?;
                     self.check_positions(&spec, &raft_machine)?;
                 }
                 checked => checked?,
             }
-            let log = self.log_of(spec.id);
+            let log = self.raft_log(spec.id);
             let network = inner.options.network.clone();
             let voters = raft_machine.voters().into_iter().map(NodeId).collect();
-            let measured = crate::group::round_trip(network.as_ref(), &voters);
-            let timing = Timing::of(measured.unwrap_or_default());
-            let home = Neighbours::of(&inner.groups);
-            let (group, copied) = (spec.id, copies.clone());
-            let peers =
-                Peers { network: network.clone(), group, copies: copied, home: home.clone() };
+            let measured = crate::group::max_round_trip(network.as_ref(), &voters);
+            let timing = RaftTiming::for_round_trip(measured.unwrap_or_default());
+            let registry = WeakGroupRegistry::new(&inner.groups);
+            let (group, peer_snapshots) = (spec.id, snapshots.clone());
+            let peers = PeerFactory {
+                network: network.clone(),
+                group,
+                snapshots: peer_snapshots,
+                registry: registry.clone(),
+            };
             let (id, machine) = (inner.options.id, raft_machine.clone());
             let raft = raft::start(id, &spec.name, &timing, peers, log.clone(), machine)
                 .await
                 .map_err(|error| self.start_error(&handle, error))?;
             let group = Group {
-                inner: Arc::new(crate::group::Inner {
+                inner: Arc::new(crate::group::GroupInner {
                     node: inner.options.id,
-                    home,
-                    history: History::default(),
+                    registry,
+                    divergence: DivergenceState::default(),
                     env: inner.env.clone(),
                     network,
                     raft: RwLock::new(raft),
                     started: RwLock::new(inner.env.clock.monotonic()),
                     timing: RwLock::new(timing),
-                    heard: AtomicU64::new(0),
-                    yielded: AtomicU64::new(0),
-                    succeeding: AtomicBool::new(false),
+                    leader_heard_ms: AtomicU64::new(0),
+                    transfer_term: AtomicU64::new(0),
+                    failover_pending: AtomicBool::new(false),
                     leaving: AtomicBool::new(false),
                     state: watch::Sender::default(),
-                    copies,
-                    applied: raft_machine.reached(),
+                    snapshots,
+                    applied: raft_machine.progress(),
                     raft_machine: Mutex::new(raft_machine),
                     log,
                     machine: handle,
                     engine: inner.engine.clone(),
                     in_flight: inner.in_flight.clone(),
-                    waiting: Semaphore::new(crate::group::MAX_WAITING as usize),
+                    proposal_permits: Semaphore::new(crate::group::MAX_PENDING_PROPOSALS as usize),
                     spec,
                 }),
             };
             inner.groups.insert(group.clone());
-            if let Err(reason) = group.begin().await {
+            if let Err(reason) = group.initialise().await {
                 inner.groups.remove(group.inner.spec.id);
                 return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
             }
-            checkpoint::watch(&group);
-            crate::group::follow(&group);
-            crate::group::follow_round_trips(&group);
+            checkpoint::spawn_checkpointer(&group);
+            crate::group::spawn_state_publisher(&group);
+            crate::group::spawn_maintenance(&group);
             Ok(group)
         })
     }
@@ -126,9 +131,9 @@ impl Node {
         Box::pin(async move {
             let group = self.group(id);
             if let Some(group) = group {
-                group.leave();
-                group.hand_over().await;
-                group.end().await;
+                group.refuse_leadership();
+                group.step_down().await;
+                group.stop().await;
                 self.inner.groups.remove(id);
             }
             Ok(())
@@ -148,15 +153,15 @@ impl Node {
 
     /// Installs a snapshot that reaches the start of the log, from the first member that can supply
     /// one.
-    async fn refill(
+    async fn restore_state(
         &self,
         spec: &GroupSpec,
-        copies: &Copies,
+        snapshots: &SnapshotTransfers,
         others: &[NodeId],
     ) -> Result<(), OpenError> {
         let mut reasons = Vec::new();
         for node in others {
-            match self.refill_from(spec, copies, *node).await {
+            match self.restore_state_from(spec, snapshots, *node).await {
                 Ok(last) => {
                     tracing::info!(target: "operation", group = spec.name, %node, last, "a lost state was replaced by a copy");
                     return Ok(());
@@ -165,29 +170,29 @@ impl Node {
             }
         }
         let (name, reasons) = (&spec.name, reasons.join("; "));
-        Err(OpenError::Behind(format!(
+        Err(OpenError::StateBehindLog(format!(
             "no other node has a copy of {name} for this one: {reasons}"
         )))
     }
 
-    async fn refill_from(
+    async fn restore_state_from(
         &self,
         spec: &GroupSpec,
-        copies: &Copies,
+        snapshots: &SnapshotTransfers,
         node: NodeId,
     ) -> Result<u64, String> {
-        let log = self.log_of(spec.id);
+        let log = self.raft_log(spec.id);
         let first = self.inner.engine.state(spec.id).first;
-        let source = Source { network: self.inner.options.network.as_ref(), node };
-        let fetched = copies.fetch(&source, first.saturating_sub(1)).await?;
+        let source = SnapshotSource { network: self.inner.options.network.as_ref(), node };
+        let fetched = snapshots.fetch(&source, first.saturating_sub(1)).await?;
         let last = fetched.last;
-        let ours = log.id_of(last.index).await.map_err(|error| error.to_string())?;
+        let ours = log.log_id_at(last.index).await.map_err(|error| error.to_string())?;
         if ours.is_some_and(|ours| ours != last) {
             // A different entry was committed at this index, so the local entry and its successors
             // were never committed.
-            log.cut(last.index).await.map_err(|error| error.to_string())?;
+            log.truncate_from(last.index).await.map_err(|error| error.to_string())?;
         }
-        copies.install(fetched).await?;
+        snapshots.install(fetched).await?;
         Ok(last.index)
     }
 
@@ -196,7 +201,7 @@ impl Node {
         let state = self.inner.engine.state(spec.id);
         let next = machine.applied_index().map_or(0, |index| index + 1);
         if next < state.first {
-            return Err(OpenError::Behind(format!(
+            return Err(OpenError::StateBehindLog(format!(
                 "the state machine of {} ends before entry {next}, the log begins with entry {}: \
                  the state machine is older than the log",
                 spec.name, state.first
@@ -212,7 +217,7 @@ impl Node {
         Ok(())
     }
 
-    fn start_error(&self, machine: &Handle, error: OpenError) -> OpenError {
+    fn start_error(&self, machine: &MachineHandle, error: OpenError) -> OpenError {
         if let Some(damage) = machine.damage() {
             return OpenError::Machine(crate::MachineError::Damaged(damage));
         }
@@ -226,7 +231,7 @@ impl Node {
 impl Group {
     /// Makes the only member of a new group, or a restarted sole voter, the leader without waiting
     /// for an election timeout. Then waits until the state machine is current.
-    async fn begin(&self) -> Result<(), String> {
+    async fn initialise(&self) -> Result<(), String> {
         let (raft, me) = (self.inner.raft(), self.inner.node.0);
         let initialized = raft.is_initialized().await.map_err(|fatal| fatal.to_string())?;
         if !initialized {
@@ -259,18 +264,18 @@ impl Group {
 
     /// Refuses leadership transfers from now on. A store's home node gets leadership back as soon
     /// as it responds, and would otherwise stop while holding it.
-    pub(super) fn leave(&self) {
+    pub(super) fn refuse_leadership(&self) {
         self.inner.leaving.store(true, Ordering::SeqCst);
     }
 
     /// Transfers leadership to another voter, if this node is the leader and an eligible voter
     /// exists.
-    pub(super) async fn hand_over(&self) {
+    pub(super) async fn step_down(&self) {
         let mut voters = self.members().voters;
         while self.inner.raft().is_leader()
             && let Some(to) = self.most_caught_up(&voters)
         {
-            let Err(error) = self.transfer(to).await else { return };
+            let Err(error) = self.transfer_leadership(to).await else { return };
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", %error, group, "leadership not handed over at the stop");
             voters.remove(&to);
@@ -280,20 +285,20 @@ impl Group {
     /// Waits for pending proposals and stops the group. A sole member checkpoints first. With other
     /// members, the state is left in the log, as after a crash: they have just changed leader, and
     /// could be delayed by a disk that is flushing whole databases.
-    pub(super) async fn end(&self) {
+    pub(super) async fn stop(&self) {
         // Every pending proposal holds a permit. Later proposals fail once the semaphore is closed.
-        let all = self.inner.waiting.acquire_many(crate::group::MAX_WAITING);
+        let all = self.inner.proposal_permits.acquire_many(crate::group::MAX_PENDING_PROPOSALS);
         let stopped = all.await.map(drop);
-        self.inner.waiting.close();
+        self.inner.proposal_permits.close();
         if stopped.is_ok()
-            && checkpoint::alone(&self.inner)
+            && checkpoint::is_sole_member(&self.inner)
             && let Err(error) = self.checkpoint().await
         {
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", %error, group, "no checkpoint at the stop");
         }
         // A transfer to this node may have been in progress when it began to stop.
-        self.hand_over().await;
+        self.step_down().await;
         let _ = self.inner.raft().shutdown().await;
     }
 }

@@ -2,38 +2,38 @@
 
 use std::collections::BTreeSet;
 
-use super::{GroupView, StoreView, View, list};
+use super::{ClusterView, GroupView, StoreView, format_nodes};
 use crate::{GroupId, NodeId};
 
 /// The consequences of losing a node permanently at this moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Loss {
+pub struct LossImpact {
     /// The stores whose only complete replica is on the node.
     pub lost: Vec<GroupId>,
     /// The stores that would be unavailable until an administrator promotes the other replica,
     /// which is believed to be complete.
-    pub promotion: Vec<GroupId>,
+    pub needs_promotion: Vec<GroupId>,
     /// The stores that would be unavailable until other nodes return.
-    pub still: Vec<GroupId>,
+    pub unavailable: Vec<GroupId>,
     /// The stores that are already unavailable, and whose only complete replica may be on the node.
-    pub last: Vec<GroupId>,
+    pub last_replica: Vec<GroupId>,
     /// The stores that are already unavailable, and for which another reachable node has as much
     /// data.
-    pub stuck: Vec<GroupId>,
+    pub already_unavailable: Vec<GroupId>,
     /// Whether settings would become read-only.
     pub read_only: bool,
 }
 
-impl Loss {
+impl LossImpact {
     /// Returns whether losing the node would have no effect.
-    pub fn is_nothing(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-impl std::fmt::Display for Loss {
+impl std::fmt::Display for LossImpact {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if self.is_nothing() {
+        if self.is_empty() {
             return f.write_str("everything would go on");
         }
         let stores = |stores: &[GroupId]| {
@@ -48,24 +48,24 @@ impl std::fmt::Display for Loss {
             format!("{} {verb} still already", stores(ids))
         };
         let mut parts = Vec::new();
-        if !self.last.is_empty() {
-            let text = already(&self.last);
+        if !self.last_replica.is_empty() {
+            let text = already(&self.last_replica);
             parts.push(format!("{text}, and this is perhaps the only whole copy"));
         }
-        if !self.stuck.is_empty() {
-            parts.push(already(&self.stuck));
+        if !self.already_unavailable.is_empty() {
+            parts.push(already(&self.already_unavailable));
         }
         if !self.lost.is_empty() {
             parts.push(format!("{} would be lost", stores(&self.lost)));
         }
-        if !self.promotion.is_empty() {
+        if !self.needs_promotion.is_empty() {
             parts.push(format!(
                 "{} would stand still until the other replica is promoted",
-                stores(&self.promotion)
+                stores(&self.needs_promotion)
             ));
         }
-        if !self.still.is_empty() {
-            parts.push(format!("{} would stand still", stores(&self.still)));
+        if !self.unavailable.is_empty() {
+            parts.push(format!("{} would stand still", stores(&self.unavailable)));
         }
         if self.read_only {
             parts.push("settings could not be changed".into());
@@ -75,47 +75,53 @@ impl std::fmt::Display for Loss {
 }
 
 /// Returns whether a quorum of the group's voters would be reachable without `node`.
-fn goes_on(view: &View, group: &GroupView, node: NodeId) -> bool {
-    let rest = group.voters.iter().filter(|voter| **voter != node && view.answers(**voter));
+fn has_quorum_without(view: &ClusterView, group: &GroupView, node: NodeId) -> bool {
+    let rest = group.voters.iter().filter(|voter| **voter != node && view.is_reachable(**voter));
     rest.count() > group.voters.len() / 2
 }
 
 /// Returns the other members that are caught up.
-fn others(view: &View, group: &GroupView, node: NodeId) -> BTreeSet<NodeId> {
-    let is_other = |id: &NodeId| *id != node && view.node(*id).is_some() && group.has(*id);
+fn other_complete_replicas(
+    view: &ClusterView,
+    group: &GroupView,
+    node: NodeId,
+) -> BTreeSet<NodeId> {
+    let is_other = |id: &NodeId| *id != node && view.node(*id).is_some() && group.contains(*id);
     group.ready.iter().copied().filter(is_other).collect()
 }
 
 /// Returns what would be lost or unavailable if `node` failed now.
-pub fn what_if_lost(view: &View, node: NodeId) -> Loss {
-    let mut loss = Loss::default();
-    if view.domain.voters.contains(&node) && !goes_on(view, &view.domain, node) {
+pub fn impact_of_losing(view: &ClusterView, node: NodeId) -> LossImpact {
+    let mut loss = LossImpact::default();
+    if view.domain.voters.contains(&node) && !has_quorum_without(view, &view.domain, node) {
         loss.read_only = true;
     }
     for store in &view.stores {
         let Some(group) = &store.group else {
-            if store.stuck.has(node) || store.replicas.contains(&node) {
-                let spare = others(view, &store.stuck, node).iter().any(|id| view.answers(*id));
+            if store.leaderless.contains(node) || store.replicas.contains(&node) {
+                let spare = other_complete_replicas(view, &store.leaderless, node)
+                    .iter()
+                    .any(|id| view.is_reachable(*id));
                 // An unreachable node may have more entries than all reachable ones.
-                match spare && view.answers(node) {
-                    true => loss.stuck.push(store.id),
-                    false => loss.last.push(store.id),
+                match spare && view.is_reachable(node) {
+                    true => loss.already_unavailable.push(store.id),
+                    false => loss.last_replica.push(store.id),
                 }
             }
             continue;
         };
-        if !group.has(node) {
+        if !group.contains(node) {
             continue;
         }
-        let others = others(view, group, node);
+        let others = other_complete_replicas(view, group, node);
         if others.is_empty() {
             loss.lost.push(store.id);
-        } else if group.voters.contains(&node) && !goes_on(view, group, node) {
+        } else if group.voters.contains(&node) && !has_quorum_without(view, group, node) {
             let promotable =
-                group.voters.len() == 1 && others.iter().any(|other| view.answers(*other));
+                group.voters.len() == 1 && others.iter().any(|other| view.is_reachable(*other));
             match promotable {
-                true => loss.promotion.push(store.id),
-                false => loss.still.push(store.id),
+                true => loss.needs_promotion.push(store.id),
+                false => loss.unavailable.push(store.id),
             }
         }
     }
@@ -124,35 +130,37 @@ pub fn what_if_lost(view: &View, node: NodeId) -> Loss {
 
 /// Checks that `node` can be removed permanently without loss. The error has one sentence per
 /// objection.
-pub fn can_remove(view: &View, node: NodeId) -> Result<(), Vec<String>> {
-    let mut against = Vec::new();
+pub fn can_remove(view: &ClusterView, node: NodeId) -> Result<(), Vec<String>> {
+    let mut objections = Vec::new();
     if view.nodes.iter().all(|other| other.id == node || other.draining) {
-        against.push(format!("{node} is the last node of the cluster that is not being emptied."));
+        objections
+            .push(format!("{node} is the last node of the cluster that is not being emptied."));
     }
-    if !view.majority_answers(&view.domain.voters) {
-        against.push("The directory has no majority at the moment.".into());
-    } else if !survives(view, &view.domain, node) {
-        against.push("No other node has a complete directory yet.".into());
-    } else if !decides(view, &view.domain, node) {
-        against.push(format!(
+    if !view.has_reachable_quorum(&view.domain.voters) {
+        objections.push("The directory has no majority at the moment.".into());
+    } else if !has_other_complete_replica(view, &view.domain, node) {
+        objections.push("No other node has a complete directory yet.".into());
+    } else if !is_vote_dispensable(view, &view.domain, node) {
+        objections.push(format!(
             "The directory needs the vote of {node}; empty the node first, so that others vote."
         ));
     }
-    against.extend(view.stores.iter().filter_map(|store| against_removal(view, store, node)));
-    if against.is_empty() { Ok(()) } else { Err(against) }
+    objections.extend(view.stores.iter().filter_map(|store| removal_objection(view, store, node)));
+    if objections.is_empty() { Ok(()) } else { Err(objections) }
 }
 
 /// Returns whether `node` is not a member, or another reachable member is caught up.
-fn survives(view: &View, group: &GroupView, node: NodeId) -> bool {
-    !group.has(node) || others(view, group, node).iter().any(|other| view.answers(*other))
+fn has_other_complete_replica(view: &ClusterView, group: &GroupView, node: NodeId) -> bool {
+    !group.contains(node)
+        || other_complete_replicas(view, group, node).iter().any(|other| view.is_reachable(*other))
 }
 
 /// Returns whether the other voters have a quorum without `node`.
-fn decides(view: &View, group: &GroupView, node: NodeId) -> bool {
-    !group.voters.contains(&node) || goes_on(view, group, node)
+fn is_vote_dispensable(view: &ClusterView, group: &GroupView, node: NodeId) -> bool {
+    !group.voters.contains(&node) || has_quorum_without(view, group, node)
 }
 
-fn against_removal(view: &View, store: &StoreView, node: NodeId) -> Option<String> {
+fn removal_objection(view: &ClusterView, store: &StoreView, node: NodeId) -> Option<String> {
     let (id, mailboxes) = (store.id.0, store.mailboxes);
     let sole = store.replicas.iter().all(|replica| *replica == node);
     if mailboxes == 0 && store.spooled == Some(0) && sole {
@@ -160,11 +168,11 @@ fn against_removal(view: &View, store: &StoreView, node: NodeId) -> Option<Strin
     }
     let Some(group) = &store.group else {
         return (store.replicas.contains(&node) || store.home == node)
-            .then(|| against_removal_of_stuck(view, store, node));
+            .then(|| leaderless_removal_objection(view, store, node));
     };
     let rest: BTreeSet<NodeId> =
         group.voters.union(&group.learners).copied().filter(|other| *other != node).collect();
-    if !survives(view, group, node) {
+    if !has_other_complete_replica(view, group, node) {
         return Some(match rest.is_empty() {
             true => format!(
                 "{node} has the only replica of store {id} with {mailboxes} mailboxes: they would be lost."
@@ -172,22 +180,22 @@ fn against_removal(view: &View, store: &StoreView, node: NodeId) -> Option<Strin
             false => format!(
                 "{node} has the only complete replica of store {id} with {mailboxes} mailboxes; {} is not complete \
                  or does not answer.",
-                list(&rest)
+                format_nodes(&rest)
             ),
         });
     }
-    (!decides(view, group, node)).then(|| {
+    (!is_vote_dispensable(view, group, node)).then(|| {
         format!("Store {id} needs the vote of {node}; empty the node first, so that others vote.")
     })
 }
 
 /// Returns the objection to removing `node` for a store without a leader.
-fn against_removal_of_stuck(view: &View, store: &StoreView, node: NodeId) -> String {
+fn leaderless_removal_objection(view: &ClusterView, store: &StoreView, node: NodeId) -> String {
     let (id, mailboxes) = (store.id.0, store.mailboxes);
     let rest: BTreeSet<NodeId> =
         store.replicas.iter().copied().filter(|other| *other != node).collect();
     let left: BTreeSet<NodeId> =
-        rest.iter().copied().filter(|other| view.answers(*other)).collect();
+        rest.iter().copied().filter(|other| view.is_reachable(*other)).collect();
     match (rest.is_empty(), left.is_empty()) {
         (true, _) => format!(
             "{node} has the only replica of store {id} with {mailboxes} mailboxes: they would be lost, and mail that waits in it."
@@ -197,20 +205,20 @@ fn against_removal_of_stuck(view: &View, store: &StoreView, node: NodeId) -> Str
         ),
         (false, false) => format!(
             "Nobody leads store {id} with {mailboxes} mailboxes: what {node} took last may be missing in the replica on {}.",
-            list(&left)
+            format_nodes(&left)
         ),
     }
 }
 
 /// Checks that `node` has been drained and can leave without loss. The error lists what is
 /// outstanding.
-pub fn can_leave(view: &View, node: NodeId) -> Result<(), Vec<String>> {
-    let mut against = can_remove(view, node).err().unwrap_or_default();
+pub fn can_leave(view: &ClusterView, node: NodeId) -> Result<(), Vec<String>> {
+    let mut objections = can_remove(view, node).err().unwrap_or_default();
     for store in &view.stores {
-        let member = store.group.as_ref().is_some_and(|group| group.has(node));
+        let member = store.group.as_ref().is_some_and(|group| group.contains(node));
         if member || store.replicas.contains(&node) {
-            against.push(format!("{node} still has a replica of store {}.", store.id.0));
+            objections.push(format!("{node} still has a replica of store {}.", store.id.0));
         }
     }
-    if against.is_empty() { Ok(()) } else { Err(against) }
+    if objections.is_empty() { Ok(()) } else { Err(objections) }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{GroupView, View, list};
+use super::{ClusterView, GroupView, format_nodes};
 use crate::NodeId;
 
 /// The desired membership of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct MembershipTarget {
     /// All members, including the voters.
     pub members: BTreeSet<NodeId>,
     pub voters: BTreeSet<NodeId>,
@@ -32,7 +32,7 @@ impl std::fmt::Display for MemberStep {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::AddLearner(node) => write!(f, "{node} gets a replica"),
-            Self::SetVoters(voters) => write!(f, "{} vote", list(voters)),
+            Self::SetVoters(voters) => write!(f, "{} vote", format_nodes(voters)),
             Self::Remove(node) => write!(f, "{node} gives up its replica"),
             Self::Transfer(node) => write!(f, "{node} leads"),
         }
@@ -41,23 +41,36 @@ impl std::fmt::Display for MemberStep {
 
 /// Returns a group's next change towards its target and the reason, or `None` if there is nothing
 /// to do now. The group's leader performs the change and then calls this again.
-pub fn next_step(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
+pub fn next_step(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> Option<(MemberStep, String)> {
     // The disk check comes first, because a leader with a full disk cannot commit any other change.
     leave_full_disk(view, group, target)
-        .or_else(|| add(view, group, target))
+        .or_else(|| add_learner(view, group, target))
         .or_else(|| change_voters(view, group, target))
-        .or_else(|| remove(view, group, target))
+        .or_else(|| remove_learner(view, group, target))
         .or_else(|| transfer(view, group, target))
 }
 
-fn add(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
-    let new = target.members.iter().find(|node| !group.has(**node) && view.answers(**node))?;
+fn add_learner(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> Option<(MemberStep, String)> {
+    let new =
+        target.members.iter().find(|node| !group.contains(**node) && view.is_reachable(**node))?;
     Some((MemberStep::AddLearner(*new), format!("{new} should have a replica and has none")))
 }
 
-fn change_voters(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
+fn change_voters(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> Option<(MemberStep, String)> {
     let voters = next_voters(view, group, target);
-    if voters == group.voters || voters.is_empty() || !view.majority_answers(&voters) {
+    if voters == group.voters || voters.is_empty() || !view.has_reachable_quorum(&voters) {
         return None;
     }
     let shrinks = group.voters.iter().any(|node| !voters.contains(node));
@@ -67,21 +80,25 @@ fn change_voters(view: &View, group: &GroupView, target: &Target) -> Option<(Mem
     let gone: Vec<String> = group
         .voters
         .difference(&voters)
-        .map(|node| view.trouble(*node))
-        .filter(|trouble| !trouble.is_empty())
+        .map(|node| view.describe_problem(*node))
+        .filter(|problem| !problem.is_empty())
         .collect();
-    let why = match (gone.is_empty(), group.voters.len() < voters.len()) {
+    let reason = match (gone.is_empty(), group.voters.len() < voters.len()) {
         (false, _) => gone.join(", "),
         (true, true) => "they have everything and can vote".to_owned(),
         (true, false) => "the votes are better spread so".to_owned(),
     };
-    Some((MemberStep::SetVoters(voters), why))
+    Some((MemberStep::SetVoters(voters), reason))
 }
 
 /// Returns the next set of voters. Outgoing voters without a replacement keep their vote, reachable
 /// ones first. Growth skips even sizes, which need a larger quorum without tolerating more
 /// failures.
-fn next_voters(view: &View, group: &GroupView, target: &Target) -> BTreeSet<NodeId> {
+fn next_voters(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> BTreeSet<NodeId> {
     let mut voters: BTreeSet<NodeId> = group.voters.intersection(&target.voters).copied().collect();
     let mut new: Vec<NodeId> = target
         .voters
@@ -90,17 +107,17 @@ fn next_voters(view: &View, group: &GroupView, target: &Target) -> BTreeSet<Node
         .copied()
         .collect();
     let mut leaving: Vec<NodeId> = group.voters.difference(&target.voters).copied().collect();
-    leaving.sort_by_key(|node| (view.node(*node).is_none(), !view.answers(*node), *node));
-    let most = target.voters.len();
+    leaving.sort_by_key(|node| (view.node(*node).is_none(), !view.is_reachable(*node), *node));
+    let limit = target.voters.len();
     let mut size = voters.len() + new.len();
     for node in leaving {
-        if size >= most {
+        if size >= limit {
             break;
         }
         voters.insert(node);
         size += 1;
     }
-    if size < most && size.is_multiple_of(2) && size > group.voters.len() {
+    if size < limit && size.is_multiple_of(2) && size > group.voters.len() {
         new.pop();
     }
     voters.extend(new);
@@ -108,63 +125,71 @@ fn next_voters(view: &View, group: &GroupView, target: &Target) -> BTreeSet<Node
 }
 
 /// Returns whether the node is reachable and caught up.
-fn is_complete(view: &View, group: &GroupView, node: NodeId) -> bool {
-    view.answers(node) && group.ready.contains(&node)
+fn is_complete(view: &ClusterView, group: &GroupView, node: NodeId) -> bool {
+    view.is_reachable(node) && group.ready.contains(&node)
 }
 
-fn remove(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
+fn remove_learner(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> Option<(MemberStep, String)> {
     let complete = |node: &NodeId| is_complete(view, group, *node);
     if !target.members.iter().any(complete) {
         return None;
     }
-    let all = target.members.iter().filter(|node| view.answers(**node)).all(complete);
-    let useless = |node: &NodeId| view.node(*node).is_none() || !view.answers(*node);
+    let all = target.members.iter().filter(|node| view.is_reachable(**node)).all(complete);
+    let useless = |node: &NodeId| view.node(*node).is_none() || !view.is_reachable(*node);
     let surplus = group.learners.difference(&target.members).find(|node| all || useless(node))?;
-    let trouble = view.trouble(*surplus);
-    let why = match trouble.is_empty() {
+    let problem = view.describe_problem(*surplus);
+    let reason = match problem.is_empty() {
         true => format!("{surplus} should have no replica any more"),
-        false => trouble,
+        false => problem,
     };
-    Some((MemberStep::Remove(*surplus), why))
+    Some((MemberStep::Remove(*surplus), reason))
 }
 
 /// Transfers leadership from a leader that is low on disk space, and so refuses writes, to a
 /// replica with enough space.
 fn leave_full_disk(
-    view: &View,
+    view: &ClusterView,
     group: &GroupView,
-    target: &Target,
+    target: &MembershipTarget,
 ) -> Option<(MemberStep, String)> {
     let leader = group.leader?;
-    let left = view.short_of_room(leader)?;
+    let left = view.low_disk_space(leader)?;
     let to = group
         .voters
         .iter()
         .filter(|node| {
-            **node != leader && is_complete(view, group, **node) && view.has_room(**node)
+            **node != leader && is_complete(view, group, **node) && view.has_enough_disk(**node)
         })
         .filter_map(|node| view.node(*node))
         .max_by_key(|node| (!node.draining, target.home == Some(node.id), node.disk_free))?;
-    let why = format!("the disk of {leader} is full, {} MiB are left", left >> 20);
-    Some((MemberStep::Transfer(to.id), why))
+    let reason = format!("the disk of {leader} is full, {} MiB are left", left >> 20);
+    Some((MemberStep::Transfer(to.id), reason))
 }
 
-fn transfer(view: &View, group: &GroupView, target: &Target) -> Option<(MemberStep, String)> {
+fn transfer(
+    view: &ClusterView,
+    group: &GroupView,
+    target: &MembershipTarget,
+) -> Option<(MemberStep, String)> {
     let leader = group.leader?;
-    let fit = |node: NodeId| {
+    let eligible = |node: NodeId| {
         group.voters.contains(&node)
             && is_complete(view, group, node)
-            && view.node(node).is_some_and(|n| n.since >= view.rules.settle)
+            && view.node(node).is_some_and(|n| n.since >= view.rules.settle_time)
     };
     match target.home {
-        Some(home) if home != leader && fit(home) && view.has_room(home) => {
+        Some(home) if home != leader && eligible(home) && view.has_enough_disk(home) => {
             Some((MemberStep::Transfer(home), format!("{home} is its home and is back")))
         }
         None if view.node(leader).is_none_or(|node| node.draining) => {
             let to = group.voters.iter().copied().find(|node| {
-                *node != leader && fit(*node) && view.node(*node).is_some_and(|n| !n.draining)
+                *node != leader && eligible(*node) && view.node(*node).is_some_and(|n| !n.draining)
             })?;
-            Some((MemberStep::Transfer(to), view.trouble(leader)))
+            Some((MemberStep::Transfer(to), view.describe_problem(leader)))
         }
         _ => None,
     }

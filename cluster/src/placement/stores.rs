@@ -2,16 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use super::{Action, GroupView, Load, Order, StoreView, View, list};
+use super::{
+    ClusterView, GroupView, NodeLoad, PlacementChange, PlannedAction, StoreView, format_nodes,
+};
 use crate::NodeId;
 
 /// The maximum number of replicas that catch up on one node at the same time.
-const MAX_FILLING: usize = 2;
+const MAX_SYNCING_REPLICAS: usize = 2;
 
 /// Returns the next change for a store. Only one change is made at a time.
-pub(super) fn plan(view: &View, store: &StoreView, load: &mut Load) -> Option<Action> {
-    let remove =
-        |why: &str| Some(Action { order: Order::RemoveStore(store.id), why: why.to_owned() });
+pub(super) fn plan(
+    view: &ClusterView,
+    store: &StoreView,
+    load: &mut NodeLoad,
+) -> Option<PlannedAction> {
+    let remove = |reason: &str| {
+        Some(PlannedAction {
+            change: PlacementChange::RemoveStore(store.id),
+            reason: reason.to_owned(),
+        })
+    };
     if store.retired && store.mailboxes == 0 && store.replicas.is_empty() {
         return remove("its last replica is gone, and no mailbox is in it");
     }
@@ -19,50 +29,53 @@ pub(super) fn plan(view: &View, store: &StoreView, load: &mut Load) -> Option<Ac
     if store.retired && store.mailboxes == 0 && store.spooled == Some(0) {
         return remove("it is out of use and empty");
     }
-    let desk = Desk { view, store, group };
-    let (home, replicas, why) = desk
-        .other_home(load)
-        .or_else(|| desk.give_home(load))
-        .or_else(|| desk.add(load))
-        .or_else(|| desk.drop(load))?;
+    let planner = StorePlanner { view, store, group };
+    let (home, replicas, reason) = planner
+        .replace_home(load)
+        .or_else(|| planner.rebalance_home(load))
+        .or_else(|| planner.add_replica(load))
+        .or_else(|| planner.remove_replica(load))?;
     for new in replicas.difference(&store.replicas) {
         *load.replicas.entry(*new).or_default() += 1;
-        *load.filling.entry(*new).or_default() += 1;
+        *load.syncing.entry(*new).or_default() += 1;
     }
     if home != store.home && store.mailboxes > 0 {
         *load.homes.entry(home).or_default() += 1;
         load.homes.entry(store.home).and_modify(|homes| *homes = homes.saturating_sub(1));
     }
-    Some(Action { order: Order::Store { store: store.id, home, replicas }, why })
+    Some(PlannedAction {
+        change: PlacementChange::Store { store: store.id, home, replicas },
+        reason,
+    })
 }
 
 /// The new home, the new replicas and the reason.
-type Wish = (NodeId, BTreeSet<NodeId>, String);
+type ReplicaChange = (NodeId, BTreeSet<NodeId>, String);
 
-struct Desk<'a> {
-    view: &'a View,
+struct StorePlanner<'a> {
+    view: &'a ClusterView,
     store: &'a StoreView,
     group: &'a GroupView,
 }
 
-impl Desk<'_> {
+impl StorePlanner<'_> {
     fn is_complete(&self, node: NodeId) -> bool {
-        self.view.answers(node) && self.group.ready.contains(&node)
+        self.view.is_reachable(node) && self.group.ready.contains(&node)
     }
 
     /// Returns the replicas on usable nodes.
-    fn good(&self) -> impl Iterator<Item = NodeId> {
+    fn usable_replicas(&self) -> impl Iterator<Item = NodeId> {
         self.store.replicas.iter().copied().filter(|node| self.view.is_usable(*node))
     }
 
     /// Counts the usable replicas that are reachable and caught up.
-    fn complete(&self) -> usize {
-        self.good().filter(|node| self.is_complete(*node)).count()
+    fn complete_count(&self) -> usize {
+        self.usable_replicas().filter(|node| self.is_complete(*node)).count()
     }
 
     /// Returns the desired number of replicas, limited by the number of nodes. Unreachable nodes
     /// count, because they may return and fewer voters would not help.
-    fn want(&self) -> usize {
+    fn target_count(&self) -> usize {
         let nodes = self.view.nodes.iter().filter(|node| !node.draining).count();
         usize::from(self.store.wanted).clamp(1, nodes.max(1))
     }
@@ -70,129 +83,137 @@ impl Desk<'_> {
     /// Returns whether no replica is catching up.
     fn is_settled(&self) -> bool {
         let view = self.view;
-        self.store.replicas.iter().all(|node| !view.answers(*node) || self.is_complete(*node))
+        self.store.replicas.iter().all(|node| !view.is_reachable(*node) || self.is_complete(*node))
     }
 
-    fn is_here(&self, node: NodeId) -> bool {
+    fn is_in_home_site(&self, node: NodeId) -> bool {
         self.view.site(node) == self.view.site(self.store.home)
     }
 
     /// Moves the home to another replica if its node is draining, was removed, or has been
     /// unreachable for so long that its replica was replaced.
-    fn other_home(&self, load: &Load) -> Option<Wish> {
+    fn replace_home(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
         let has_replica = store.replicas.contains(&store.home);
         if has_replica && view.is_usable(store.home) {
             return None;
         }
-        let emptied = view.node(store.home).is_none_or(|node| node.draining);
-        if !emptied && has_replica && self.good().count() < self.want() {
+        let draining = view.node(store.home).is_none_or(|node| node.draining);
+        if !draining && has_replica && self.usable_replicas().count() < self.target_count() {
             return None;
         }
-        let home = self
-            .good()
-            .filter(|node| self.is_complete(*node))
-            .min_by_key(|node| (!self.is_here(*node), Load::of_node(&load.homes, *node), *node))?;
+        let home =
+            self.usable_replicas().filter(|node| self.is_complete(*node)).min_by_key(|node| {
+                (!self.is_in_home_site(*node), NodeLoad::count(&load.homes, *node), *node)
+            })?;
         let mut replicas = store.replicas.clone();
         replicas.retain(|node| view.node(*node).is_some());
-        Some((home, replicas, view.trouble(store.home)))
+        Some((home, replicas, view.describe_problem(store.home)))
     }
 
     /// Moves the home from a node with several stores to a node in the same site that leads no
     /// mailboxes, because it is new, was drained or was down.
-    fn give_home(&self, load: &Load) -> Option<Wish> {
+    fn rebalance_home(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
         let idle_store = store.retired || store.mailboxes == 0;
-        if idle_store || Load::of_node(&load.homes, store.home) < 2 {
+        if idle_store || NodeLoad::count(&load.homes, store.home) < 2 {
             return None;
         }
         let idle = |node: &NodeId| {
-            let settled = view.node(*node).is_some_and(|known| known.since >= view.rules.settle);
-            settled && Load::of_node(&load.homes, *node) == 0
+            let settled =
+                view.node(*node).is_some_and(|known| known.since >= view.rules.settle_time);
+            settled && NodeLoad::count(&load.homes, *node) == 0
         };
-        let home =
-            self.good().filter(|node| self.is_complete(*node) && self.is_here(*node)).find(idle)?;
+        let home = self
+            .usable_replicas()
+            .filter(|node| self.is_complete(*node) && self.is_in_home_site(*node))
+            .find(idle)?;
         Some((home, store.replicas.clone(), format!("{home} leads no mailboxes")))
     }
 
     /// Adds a replica if there are too few, or if one is outside the home's site.
-    fn add(&self, load: &Load) -> Option<Wish> {
+    fn add_replica(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
         if !self.is_settled() {
             return None;
         }
-        let good: BTreeSet<NodeId> = self.good().collect();
-        let few = good.len() < self.want();
-        let abroad = good.len() == self.want()
+        let usable: BTreeSet<NodeId> = self.usable_replicas().collect();
+        let too_few = usable.len() < self.target_count();
+        let off_site = usable.len() == self.target_count()
             && self.view.is_usable(store.home)
-            && good.iter().any(|node| !self.is_here(*node));
-        if !few && !abroad {
+            && usable.iter().any(|node| !self.is_in_home_site(*node));
+        if !too_few && !off_site {
             return None;
         }
-        let room = store.bytes.saturating_add(store.bytes / 4);
+        let required_space = store.bytes.saturating_add(store.bytes / 4);
         let new = view
             .nodes
             .iter()
-            .filter(|node| node.answers && !node.draining && !store.replicas.contains(&node.id))
-            .filter(|node| few || self.is_here(node.id))
-            .filter(|node| node.disk_free.is_none_or(|free| free >= room))
-            .filter(|node| Load::of_node(&load.filling, node.id) < MAX_FILLING)
+            .filter(|node| node.reachable && !node.draining && !store.replicas.contains(&node.id))
+            .filter(|node| too_few || self.is_in_home_site(node.id))
+            .filter(|node| node.disk_free.is_none_or(|free| free >= required_space))
+            .filter(|node| NodeLoad::count(&load.syncing, node.id) < MAX_SYNCING_REPLICAS)
             .min_by_key(|node| {
-                let replicas = Load::of_node(&load.replicas, node.id);
-                (!self.is_here(node.id), replicas, std::cmp::Reverse(node.disk_free), node.id)
+                let replicas = NodeLoad::count(&load.replicas, node.id);
+                (
+                    !self.is_in_home_site(node.id),
+                    replicas,
+                    std::cmp::Reverse(node.disk_free),
+                    node.id,
+                )
             })?;
         let bad: Vec<String> = store
             .replicas
             .iter()
-            .filter(|node| !good.contains(node))
-            .map(|node| view.trouble(*node))
+            .filter(|node| !usable.contains(node))
+            .map(|node| view.describe_problem(*node))
             .collect();
-        let why = match (few, bad.is_empty()) {
+        let reason = match (too_few, bad.is_empty()) {
             (true, true) => format!("{} replicas are wanted", store.wanted),
             (true, false) => bad.join(", "),
             (false, _) => format!("{} is in the site of its home", new.id),
         };
         let mut replicas = store.replicas.clone();
         replicas.insert(new.id);
-        Some((store.home, replicas, why))
+        Some((store.home, replicas, reason))
     }
 
     /// Removes a replica once enough complete replicas exist without it.
-    fn drop(&self, load: &Load) -> Option<Wish> {
+    fn remove_replica(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
-        if !self.is_settled() || self.complete() < self.want() {
+        if !self.is_settled() || self.complete_count() < self.target_count() {
             return None;
         }
-        let surplus = self.good().count() > self.want();
+        let surplus = self.usable_replicas().count() > self.target_count();
         let victim = store
             .replicas
             .iter()
             .copied()
             .filter(|node| *node != store.home)
-            .filter(|node| !view.is_usable(*node) || (surplus && self.may_go(*node)))
+            .filter(|node| !view.is_usable(*node) || (surplus && self.is_redundant(*node)))
             .max_by_key(|node| {
-                let replicas = Load::of_node(&load.replicas, *node);
+                let replicas = NodeLoad::count(&load.replicas, *node);
                 let gone = view.node(*node).is_none();
                 (
                     gone,
                     !view.is_usable(*node),
-                    !view.answers(*node),
-                    !self.is_here(*node),
+                    !view.is_reachable(*node),
+                    !self.is_in_home_site(*node),
                     replicas,
                     *node,
                 )
             })?;
         let mut replicas = store.replicas.clone();
         replicas.remove(&victim);
-        let why = match view.trouble(victim) {
-            trouble if trouble.is_empty() => format!("{} are enough", list(&replicas)),
-            trouble => trouble,
+        let reason = match view.describe_problem(victim) {
+            problem if problem.is_empty() => format!("{} are enough", format_nodes(&replicas)),
+            problem => problem,
         };
-        Some((store.home, replicas, why))
+        Some((store.home, replicas, reason))
     }
 
     /// Returns whether enough complete replicas remain without `node`.
-    fn may_go(&self, node: NodeId) -> bool {
-        self.complete() - usize::from(self.is_complete(node)) >= self.want()
+    fn is_redundant(&self, node: NodeId) -> bool {
+        self.complete_count() - usize::from(self.is_complete(node)) >= self.target_count()
     }
 }

@@ -22,7 +22,7 @@ fn nodes(text: &str) -> Vec<NodeView> {
             id: NodeId(digits.parse().unwrap()),
             site,
             draining: rest.contains('-'),
-            answers: !rest.contains(['!', '?']),
+            reachable: !rest.contains(['!', '?']),
             since: if rest.contains('?') { Duration::from_secs(5) } else { long },
             disk_free: None,
         }
@@ -32,26 +32,26 @@ fn nodes(text: &str) -> Vec<NodeView> {
 
 /// Builds a group with a leader. All reachable members are caught up, except those in `behind`.
 fn group(nodes: &[NodeView], voters: &[u64], learners: &[u64], behind: &[u64]) -> GroupView {
-    let answering: BTreeSet<NodeId> = nodes.iter().filter(|n| n.answers).map(|n| n.id).collect();
+    let reachable: BTreeSet<NodeId> = nodes.iter().filter(|n| n.reachable).map(|n| n.id).collect();
     let members: BTreeSet<NodeId> = &set(voters) | &set(learners);
     GroupView {
         voters: set(voters),
         learners: set(learners),
-        leader: set(voters).intersection(&answering).next().copied(),
-        ready: &(&members & &answering) - &set(behind),
+        leader: set(voters).intersection(&reachable).next().copied(),
+        ready: &(&members & &reachable) - &set(behind),
     }
 }
 
-fn domain(text: &str, voters: &[u64]) -> View {
+fn domain(text: &str, voters: &[u64]) -> ClusterView {
     let nodes = nodes(text);
     let learners: Vec<u64> =
         nodes.iter().map(|n| n.id.0).filter(|id| !voters.contains(id)).collect();
     let domain = group(&nodes, voters, &learners, &[]);
-    View { nodes, domain, ..View::default() }
+    ClusterView { nodes, domain, ..ClusterView::default() }
 }
 
 #[test]
-fn the_domain_group_has_an_odd_number_of_voters_spread_over_the_sites() {
+fn domain_voters_are_odd_and_spread_over_sites() {
     for (text, present, wanted) in [
         ("1a", &[1][..], &[1][..]),
         ("1a 2a", &[1], &[1]),
@@ -88,7 +88,7 @@ fn the_domain_group_has_an_odd_number_of_voters_spread_over_the_sites() {
 }
 
 #[test]
-fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
+fn membership_changes_one_step_at_a_time_and_keeps_quorum() {
     use MemberStep::{AddLearner, Remove, SetVoters, Transfer};
     struct Case {
         nodes: &'static str,
@@ -173,8 +173,8 @@ fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
     for (number, case) in cases.into_iter().enumerate() {
         let nodes = nodes(case.nodes);
         let group = group(&nodes, case.voters, case.learners, case.behind);
-        let view = View { nodes, ..View::default() };
-        let target = Target {
+        let view = ClusterView { nodes, ..ClusterView::default() };
+        let target = MembershipTarget {
             members: set(case.members),
             voters: set(case.target),
             home: case.home.map(NodeId),
@@ -185,18 +185,21 @@ fn a_group_changes_one_thing_at_a_time_and_keeps_its_majority() {
             case.step.as_ref(),
             "case {number}: {step:?}"
         );
-        assert!(step.is_none_or(|(_, why)| !why.is_empty()), "case {number}");
+        assert!(step.is_none_or(|(_, reason)| !reason.is_empty()), "case {number}");
     }
 }
 
 #[test]
-fn a_home_that_has_just_come_back_does_not_lead_at_once() {
+fn returning_home_leads_only_after_settle_time() {
     let mut view = domain("1a 2a 3a", &[1, 2, 3]);
     view.nodes[1].since = Duration::from_secs(3);
-    let target =
-        Target { members: set(&[1, 2, 3]), voters: set(&[1, 2, 3]), home: Some(NodeId(2)) };
+    let target = MembershipTarget {
+        members: set(&[1, 2, 3]),
+        voters: set(&[1, 2, 3]),
+        home: Some(NodeId(2)),
+    };
     assert_eq!(next_step(&view, &view.domain, &target), None);
-    view.nodes[1].since = view.rules.settle;
+    view.nodes[1].since = view.rules.settle_time;
     assert!(next_step(&view, &view.domain, &target).is_some());
 }
 
@@ -212,12 +215,12 @@ fn store(nodes: &[NodeView], home: u64, replicas: &[u64], wanted: u8, behind: &[
         spooled: Some(0),
         bytes: 1_000,
         group: Some(group(nodes, replicas, &[], behind)),
-        stuck: GroupView::default(),
+        leaderless: GroupView::default(),
     }
 }
 
 #[test]
-fn replicas_are_as_many_as_wanted_in_the_site_of_the_home_where_that_can_be() {
+fn replica_count_reaches_target_preferring_home_site() {
     // The columns are the nodes, home, replicas, desired count, lagging replicas, and the expected
     // home and replicas.
     let unchanged = None;
@@ -259,22 +262,22 @@ fn replicas_are_as_many_as_wanted_in_the_site_of_the_home_where_that_can_be() {
             group.ready.retain(|id| nodes.iter().any(|node| node.id == *id));
         }
         let domain = group(&nodes, &[2], &[], &[]);
-        let view = View { nodes, domain, stores: vec![item], ..View::default() };
-        let wishes: Vec<_> = plan(&view)
+        let view = ClusterView { nodes, domain, stores: vec![item], ..ClusterView::default() };
+        let changes: Vec<_> = plan(&view)
             .into_iter()
-            .filter_map(|action| match action.order {
-                Order::Store { home, replicas, .. } => Some((home, replicas)),
+            .filter_map(|action| match action.change {
+                PlacementChange::Store { home, replicas, .. } => Some((home, replicas)),
                 _ => None,
             })
             .collect();
         let wanted: Vec<_> =
             result.iter().map(|(home, replicas)| (NodeId(*home), set(replicas))).collect();
-        assert_eq!(wishes, wanted, "{text}, home {home}, {replicas:?}");
+        assert_eq!(changes, wanted, "{text}, home {home}, {replicas:?}");
     }
 }
 
 #[test]
-fn a_node_that_leads_nothing_gets_a_store_of_one_that_leads_several() {
+fn idle_node_takes_home_from_node_with_several() {
     let plans = |text: &str, homes: [u64; 3], since: u64| {
         let mut nodes = nodes(text);
         nodes[2].since = Duration::from_secs(since);
@@ -284,9 +287,9 @@ fn a_node_that_leads_nothing_gets_a_store_of_one_that_leads_several() {
             .zip(1..)
             .map(|(home, id)| StoreView { id: GroupId(id), ..store(&nodes, *home, &all, 3, &[]) });
         let (stores, domain) = (stores.collect(), group(&nodes, &all, &[], &[]));
-        let view = View { nodes, domain, stores, ..View::default() };
-        let homes = plan(&view).into_iter().filter_map(|action| match action.order {
-            Order::Store { store, home, .. } => Some((store.0, home.0)),
+        let view = ClusterView { nodes, domain, stores, ..ClusterView::default() };
+        let homes = plan(&view).into_iter().filter_map(|action| match action.change {
+            PlacementChange::Store { store, home, .. } => Some((store.0, home.0)),
             _ => None,
         });
         homes.collect::<Vec<_>>()
@@ -302,32 +305,33 @@ fn a_node_that_leads_nothing_gets_a_store_of_one_that_leads_several() {
             StoreView { id: GroupId(id), mailboxes, ..store(&three, home, &all, 3, &[]) }
         });
     let (stores, domain) = (stores.collect(), group(&three, &all, &[], &[]));
-    let said: Vec<String> = plan(&View { nodes: three, domain, stores, ..View::default() })
-        .iter()
-        .map(ToString::to_string)
-        .collect();
+    let actual: Vec<String> =
+        plan(&ClusterView { nodes: three, domain, stores, ..ClusterView::default() })
+            .iter()
+            .map(ToString::to_string)
+            .collect();
     let wanted = "store 1: replicas on nodes 1, 2, 3, home on node 3 (node 3 leads no mailboxes)";
-    assert_eq!(said, [wanted]);
-    for (text, homes, since, why) in [
+    assert_eq!(actual, [wanted]);
+    for (text, homes, since, reason) in [
         ("1a 2a 3a", [1, 2, 3], 60, "everybody has one"),
         ("1a 2a 3a", [1, 2, 1], 5, "it has just come back"),
         ("1a 2a 3a?", [1, 2, 1], 60, "it is silent"),
         ("1a 2a 3b", [1, 2, 1], 60, "it stands in another site"),
     ] {
-        assert_eq!(plans(text, homes, since), [], "{why}");
+        assert_eq!(plans(text, homes, since), [], "{reason}");
     }
 }
 
 #[test]
-fn new_replicas_go_to_nodes_with_few_of_them_and_with_room() {
+fn new_replicas_prefer_least_loaded_nodes_with_space() {
     let nodes = nodes("1a 2a 3a 4a");
     let mut stores = vec![store(&nodes, 1, &[1], 2, &[]), store(&nodes, 2, &[2, 3], 2, &[])];
     stores[1].id = GroupId(2);
     let domain = group(&nodes, &[1], &[], &[]);
-    let mut view = View { nodes, domain, stores, ..View::default() };
-    let chosen = |view: &View| {
-        plan(view).into_iter().find_map(|action| match action.order {
-            Order::Store { store: GroupId(1), replicas, .. } => Some(replicas),
+    let mut view = ClusterView { nodes, domain, stores, ..ClusterView::default() };
+    let chosen = |view: &ClusterView| {
+        plan(view).into_iter().find_map(|action| match action.change {
+            PlacementChange::Store { store: GroupId(1), replicas, .. } => Some(replicas),
             _ => None,
         })
     };
@@ -341,15 +345,16 @@ fn new_replicas_go_to_nodes_with_few_of_them_and_with_room() {
 }
 
 #[test]
-fn a_leader_without_room_hands_over_and_gets_it_back_when_it_has_room_again() {
-    let rules = Rules::default();
-    let (low, some, enough) = (Some(rules.low_disk - 1), Some(rules.low_disk), Some(rules.room));
+fn leadership_leaves_full_disk_and_returns_with_space() {
+    let rules = PlacementRules::default();
+    let (low, some, enough) =
+        (Some(rules.low_disk - 1), Some(rules.low_disk), Some(rules.enough_disk));
     // The columns are the leader, the free bytes of nodes 1 (the home), 2 and 3, and the expected
     // new leader.
     for (leader, free, next) in [
         (1, [enough, enough, enough], None),
         (1, [some, enough, enough], None),
-        (1, [low, enough, Some(rules.room + 1)], Some(3)),
+        (1, [low, enough, Some(rules.enough_disk + 1)], Some(3)),
         (1, [low, some, enough], Some(3)),
         (1, [low, some, some], None), // In the previous case, no other node has enough space.
         (1, [low, None, None], Some(3)), // In the previous case, the other nodes have not reported their free space.
@@ -369,7 +374,7 @@ fn a_leader_without_room_hands_over_and_gets_it_back_when_it_has_room_again() {
             let item = store(&nodes, 1, replicas, 3, &[]);
             let mut group = group(&nodes, &[1, 2, 3], &[], &[]);
             group.leader = Some(NodeId(leader));
-            let view = View { nodes, ..View::default() };
+            let view = ClusterView { nodes, ..ClusterView::default() };
             let step = next_step(&view, &group, &store_target(&view, &item)).map(|(step, _)| step);
             let full = free[leader as usize - 1] == low && next.is_some();
             let wanted = match other {
@@ -382,7 +387,7 @@ fn a_leader_without_room_hands_over_and_gets_it_back_when_it_has_room_again() {
 }
 
 #[test]
-fn of_two_replicas_one_votes_and_of_four_three() {
+fn even_replica_count_has_one_learner() {
     for (text, home, replicas, voters, behind, wanted) in [
         ("1a 2a", 1, &[1, 2][..], &[1][..], &[][..], &[1][..]),
         ("1a 2a", 2, &[1, 2], &[1], &[2], &[1]),
@@ -398,7 +403,7 @@ fn of_two_replicas_one_votes_and_of_four_three() {
         let learners: Vec<u64> =
             replicas.iter().copied().filter(|id| !voters.contains(id)).collect();
         item.group = Some(group(&nodes, voters, &learners, behind));
-        let view = View { nodes, ..View::default() };
+        let view = ClusterView { nodes, ..ClusterView::default() };
         assert_eq!(
             store_target(&view, &item).voters,
             set(wanted),
@@ -408,18 +413,18 @@ fn of_two_replicas_one_votes_and_of_four_three() {
 }
 
 #[test]
-fn a_retired_store_is_forgotten_only_when_it_is_empty_and_is_led() {
+fn retired_store_is_removed_only_when_known_to_be_empty() {
     let nodes = nodes("1a");
     let mut item = store(&nodes, 1, &[1], 1, &[]);
     item.retired = true;
     let removes = |item: &StoreView| {
-        let view = View {
+        let view = ClusterView {
             nodes: nodes.clone(),
             domain: group(&nodes, &[1], &[], &[]),
             stores: vec![item.clone()],
-            ..View::default()
+            ..ClusterView::default()
         };
-        plan(&view).iter().any(|action| action.order == Order::RemoveStore(GroupId(1)))
+        plan(&view).iter().any(|action| action.change == PlacementChange::RemoveStore(GroupId(1)))
     };
     assert!(!removes(&item), "mailboxes");
     (item.mailboxes, item.spooled) = (0, Some(1));
@@ -435,10 +440,10 @@ fn a_retired_store_is_forgotten_only_when_it_is_empty_and_is_led() {
 }
 
 #[test]
-fn administrators_are_told_what_hangs_on_a_node() {
+fn impact_of_losing_node_is_described() {
     // The columns are the nodes, voters, learners, lagging replicas, the lost node and the expected
     // message.
-    for (text, voters, learners, behind, node, says) in [
+    for (text, voters, learners, behind, node, expected) in [
         ("1a 2a 3a", &[1, 2, 3][..], &[][..], &[][..], 1, "everything would go on"),
         (
             "1a 2a 3a!",
@@ -465,31 +470,36 @@ fn administrators_are_told_what_hangs_on_a_node() {
         let mut item = store(&nodes, 1, &all, 3, behind);
         item.group = Some(group(&nodes, voters, learners, behind));
         let domain = group(&nodes, voters, learners, behind);
-        let view = View { nodes, domain, stores: vec![item], ..View::default() };
-        assert_eq!(what_if_lost(&view, NodeId(node)).to_string(), says, "{text}");
+        let view = ClusterView { nodes, domain, stores: vec![item], ..ClusterView::default() };
+        assert_eq!(impact_of_losing(&view, NodeId(node)).to_string(), expected, "{text}");
     }
 }
 
 #[test]
-fn of_a_store_that_nobody_leads_it_is_said_who_has_perhaps_the_only_copy() {
+fn leaderless_store_reports_possible_last_replica() {
     let mut nodes = nodes("1a! 2a 3a");
     nodes[0].since = Duration::from_secs(5);
-    for (ready, says) in [
+    for (ready, expected) in [
         (&[2, 3][..], [LAST, ALREADY, ALREADY]),
         (&[2], [LAST, LAST, ALREADY]),
         (&[], [LAST, LAST, LAST]),
     ] {
         let mut item = store(&nodes, 1, &[1, 2, 3], 3, &[]);
         item.group = None;
-        item.stuck =
+        item.leaderless =
             GroupView { voters: set(&[1]), learners: set(&[2, 3]), ..GroupView::default() };
-        item.stuck.ready = set(ready);
+        item.leaderless.ready = set(ready);
         let domain = group(&nodes, &[2], &[1, 3], &[]);
-        let view = View { nodes: nodes.clone(), domain, stores: vec![item], ..View::default() };
-        let said = [1, 2, 3].map(|id| what_if_lost(&view, NodeId(id)));
+        let view = ClusterView {
+            nodes: nodes.clone(),
+            domain,
+            stores: vec![item],
+            ..ClusterView::default()
+        };
+        let actual = [1, 2, 3].map(|id| impact_of_losing(&view, NodeId(id)));
         assert_eq!(
-            said.map(|loss| Loss { read_only: false, ..loss }.to_string()),
-            says,
+            actual.map(|loss| LossImpact { read_only: false, ..loss }.to_string()),
+            expected,
             "{ready:?}"
         );
     }
@@ -499,8 +509,8 @@ const ALREADY: &str = "store 1 stands still already";
 const LAST: &str = "store 1 stands still already, and this is perhaps the only whole copy";
 
 #[test]
-fn what_a_dead_node_had_is_an_objection_to_its_removal() {
-    for (text, replicas, mailboxes, spooled, says) in [
+fn data_on_dead_node_blocks_its_removal() {
+    for (text, replicas, mailboxes, spooled, expected) in [
         (
             "1a! 2a",
             &[1][..],
@@ -524,17 +534,17 @@ fn what_a_dead_node_had_is_an_objection_to_its_removal() {
         let mut item = store(&nodes, replicas[0], replicas, 3, &[]);
         (item.group, item.mailboxes, item.spooled) = (None, mailboxes, spooled);
         let domain = group(&nodes, &[2], &[], &[]);
-        let view = View { nodes, domain, stores: vec![item], ..View::default() };
-        let against = can_remove(&view, NodeId(1)).err().unwrap_or_default().join(" ");
+        let view = ClusterView { nodes, domain, stores: vec![item], ..ClusterView::default() };
+        let objections = can_remove(&view, NodeId(1)).err().unwrap_or_default().join(" ");
         assert!(
-            against.contains(says) && against.is_empty() == says.is_empty(),
-            "{text}: {against}"
+            objections.contains(expected) && objections.is_empty() == expected.is_empty(),
+            "{text}: {objections}"
         );
     }
 }
 
 #[test]
-fn a_node_is_removed_only_if_nothing_is_lost_with_it() {
+fn node_is_removable_only_without_data_loss() {
     for (text, voters, learners, behind, mailboxes, remove, leave) in [
         ("1a 2a 3a", &[1, 2, 3][..], &[][..], &[][..], 10, "", "still has a replica"),
         (
@@ -560,11 +570,11 @@ fn a_node_is_removed_only_if_nothing_is_lost_with_it() {
         item.mailboxes = mailboxes;
         let last = nodes.last().unwrap().id.0;
         let domain = group(&nodes, &[last], &[], &[]);
-        let view = View { nodes, domain, stores: vec![item], ..View::default() };
-        for (what, answer) in
+        let view = ClusterView { nodes, domain, stores: vec![item], ..ClusterView::default() };
+        for (what, response) in
             [(remove, can_remove(&view, NodeId(1))), (leave, can_leave(&view, NodeId(1)))]
         {
-            match answer {
+            match response {
                 Ok(()) => assert_eq!(what, "", "{text} {voters:?}"),
                 Err(reasons) => {
                     let reasons = reasons.join(" ");
@@ -576,13 +586,13 @@ fn a_node_is_removed_only_if_nothing_is_lost_with_it() {
 }
 
 #[test]
-fn every_action_says_what_and_why() {
+fn actions_display_change_and_reason() {
     let mut view = domain("1a 2a 3a! 4a", &[1, 2, 3]);
     let replicas = store(&view.nodes, 1, &[1, 2, 3], 3, &[]);
     view.stores.push(replicas);
-    let said: Vec<String> = plan(&view).iter().map(ToString::to_string).collect();
+    let actual: Vec<String> = plan(&view).iter().map(ToString::to_string).collect();
     assert_eq!(
-        said,
+        actual,
         [
             "directory: nodes 1, 2, 4 vote (node 3 has not answered for 10000 s)",
             "store 1: replicas on nodes 1, 2, 3, 4, home on node 1 (node 3 has not answered for 10000 s)",

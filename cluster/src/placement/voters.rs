@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{GroupView, MAX_VOTERS, StoreView, View};
+use super::{ClusterView, GroupView, MAX_VOTERS, StoreView};
 use crate::NodeId;
 
 /// Returns the largest odd number of voters that `nodes` nodes allow.
-fn odd(nodes: usize) -> usize {
+fn odd_voter_count(nodes: usize) -> usize {
     match nodes.min(MAX_VOTERS) {
         0 => 0,
         n if n.is_multiple_of(2) => n - 1,
@@ -16,25 +16,25 @@ fn odd(nodes: usize) -> usize {
 
 /// The preference for a node as a voter. Lower ranks are chosen first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum CandidateRank {
     /// The node is a healthy voter.
-    Votes,
+    Voter,
     /// The node could vote immediately.
     Ready,
     /// The node is a voter, but is draining or has long been unreachable.
     Replaceable,
     /// The node can vote once it has caught up.
-    Coming,
+    CatchingUp,
 }
 
-fn rank(view: &View, id: NodeId) -> Option<Rank> {
+fn rank(view: &ClusterView, id: NodeId) -> Option<CandidateRank> {
     let group = &view.domain;
     let node = view.node(id)?;
     match (group.voters.contains(&id), view.is_usable(id)) {
-        (true, true) => Some(Rank::Votes),
-        (true, false) => Some(Rank::Replaceable),
-        (false, true) if node.answers && group.ready.contains(&id) => Some(Rank::Ready),
-        (false, true) if node.answers => Some(Rank::Coming),
+        (true, true) => Some(CandidateRank::Voter),
+        (true, false) => Some(CandidateRank::Replaceable),
+        (false, true) if node.reachable && group.ready.contains(&id) => Some(CandidateRank::Ready),
+        (false, true) if node.reachable => Some(CandidateRank::CatchingUp),
         (false, _) => None,
     }
 }
@@ -42,11 +42,11 @@ fn rank(view: &View, id: NodeId) -> Option<Rank> {
 /// Chooses an odd number of voters for the domain group. With three or more sites, no site has a
 /// quorum; with two, the site that has the quorum keeps it. A current voter stays unless it should
 /// and can be replaced.
-pub(super) fn of_domain(view: &View) -> BTreeSet<NodeId> {
-    let mut candidates: Vec<(Rank, NodeId)> =
+pub(super) fn domain_voters(view: &ClusterView) -> BTreeSet<NodeId> {
+    let mut candidates: Vec<(CandidateRank, NodeId)> =
         view.nodes.iter().filter_map(|node| Some((rank(view, node.id)?, node.id))).collect();
     candidates.sort_unstable();
-    let mut number = odd(candidates.len());
+    let mut number = odd_voter_count(candidates.len());
     while number > 1 {
         let chosen = choose(view, &candidates, number);
         if chosen.len() == number {
@@ -58,7 +58,11 @@ pub(super) fn of_domain(view: &View) -> BTreeSet<NodeId> {
 }
 
 /// Chooses `number` voters, or fewer if the site quotas do not allow that many.
-fn choose(view: &View, candidates: &[(Rank, NodeId)], number: usize) -> BTreeSet<NodeId> {
+fn choose(
+    view: &ClusterView,
+    candidates: &[(CandidateRank, NodeId)],
+    number: usize,
+) -> BTreeSet<NodeId> {
     let quotas = quotas(view, candidates, number);
     let mut taken: BTreeMap<&str, usize> = BTreeMap::new();
     let mut chosen = BTreeSet::new();
@@ -70,7 +74,7 @@ fn choose(view: &View, candidates: &[(Rank, NodeId)], number: usize) -> BTreeSet
                 let site = view.site(*id)?;
                 let taken = taken.get(site).copied().unwrap_or(0);
                 let quota = quotas.get(site).copied().unwrap_or(0);
-                (taken < quota).then_some((*rank, !view.answers(*id), taken, *id, site))
+                (taken < quota).then_some((*rank, !view.is_reachable(*id), taken, *id, site))
             })
             .min();
         let Some((_, _, _, id, site)) = best else { break };
@@ -82,8 +86,8 @@ fn choose(view: &View, candidates: &[(Rank, NodeId)], number: usize) -> BTreeSet
 
 /// Returns the maximum number of voters for each site.
 fn quotas<'a>(
-    view: &'a View,
-    candidates: &[(Rank, NodeId)],
+    view: &'a ClusterView,
+    candidates: &[(CandidateRank, NodeId)],
     number: usize,
 ) -> BTreeMap<&'a str, usize> {
     // The values are the numbers of voters and nodes in each site.
@@ -102,8 +106,8 @@ fn quotas<'a>(
         2 => {
             let mut order: Vec<_> = sites.into_iter().collect();
             order.sort_by_key(|(site, (voters, nodes))| {
-                let can = *nodes >= number - half;
-                (std::cmp::Reverse((can, *voters, *nodes)), *site)
+                let can_hold_quorum = *nodes >= number - half;
+                (std::cmp::Reverse((can_hold_quorum, *voters, *nodes)), *site)
             });
             let small = order.get(1).map_or(0, |(_, (_, nodes))| half.min(*nodes));
             order.into_iter().map(|(site, _)| site).zip([number - small, small]).collect()
@@ -115,17 +119,21 @@ fn quotas<'a>(
 /// Chooses the voters of a store's group: all replicas if their number is odd, and one fewer
 /// otherwise. Of two replicas only one votes. The other takes over only on the order of an
 /// administrator, who is then told what may be missing.
-pub(super) fn of_store(view: &View, store: &StoreView, group: &GroupView) -> BTreeSet<NodeId> {
+pub(super) fn store_voters(
+    view: &ClusterView,
+    store: &StoreView,
+    group: &GroupView,
+) -> BTreeSet<NodeId> {
     let mut order: Vec<(u8, bool, NodeId)> = store
         .replicas
         .iter()
         .map(|id| {
-            let answers = view.answers(*id);
-            let complete = answers && group.ready.contains(id);
+            let reachable = view.is_reachable(*id);
+            let complete = reachable && group.ready.contains(id);
             let home = *id == store.home;
             let class = match group.voters.contains(id) {
                 // A reachable voter keeps its vote even if it lags briefly.
-                true if answers => 0,
+                true if reachable => 0,
                 false if complete && home => 0,
                 false if complete => 1,
                 true => 2,
@@ -135,5 +143,5 @@ pub(super) fn of_store(view: &View, store: &StoreView, group: &GroupView) -> BTr
         })
         .collect();
     order.sort_unstable();
-    order.into_iter().take(odd(store.replicas.len())).map(|(_, _, id)| id).collect()
+    order.into_iter().take(odd_voter_count(store.replicas.len())).map(|(_, _, id)| id).collect()
 }

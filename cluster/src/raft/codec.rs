@@ -15,9 +15,9 @@ use openraft::{BasicNode, EntryPayload, entry::RaftEntry, vote::leader_id_adv::L
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Entry, LogId, Membership, Proposal, Vote};
-use crate::Applied;
+use crate::AppliedPosition;
 
-const HEADER: usize = 17;
+const HEADER_LEN: usize = 17;
 const BLANK: u8 = 0;
 const NORMAL: u8 = 1;
 const MEMBERSHIP: u8 = 2;
@@ -108,8 +108,8 @@ pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
 /// Returns the size of [`encode_entry`]'s output. The result is exact for commands.
 pub(crate) fn entry_size(entry: &Entry) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(proposal) => HEADER + proposal.0.len(),
-        EntryPayload::Blank | EntryPayload::Membership(_) => HEADER,
+        EntryPayload::Normal(proposal) => HEADER_LEN + proposal.0.len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => HEADER_LEN,
     }
 }
 
@@ -148,7 +148,7 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<Entry> {
         return Err(unreadable("an entry"));
     };
     let log_id = load_log_id((term, node_id, index));
-    let payload = bytes.slice(HEADER..);
+    let payload = bytes.slice(HEADER_LEN..);
     let payload = match *kind {
         BLANK => EntryPayload::Blank,
         NORMAL => EntryPayload::Normal(Proposal(payload)),
@@ -159,17 +159,22 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<Entry> {
 }
 
 /// Encodes the position that a state machine stores with its effects.
-pub(crate) fn applied(log_id: &LogId, membership: &Membership) -> io::Result<Applied> {
+pub(crate) fn encode_position(
+    log_id: &LogId,
+    membership: &Membership,
+) -> io::Result<AppliedPosition> {
     let stored = StoredPosition {
         log_id: store_log_id(log_id),
         members_at: membership.log_id().as_ref().map(store_log_id),
         members: store_members(membership.membership()),
     };
-    Ok(Applied { index: log_id.index, opaque: to_bytes(&stored)?.to_vec() })
+    Ok(AppliedPosition { index: log_id.index, opaque: to_bytes(&stored)?.to_vec() })
 }
 
 /// Decodes the output of [`encode_position`].
-pub(crate) fn position(applied: Option<&Applied>) -> io::Result<(Option<LogId>, Membership)> {
+pub(crate) fn decode_position(
+    applied: Option<&AppliedPosition>,
+) -> io::Result<(Option<LogId>, Membership)> {
     let Some(applied) = applied else { return Ok((None, Membership::default())) };
     let stored: StoredPosition = from_bytes(&applied.opaque)?;
     let log_id = load_log_id(stored.log_id);
@@ -190,10 +195,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_stored_keeps_its_bytes() {
+    fn stored_encoding_is_stable() {
         let log_id = load_log_id((3, 1, 300));
         let vote = Vote { leader_id: LeaderId { term: 3, node_id: 1 }, committed: true };
-        let position = applied(&log_id, &Membership::new(Some(log_id), members())).unwrap();
+        let position = encode_position(&log_id, &Membership::new(Some(log_id), members())).unwrap();
         assert_eq!(encode_log_id(&log_id).unwrap()[..], [3, 1, 172, 2]);
         assert_eq!(encode_vote(&vote).unwrap()[..], [3, 1, 1]);
         let expected = [
@@ -204,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_is_read_back() {
+    fn stored_values_round_trip() {
         let log_id = load_log_id((3, 1, 300));
         assert_eq!(decode_log_id(&encode_log_id(&log_id).unwrap()).unwrap(), log_id);
         let payloads = [
@@ -216,14 +221,14 @@ mod tests {
             let entry = Entry { log_id, payload };
             let bytes = encode_entry(&entry).unwrap();
             assert!(decode_entry(300, &bytes).unwrap() == entry);
-            for len in 0..bytes.len().min(HEADER) {
+            for len in 0..bytes.len().min(HEADER_LEN) {
                 assert!(decode_entry(300, &bytes.slice(..len)).is_err());
             }
         }
         let membership = Membership::new(Some(log_id), members());
-        let mut stored = applied(&log_id, &membership).unwrap();
-        assert_eq!(position(Some(&stored)).unwrap(), (Some(log_id), membership));
+        let mut stored = encode_position(&log_id, &membership).unwrap();
+        assert_eq!(decode_position(Some(&stored)).unwrap(), (Some(log_id), membership));
         stored.index += 1;
-        assert!(position(Some(&stored)).is_err());
+        assert!(decode_position(Some(&stored)).is_err());
     }
 }

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::codec;
-use crate::Applied;
+use crate::AppliedPosition;
 
 /// Tries every decoder, and checks that each decoded value round-trips.
-pub(crate) fn stored(payload: &Bytes) {
+pub(crate) fn check_payload(payload: &Bytes) {
     if let Ok(log_id) = codec::decode_log_id(payload) {
         let again = codec::encode_log_id(&log_id).and_then(|bytes| codec::decode_log_id(&bytes));
         assert_eq!(again.ok(), Some(log_id));
@@ -24,10 +24,10 @@ pub(crate) fn stored(payload: &Bytes) {
 
 /// Checks that a position round-trips. Its encoding begins with the log id that supplied `index`.
 fn position(index: u64, opaque: &[u8]) {
-    let stored = Applied { index, opaque: opaque.to_vec() };
-    let Ok((Some(log_id), membership)) = codec::position(Some(&stored)) else { return };
-    let again = codec::applied(&log_id, &membership);
-    let again = again.and_then(|applied| codec::position(Some(&applied)));
+    let stored = AppliedPosition { index, opaque: opaque.to_vec() };
+    let Ok((Some(log_id), membership)) = codec::decode_position(Some(&stored)) else { return };
+    let again = codec::encode_position(&log_id, &membership);
+    let again = again.and_then(|applied| codec::decode_position(Some(&applied)));
     assert_eq!(again.ok(), Some((Some(log_id), membership)));
 }
 
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mutated_entries_votes_and_positions_are_read_back_the_same_or_refused() {
+    fn mutated_entries_votes_and_positions_round_trip_or_are_rejected() {
         // The seeds are a position with two voter sets, and an entry with the same membership.
         let members = b"\x02\x01\x01\x02\x01\x02\x02\x01\x03a:1\x02\x03b:2";
         let position = [&[3, 1, 172, 2, 1, 3, 1, 172, 2][..], members].concat();
@@ -58,7 +58,7 @@ mod tests {
             }
             let bytes = Bytes::from(bytes);
             read += usize::from(codec::decode_entry(7, &bytes).is_ok());
-            stored(&bytes);
+            check_payload(&bytes);
         }
         assert!(read > 1_000, "{read}");
     }

@@ -22,51 +22,52 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{
     Entry, LogId, Membership, SnapshotMeta, Types, codec,
-    snapshot::{self, Copy},
+    snapshot::{self, SnapshotDir},
 };
 use crate::{
-    Applied, Command, Environment, MachineError, OpenError, Schema, StateMachine, failpoint, watch,
+    AppliedPosition, Command, Environment, MachineError, OpenError, SchemaVersion, StateMachine,
+    failpoint, watch,
 };
 
 /// The maximum number of entries in one transaction.
-const BATCH_ENTRIES: usize = 1024;
+const MAX_BATCH_ENTRIES: usize = 1024;
 
 type Job = Box<dyn FnOnce(&mut dyn StateMachine) + Send>;
 
 /// The entries and bytes that a group has applied since its last checkpoint.
 #[derive(Debug, Default)]
-pub(crate) struct Load {
+pub(crate) struct CheckpointCounters {
     pub entries: AtomicU64,
     pub bytes: AtomicU64,
 }
 
 /// A handle to a state machine on its thread. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Handle {
+pub(crate) struct MachineHandle {
     jobs: mpsc::UnboundedSender<Job>,
     failure: Arc<OnceLock<String>>,
     /// Whether the failure was [`MachineError::Damaged`].
     damaged: Arc<AtomicBool>,
     /// Whether the failure was [`MachineError::DiskFull`].
     disk_full: Arc<AtomicBool>,
-    pub load: Arc<Load>,
+    pub counters: Arc<CheckpointCounters>,
     /// The metadata of the snapshot that is cached for sending.
-    kept: Arc<Mutex<Option<SnapshotMeta>>>,
-    scratch: Arc<Scratch>,
+    cached_snapshot: Arc<Mutex<Option<SnapshotMeta>>>,
+    scratch: Arc<SnapshotScratch>,
     /// The state machine's schema version.
-    pub schema: Schema,
+    pub schema: SchemaVersion,
 }
 
 /// The directory in which snapshots are built.
-struct Scratch {
-    folder: PathBuf,
+struct SnapshotScratch {
+    dir: PathBuf,
     env: Environment,
     /// Held while a snapshot is being built. The requester may have been cancelled, and the next
     /// build must not interfere with the running one.
     building: Arc<tokio::sync::Mutex<()>>,
 }
 
-impl Handle {
+impl MachineHandle {
     /// Starts the thread. Snapshots are built in subdirectories of `scratch`, which need not exist.
     pub(crate) fn start(
         env: &Environment,
@@ -85,24 +86,24 @@ impl Handle {
             .worker(&format!("apply-{name}"), Box::pin(serve))
             .map_err(|error| OpenError::Storage(error.to_string()))?;
         let scratch =
-            Arc::new(Scratch { folder: scratch, env: env.clone(), building: Arc::default() });
+            Arc::new(SnapshotScratch { dir: scratch, env: env.clone(), building: Arc::default() });
         let (failure, damaged, disk_full) = (Arc::default(), Arc::default(), Arc::default());
-        let (load, kept) = (Arc::default(), Arc::default());
-        Ok(Self { jobs, failure, damaged, disk_full, load, kept, scratch, schema })
+        let (counters, cached_snapshot) = (Arc::default(), Arc::default());
+        Ok(Self { jobs, failure, damaged, disk_full, counters, cached_snapshot, scratch, schema })
     }
 
     /// Records the position of the snapshot that the next receiver will get, or `None` if a new one
     /// will be built. openraft assumes that the receiver's log ends where the current snapshot
     /// does, so that snapshot must never be newer than the one that is sent.
-    pub(crate) fn keep(&self, applied: Option<&Applied>) -> io::Result<()> {
+    pub(crate) fn set_cached_snapshot(&self, applied: Option<&AppliedPosition>) -> io::Result<()> {
         let meta = match applied {
             Some(applied) => {
-                let (last_log_id, last_membership) = codec::position(Some(applied))?;
+                let (last_log_id, last_membership) = codec::decode_position(Some(applied))?;
                 Some(SnapshotMeta { last_log_id, last_membership })
             }
             None => None,
         };
-        *self.kept.lock() = meta;
+        *self.cached_snapshot.lock() = meta;
         Ok(())
     }
 
@@ -113,14 +114,14 @@ impl Handle {
         job: impl FnOnce(&mut dyn StateMachine) -> Result<T, MachineError> + Send + 'static,
     ) -> Result<T, MachineError> {
         let ended = || MachineError::Storage("the state machine's thread ended".into());
-        let (answer, result) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         let failure = self.failure.clone();
         let work: Job = Box::new(move |machine| {
             let outcome = match failure.get() {
                 Some(reason) => Err(MachineError::Storage(reason.clone())),
                 None => job(machine),
             };
-            let _ = answer.send(outcome);
+            let _ = sender.send(outcome);
         });
         self.jobs.send(work).map_err(|_| ended())?;
         let outcome = result.await.unwrap_or_else(|_| Err(ended()));
@@ -154,11 +155,11 @@ impl Handle {
         self.disk_full.load(Ordering::SeqCst)
     }
 
-    async fn checkpoint(&self) -> io::Result<Option<Applied>> {
-        let load = self.load.clone();
+    async fn checkpoint(&self) -> io::Result<Option<AppliedPosition>> {
+        let counters = self.counters.clone();
         let done = self.run(move |machine| {
-            load.entries.store(0, Ordering::Relaxed);
-            load.bytes.store(0, Ordering::Relaxed);
+            counters.entries.store(0, Ordering::Relaxed);
+            counters.bytes.store(0, Ordering::Relaxed);
             failpoint::hit(failpoint::CHECKPOINT_BEFORE);
             machine.checkpoint()?;
             failpoint::hit(failpoint::CHECKPOINT_AFTER);
@@ -169,26 +170,29 @@ impl Handle {
 
     /// Builds a snapshot in the scratch subdirectory `name`, which must not be used for anything
     /// else, and returns it with its position. The state machine keeps running during the build.
-    pub(crate) async fn copy(&self, name: &str) -> io::Result<(Copy, Applied)> {
-        let Scratch { folder, env, building } = &*self.scratch;
+    pub(crate) async fn create_snapshot(
+        &self,
+        name: &str,
+    ) -> io::Result<(SnapshotDir, AppliedPosition)> {
+        let SnapshotScratch { dir, env, building } = &*self.scratch;
         let building = building.clone().lock_owned().await;
-        let (folder, disk) = (folder.join(name), env.disk.clone());
-        let copy = Copy { folder: folder.clone(), disk: disk.clone() };
+        let (dir, disk) = (dir.join(name), env.disk.clone());
+        let snapshot_dir = SnapshotDir { dir: dir.clone(), disk: disk.clone() };
         let build = move |machine: &mut dyn StateMachine| {
-            disk.create_dir_all(&folder)?;
-            snapshot::empty(disk.as_ref(), &folder)?;
+            disk.create_dir_all(&dir)?;
+            snapshot::clear_dir(disk.as_ref(), &dir)?;
             // An error here fails only the snapshot, not the state machine.
-            Ok(machine.snapshot(&folder).and_then(|work| Ok((work, machine.applied()?))))
+            Ok(machine.snapshot(&dir).and_then(|work| Ok((work, machine.applied()?))))
         };
-        let begun = self.run(build).await.map_err(io::Error::other)?;
-        let (work, applied) = begun.map_err(io::Error::other)?;
+        let started = self.run(build).await.map_err(io::Error::other)?;
+        let (work, applied) = started.map_err(io::Error::other)?;
         let applied = applied.ok_or_else(|| io::Error::other("there is nothing to copy"))?;
         let build = move || {
             let _building = building;
             work()
         };
         env.blocking(build).await.map_err(io::Error::other)?.map_err(io::Error::other)?;
-        Ok((copy, applied))
+        Ok((snapshot_dir, applied))
     }
 }
 
@@ -196,14 +200,14 @@ impl Handle {
 /// files are built only when a member needs them.
 pub(crate) enum SnapshotData {
     /// The state of a state machine in this process.
-    Live(Handle),
+    Live(MachineHandle),
     /// A snapshot received from another node.
-    Copy(Copy),
+    Received(SnapshotDir),
 }
 
 /// The progress of a state machine, for tasks that wait for an entry to be applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Position {
+pub(crate) struct ApplyProgress {
     /// The index of the next entry to apply.
     pub next: u64,
     /// The term of the last applied entry.
@@ -213,8 +217,8 @@ pub(crate) struct Position {
     pub leader: u64,
 }
 
-impl Position {
-    fn behind(applied: Option<&LogId>) -> Self {
+impl ApplyProgress {
+    fn after(applied: Option<&LogId>) -> Self {
         applied.map_or_else(Self::default, |log_id| Self {
             next: log_id.index + 1,
             leader: log_id.leader_id.node_id,
@@ -224,7 +228,7 @@ impl Position {
 }
 
 #[derive(Default)]
-struct State {
+struct MachineState {
     applied: Option<LogId>,
     membership: Membership,
     checkpoint: Option<SnapshotMeta>,
@@ -233,9 +237,9 @@ struct State {
 /// The openraft adapter for one group's state machine.
 #[derive(Clone)]
 pub(crate) struct RaftMachine {
-    handle: Handle,
-    position: Arc<Mutex<State>>,
-    reached: Arc<watch::Sender<Position>>,
+    handle: MachineHandle,
+    state: Arc<Mutex<MachineState>>,
+    progress: Arc<watch::Sender<ApplyProgress>>,
     /// Held during every change. The value is `true` once another Raft instance has taken over the
     /// state machine.
     replaced: Arc<tokio::sync::Mutex<bool>>,
@@ -243,7 +247,7 @@ pub(crate) struct RaftMachine {
 
 impl RaftMachine {
     /// Creates the adapter at the state machine's applied position.
-    pub(crate) async fn open(handle: Handle) -> Result<Self, OpenError> {
+    pub(crate) async fn open(handle: MachineHandle) -> Result<Self, OpenError> {
         let found = handle.run(|machine| {
             // Checkpoint now, because a lagging member may immediately be offered a snapshot up to
             // this position.
@@ -253,37 +257,37 @@ impl RaftMachine {
             }
             Ok(applied)
         });
-        let (applied, membership) = codec::position(found.await?.as_ref())
+        let (applied, membership) = codec::decode_position(found.await?.as_ref())
             .map_err(|error| MachineError::Corrupt(error.to_string()))?;
         let checkpoint = applied.map(|last| SnapshotMeta {
             last_log_id: Some(last),
             last_membership: membership.clone(),
         });
-        let reached = Arc::new(watch::Sender::new(Position::behind(applied.as_ref())));
-        let position = State { applied, membership, checkpoint };
-        let position = Arc::new(Mutex::new(position));
-        Ok(Self { handle, position, reached, replaced: Arc::default() })
+        let progress = Arc::new(watch::Sender::new(ApplyProgress::after(applied.as_ref())));
+        let state = MachineState { applied, membership, checkpoint };
+        let state = Arc::new(Mutex::new(state));
+        Ok(Self { handle, state, progress, replaced: Arc::default() })
     }
 
     /// Returns an adapter of the same state machine for a new Raft instance. On return, the
     /// previous instance's operations have finished and it cannot start more.
-    pub(crate) async fn renewed(&self) -> Result<Self, OpenError> {
+    pub(crate) async fn for_new_instance(&self) -> Result<Self, OpenError> {
         *self.replaced.lock().await = true;
         // The previous instance may have been dropped during an operation, so the position is read
         // from the state machine.
         let applied = self.handle.run(|machine| machine.applied()).await?;
-        let (applied, membership) = codec::position(applied.as_ref())
+        let (applied, membership) = codec::decode_position(applied.as_ref())
             .map_err(|error| MachineError::Corrupt(error.to_string()))?;
         {
-            let mut position = self.position.lock();
-            (position.applied, position.membership) = (applied, membership);
+            let mut state = self.state.lock();
+            (state.applied, state.membership) = (applied, membership);
         }
-        self.reached.send_replace(Position::behind(applied.as_ref()));
+        self.progress.send_replace(ApplyProgress::after(applied.as_ref()));
         Ok(Self { replaced: Arc::default(), ..self.clone() })
     }
 
     /// Acquires the lock for a change. Fails if this instance has been replaced.
-    async fn changing(&self) -> io::Result<tokio::sync::MutexGuard<'_, bool>> {
+    async fn lock_for_change(&self) -> io::Result<tokio::sync::MutexGuard<'_, bool>> {
         let replaced = self.replaced.lock().await;
         match *replaced {
             true => Err(io::Error::other("the state machine has moved on to another instance")),
@@ -293,26 +297,26 @@ impl RaftMachine {
 
     /// Returns the voters in the last applied membership.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
-        self.position.lock().membership.voter_ids().collect()
+        self.state.lock().membership.voter_ids().collect()
     }
 
     /// Subscribes to the state machine's progress.
-    pub(crate) fn reached(&self) -> watch::Receiver<Position> {
-        self.reached.subscribe()
+    pub(crate) fn progress(&self) -> watch::Receiver<ApplyProgress> {
+        self.progress.subscribe()
     }
 
     /// Returns the index of the last applied entry.
     pub(crate) fn applied_index(&self) -> Option<u64> {
-        self.position.lock().applied.map(|log_id| log_id.index)
+        self.state.lock().applied.map(|log_id| log_id.index)
     }
 
     async fn apply_batch(
         &self,
         batch: Vec<(Entry, Option<ApplyResponder<Types>>)>,
     ) -> io::Result<()> {
-        let _changing = self.changing().await?;
+        let _guard = self.lock_for_change().await?;
         let (mut commands, mut responders) = (Vec::new(), Vec::new());
-        let (mut last, mut membership) = (None, self.position.lock().membership.clone());
+        let (mut last, mut membership) = (None, self.state.lock().membership.clone());
         let mut bytes = 0;
         for (entry, responder) in batch {
             let log_id = entry.log_id();
@@ -330,33 +334,33 @@ impl RaftMachine {
             commands.extend(command.map(|data| Command { index: log_id.index, data }));
         }
         let Some(log_id) = last else { return Ok(()) };
-        self.handle.load.entries.fetch_add(responders.len() as u64, Ordering::Relaxed);
-        self.handle.load.bytes.fetch_add(bytes, Ordering::Relaxed);
-        let applied = codec::applied(&log_id, &membership)?;
-        let answers = self
+        self.handle.counters.entries.fetch_add(responders.len() as u64, Ordering::Relaxed);
+        self.handle.counters.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let applied = codec::encode_position(&log_id, &membership)?;
+        let responses = self
             .handle
             .run(move |machine| {
                 failpoint::hit(failpoint::BEFORE_APPLY);
-                let answers = machine.apply(&commands, &applied)?;
+                let responses = machine.apply(&commands, &applied)?;
                 failpoint::hit(failpoint::AFTER_APPLY);
-                match answers.len() == commands.len() {
-                    true => Ok(answers),
+                match responses.len() == commands.len() {
+                    true => Ok(responses),
                     false => Err(MachineError::Corrupt("answers and commands differ".into())),
                 }
             })
             .await
             .map_err(io::Error::other)?;
         {
-            let mut position = self.position.lock();
-            position.applied = last;
-            position.membership = membership;
+            let mut state = self.state.lock();
+            state.applied = last;
+            state.membership = membership;
         }
-        self.reached.send_replace(Position::behind(last.as_ref()));
-        let mut answers = answers.into_iter();
+        self.progress.send_replace(ApplyProgress::after(last.as_ref()));
+        let mut responses = responses.into_iter();
         for (command, responder) in responders {
-            let answer = if command { answers.next() } else { None };
+            let response = if command { responses.next() } else { None };
             if let Some(responder) = responder {
-                responder.send(answer.unwrap_or_default());
+                responder.send(response.unwrap_or_default());
             }
         }
         Ok(())
@@ -368,15 +372,15 @@ impl RaftStateMachine<Types> for RaftMachine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
-        let position = self.position.lock();
-        Ok((position.applied, position.membership.clone()))
+        let state = self.state.lock();
+        Ok((state.applied, state.membership.clone()))
     }
 
     async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        let mut chunks = entries.ready_chunks(BATCH_ENTRIES);
+        let mut chunks = entries.ready_chunks(MAX_BATCH_ENTRIES);
         while let Some(chunk) = chunks.next().await {
             let batch = chunk.into_iter().collect::<io::Result<Vec<_>>>()?;
             self.apply_batch(batch).await?;
@@ -394,36 +398,36 @@ impl RaftStateMachine<Types> for RaftMachine {
         snapshot: SnapshotData,
     ) -> io::Result<()> {
         let copy = match snapshot {
-            SnapshotData::Live(handle) => handle.copy("own").await?.0,
-            SnapshotData::Copy(copy) => copy,
+            SnapshotData::Live(handle) => handle.create_snapshot("own").await?.0,
+            SnapshotData::Received(copy) => copy,
         };
-        let _changing = self.changing().await?;
-        let folder = copy.folder.clone();
+        let _guard = self.lock_for_change().await?;
+        let dir = copy.dir.clone();
         let applied = self
             .handle
             .run(move |machine| {
-                machine.install(&folder)?;
+                machine.install(&dir)?;
                 machine.checkpoint()?;
                 machine.applied()
             })
             .await
             .map_err(io::Error::other)?;
-        let (applied, membership) = codec::position(applied.as_ref())?;
+        let (applied, membership) = codec::decode_position(applied.as_ref())?;
         if applied != meta.last_log_id {
             let what = "the installed copy is not the one that was announced";
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         }
         let checkpoint = Some(meta.clone());
-        self.reached.send_replace(Position::behind(applied.as_ref()));
-        *self.position.lock() = State { applied, membership, checkpoint };
+        self.progress.send_replace(ApplyProgress::after(applied.as_ref()));
+        *self.state.lock() = MachineState { applied, membership, checkpoint };
         Ok(())
     }
 
     async fn get_current_snapshot(
         &mut self,
     ) -> io::Result<Option<openraft::alias::SnapshotOf<Types, SnapshotData>>> {
-        let kept = self.handle.kept.lock().clone();
-        let meta = kept.or_else(|| self.position.lock().checkpoint.clone());
+        let cached_snapshot = self.handle.cached_snapshot.lock().clone();
+        let meta = cached_snapshot.or_else(|| self.state.lock().checkpoint.clone());
         Ok(meta.map(|meta| Snapshot { meta, snapshot: SnapshotData::Live(self.handle.clone()) }))
     }
 }
@@ -434,11 +438,11 @@ impl RaftSnapshotBuilder<Types> for RaftMachine {
     async fn build_snapshot(
         &mut self,
     ) -> io::Result<openraft::alias::SnapshotOf<Types, SnapshotData>> {
-        let _changing = self.changing().await?;
+        let _guard = self.lock_for_change().await?;
         let applied = self.handle.checkpoint().await?;
-        let (last_log_id, last_membership) = codec::position(applied.as_ref())?;
+        let (last_log_id, last_membership) = codec::decode_position(applied.as_ref())?;
         let meta = SnapshotMeta { last_log_id, last_membership };
-        self.position.lock().checkpoint = Some(meta.clone());
+        self.state.lock().checkpoint = Some(meta.clone());
         Ok(Snapshot { meta, snapshot: SnapshotData::Live(self.handle.clone()) })
     }
 }

@@ -5,12 +5,12 @@ use std::{future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend, impls::TokioRuntime};
 
-use crate::env::lent::Source;
+use crate::env::seeded_rng::SeedableThreadRng;
 
 #[derive(Debug)]
-pub(crate) struct Runtime(TokioRuntime);
+pub(crate) struct RaftRuntime(TokioRuntime);
 
-impl AsyncRuntime for Runtime {
+impl AsyncRuntime for RaftRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
@@ -18,7 +18,7 @@ impl AsyncRuntime for Runtime {
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> =
         <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
-    type ThreadLocalRng = Source;
+    type ThreadLocalRng = SeedableThreadRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
     type Watch = crate::watch::FairWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
@@ -58,8 +58,8 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::is_panic(error)
     }
 
-    fn thread_rng() -> Source {
-        Source
+    fn thread_rng() -> SeedableThreadRng {
+        SeedableThreadRng
     }
 
     fn new(threads: usize) -> Self {

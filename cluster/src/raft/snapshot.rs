@@ -15,9 +15,9 @@ use std::{
 use parking_lot::Mutex;
 use ring::digest;
 
-use super::{machine::Handle, storage::FileReader};
+use super::{machine::MachineHandle, storage::IoThread};
 use crate::{
-    Applied, CopyRate, Environment, GroupId, NodeId, OpenError,
+    AppliedPosition, CopyRateLimiter, Environment, GroupId, NodeId, OpenError,
     env::{Disk, File},
     log::{LogEngine, LogError},
 };
@@ -27,17 +27,17 @@ mod receive;
 mod send;
 mod wire;
 
-pub(crate) use fetch::Source;
-pub(crate) use wire::Question;
+pub(crate) use fetch::SnapshotSource;
+pub(crate) use wire::SnapshotRequest;
 
 /// The size of one chunk in bytes.
-const PART: usize = if cfg!(test) { 64 << 10 } else { 2 << 20 };
+const CHUNK_SIZE: usize = if cfg!(test) { 64 << 10 } else { 2 << 20 };
 /// How long a snapshot is kept after its last use.
-const KEEP: Duration = Duration::from_secs(600);
+const IDLE_EXPIRY: Duration = Duration::from_secs(600);
 /// The maximum number of files in a snapshot.
 const MAX_FILES: usize = 256;
 /// The free bytes that must remain on the disk in addition to an incoming snapshot.
-const MIN_FREE: u64 = 256 << 20;
+const MIN_FREE_SPACE: u64 = 256 << 20;
 
 /// The progress of a snapshot transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -55,17 +55,17 @@ pub struct SnapshotProgress {
 
 /// The I/O thread and the rate limiter that the snapshot transfers of all groups share.
 #[derive(Clone)]
-pub(crate) struct Bulk {
+pub(crate) struct SnapshotIo {
     env: Environment,
-    files: FileReader,
-    pub rate: CopyRate,
+    files: IoThread,
+    pub rate: CopyRateLimiter,
 }
 
-impl Bulk {
+impl SnapshotIo {
     /// Starts the thread that reads and writes the files.
     pub(crate) fn start(env: &Environment) -> Result<Self, OpenError> {
-        let files = FileReader::start(env, "copies")?;
-        Ok(Self { env: env.clone(), files, rate: CopyRate::new(env.clock.clone()) })
+        let files = IoThread::start(env, "copies")?;
+        Ok(Self { env: env.clone(), files, rate: CopyRateLimiter::new(env.clock.clone()) })
     }
 
     /// Runs a blocking operation on the I/O thread.
@@ -85,8 +85,8 @@ impl Bulk {
         let mut context = digest::Context::new(&digest::SHA256);
         let mut at = 0;
         while at < size {
-            let (file, len) = (file.clone(), (size - at).min(PART as u64) as usize);
-            let bytes = self.run(move |_| read_exactly(file.as_ref(), at, len)).await?;
+            let (file, len) = (file.clone(), (size - at).min(CHUNK_SIZE as u64) as usize);
+            let bytes = self.run(move |_| read_exact_at(file.as_ref(), at, len)).await?;
             context.update(&bytes);
             at += len as u64;
         }
@@ -96,7 +96,7 @@ impl Bulk {
     }
 }
 
-fn read_exactly(file: &dyn File, at: u64, len: usize) -> io::Result<Vec<u8>> {
+fn read_exact_at(file: &dyn File, at: u64, len: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; len];
     match file.read_at(&mut bytes, at)? == len {
         true => Ok(bytes),
@@ -105,37 +105,37 @@ fn read_exactly(file: &dyn File, at: u64, len: usize) -> io::Result<Vec<u8>> {
 }
 
 /// Removes all files in a directory.
-pub(crate) fn empty(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
-    for file in disk.list(folder)? {
+pub(crate) fn clear_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    for file in disk.list(dir)? {
         disk.remove(&file)?;
     }
     Ok(())
 }
 
 /// A directory with a complete snapshot. Its files are removed on drop.
-pub(crate) struct Copy {
-    pub folder: PathBuf,
+pub(crate) struct SnapshotDir {
+    pub dir: PathBuf,
     pub disk: Arc<dyn Disk>,
 }
 
-impl Drop for Copy {
+impl Drop for SnapshotDir {
     fn drop(&mut self) {
-        let _ = empty(self.disk.as_ref(), &self.folder);
+        let _ = clear_dir(self.disk.as_ref(), &self.dir);
     }
 }
 
 /// The name, size and hash of a file in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct FileInfo {
+pub(crate) struct SnapshotFile {
     name: String,
     size: u64,
     hash: [u8; 32],
 }
 
-impl FileInfo {
+impl SnapshotFile {
     /// Checks a name received from another node, which must neither escape the directory nor be
     /// hidden.
-    fn is_sound(&self) -> bool {
+    fn has_safe_name(&self) -> bool {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         !self.name.is_empty()
             && self.name.len() <= 100
@@ -145,70 +145,70 @@ impl FileInfo {
 }
 
 /// A snapshot for sending, which is cached so that an interrupted transfer can resume.
-struct Outgoing {
+struct OutgoingSnapshot {
     id: u128,
-    applied: Applied,
-    files: Vec<FileInfo>,
-    copy: Copy,
-    used: Mutex<Duration>,
+    applied: AppliedPosition,
+    files: Vec<SnapshotFile>,
+    snapshot_dir: SnapshotDir,
+    last_used: Mutex<Duration>,
 }
 
 /// The number of directories for outgoing snapshots. A snapshot that is being sent to slow peers
 /// must not block the building of a newer one.
-const SLOTS: usize = 2;
+const OUTGOING_SLOTS: usize = 2;
 
 #[derive(Default)]
-struct Slots {
-    current: Option<Arc<Outgoing>>,
-    in_use: [Weak<Outgoing>; SLOTS],
+struct OutgoingSlots {
+    current: Option<Arc<OutgoingSnapshot>>,
+    in_use: [Weak<OutgoingSnapshot>; OUTGOING_SLOTS],
 }
 
 /// The snapshot transfers of one group. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Copies {
-    inner: Arc<CopiesInner>,
+pub(crate) struct SnapshotTransfers {
+    inner: Arc<TransfersInner>,
 }
 
-struct CopiesInner {
+struct TransfersInner {
     group: GroupId,
-    folder: PathBuf,
-    bulk: Bulk,
-    machine: Handle,
+    dir: PathBuf,
+    io: SnapshotIo,
+    machine: MachineHandle,
     engine: Arc<dyn LogEngine>,
-    outgoing: tokio::sync::Mutex<Slots>,
-    incoming: tokio::sync::Mutex<Option<receive::Incoming>>,
+    outgoing: tokio::sync::Mutex<OutgoingSlots>,
+    incoming: tokio::sync::Mutex<Option<receive::IncomingSnapshot>>,
     progress: Mutex<BTreeMap<(NodeId, bool), (u64, u64)>>,
     /// Whether sending is disabled because the local state is corrupt.
-    unsound: AtomicBool,
+    disabled: AtomicBool,
 }
 
-impl Copies {
+impl SnapshotTransfers {
     pub(crate) fn new(
         group: GroupId,
-        folder: PathBuf,
-        bulk: Bulk,
-        machine: Handle,
+        dir: PathBuf,
+        io: SnapshotIo,
+        machine: MachineHandle,
         engine: Arc<dyn LogEngine>,
     ) -> Self {
         let (outgoing, incoming) = (tokio::sync::Mutex::default(), tokio::sync::Mutex::default());
-        let (progress, unsound) = (Mutex::default(), AtomicBool::new(false));
-        let inner = CopiesInner {
+        let (progress, disabled) = (Mutex::default(), AtomicBool::new(false));
+        let inner = TransfersInner {
             group,
-            folder,
-            bulk,
+            dir,
+            io,
             machine,
             engine,
             outgoing,
             incoming,
             progress,
-            unsound,
+            disabled,
         };
         Self { inner: Arc::new(inner) }
     }
 
     /// Stops sending snapshots of the local state.
-    pub(crate) fn give_none(&self) {
-        self.inner.unsound.store(true, Ordering::SeqCst);
+    pub(crate) fn disable_sending(&self) {
+        self.inner.disabled.store(true, Ordering::SeqCst);
     }
 
     /// Returns the progress of all running transfers.
@@ -231,20 +231,21 @@ impl Copies {
     /// Deletes the snapshots that have been unused for [`IDLE_EXPIRY`].
     pub(crate) async fn expire(&self) {
         let inner = &self.inner;
-        let now = inner.bulk.env.clock.monotonic();
-        let old = |used: Duration| now.saturating_sub(used) > KEEP;
+        let now = inner.io.env.clock.monotonic();
+        let old = |used: Duration| now.saturating_sub(used) > IDLE_EXPIRY;
         let mut outgoing = inner.outgoing.lock().await;
-        let unused =
-            |copy: &mut Arc<Outgoing>| Arc::strong_count(copy) == 1 && old(*copy.used.lock());
+        let unused = |copy: &mut Arc<OutgoingSnapshot>| {
+            Arc::strong_count(copy) == 1 && old(*copy.last_used.lock())
+        };
         if outgoing.current.take_if(unused).is_some() {
-            let _ = inner.machine.keep(None);
+            let _ = inner.machine.set_cached_snapshot(None);
         }
         drop(outgoing);
         let mut incoming = inner.incoming.lock().await;
-        if let Some(gone) = incoming.take_if(|incoming| old(incoming.touched)) {
+        if let Some(gone) = incoming.take_if(|incoming| old(incoming.last_activity)) {
             self.end_progress(gone.from, false);
-            let folder = inner.folder.join(receive::FOLDER);
-            let _ = inner.bulk.run(move |disk| empty(disk, &folder)).await;
+            let dir = inner.dir.join(receive::INCOMING_DIR);
+            let _ = inner.io.run(move |disk| clear_dir(disk, &dir)).await;
         }
     }
 }

@@ -18,12 +18,12 @@ use tokio::sync::{mpsc, oneshot};
 use super::{Entry, LogId, Types, Vote, codec};
 use crate::{
     Environment, GroupId, OpenError, failpoint,
-    log::{Done, LogEngine, LogError},
-    sim::plant::{self, Plant},
+    log::{Completion, LogEngine, LogError},
+    sim::injected_bug::{self, InjectedBug},
 };
 
 /// The maximum size of the entries that are read or sent at once, unless a single entry is larger.
-const READ_BYTES: usize = 4 << 20;
+const MAX_READ_BYTES: usize = 4 << 20;
 
 fn io_error(error: LogError) -> io::Error {
     match &error {
@@ -32,16 +32,16 @@ fn io_error(error: LogError) -> io::Error {
     }
 }
 
-type Read = Box<dyn FnOnce() + Send>;
+type IoJob = Box<dyn FnOnce() + Send>;
 
 /// Runs blocking file operations outside the async runtime. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct FileReader(mpsc::UnboundedSender<Read>);
+pub(crate) struct IoThread(mpsc::UnboundedSender<IoJob>);
 
-impl FileReader {
+impl IoThread {
     /// Starts a thread with this name.
     pub(crate) fn start(env: &Environment, name: &str) -> Result<Self, OpenError> {
-        let (jobs, mut queue) = mpsc::unbounded_channel::<Read>();
+        let (jobs, mut queue) = mpsc::unbounded_channel::<IoJob>();
         let serve = async move {
             while let Some(job) = queue.recv().await {
                 job();
@@ -57,8 +57,8 @@ impl FileReader {
         &self,
         read: impl FnOnce() -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, LogError> {
-        let (answer, result) = oneshot::channel();
-        let job = Box::new(move || drop(answer.send(read())));
+        let (sender, result) = oneshot::channel();
+        let job = Box::new(move || drop(sender.send(read())));
         self.0.send(job).map_err(|_| LogError::Closed)?;
         result.await.map_err(|_| LogError::Closed)?
     }
@@ -69,18 +69,18 @@ impl FileReader {
 pub(crate) struct RaftLog {
     pub engine: Arc<dyn LogEngine>,
     pub group: GroupId,
-    pub files: FileReader,
+    pub files: IoThread,
 }
 
 impl RaftLog {
     /// Reads the entries in `from..to`, up to [`MAX_READ_BYTES`].
     async fn entries(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
-        let cached = self.engine.read_cached(self.group, from, to, READ_BYTES);
+        let cached = self.engine.read_cached(self.group, from, to, MAX_READ_BYTES);
         let found = match cached {
             Some(found) => found,
             None => {
                 let (engine, group) = (self.engine.clone(), self.group);
-                let read = move || engine.read(group, from, to, READ_BYTES);
+                let read = move || engine.read(group, from, to, MAX_READ_BYTES);
                 self.files.run(read).await.map_err(io_error)?
             }
         };
@@ -103,7 +103,7 @@ impl RaftLog {
     }
 
     /// Returns the id of the entry at `index`, if it is still known.
-    pub(crate) async fn id_of(&self, index: u64) -> io::Result<Option<LogId>> {
+    pub(crate) async fn log_id_at(&self, index: u64) -> io::Result<Option<LogId>> {
         let state = self.engine.state(self.group);
         if index + 1 == state.first {
             return state.purged.map(|bytes| codec::decode_log_id(&bytes)).transpose();
@@ -115,23 +115,25 @@ impl RaftLog {
     }
 
     /// Durably removes all entries from index `next` on.
-    pub(crate) async fn cut(&self, next: u64) -> io::Result<()> {
-        self.durable(|done| self.engine.truncate(self.group, next, done)).await
+    pub(crate) async fn truncate_from(&self, next: u64) -> io::Result<()> {
+        self.run_durably(|done| self.engine.truncate(self.group, next, done)).await
     }
 
     /// Waits until all earlier operations are on disk.
-    pub(crate) async fn flushed(&self) -> io::Result<()> {
+    pub(crate) async fn flush(&self) -> io::Result<()> {
         match self.engine.state(self.group).vote {
-            Some(vote) => self.durable(|done| self.engine.save_vote(self.group, vote, done)).await,
+            Some(vote) => {
+                self.run_durably(|done| self.engine.save_vote(self.group, vote, done)).await
+            }
             // Without a vote, nothing has been acknowledged.
             None => Ok(()),
         }
     }
 
     /// Runs an operation and waits until it is on disk.
-    async fn durable(
+    async fn run_durably(
         &self,
-        operation: impl FnOnce(Done) -> Result<(), LogError>,
+        operation: impl FnOnce(Completion) -> Result<(), LogError>,
     ) -> io::Result<()> {
         let (done, result) = oneshot::channel();
         operation(Box::new(move |outcome| drop(done.send(outcome)))).map_err(io_error)?;
@@ -147,12 +149,12 @@ impl RaftLogReader<Types> for RaftLog {
         let (mut from, to) = self.bounds(&range);
         let mut all = Vec::new();
         while from < to {
-            let some = self.entries(from, to).await?;
-            if some.is_empty() {
+            let batch = self.entries(from, to).await?;
+            if batch.is_empty() {
                 break;
             }
-            from += some.len() as u64;
-            all.extend(some);
+            from += batch.len() as u64;
+            all.extend(batch);
         }
         Ok(all)
     }
@@ -173,12 +175,12 @@ impl RaftLogReader<Types> for RaftLog {
                 if from >= to {
                     return Ok::<_, io::Error>(None);
                 }
-                let some = log.entries(from, to).await?;
-                let next = from + some.len() as u64;
-                Ok((!some.is_empty()).then_some((some, next)))
+                let batch = log.entries(from, to).await?;
+                let next = from + batch.len() as u64;
+                Ok((!batch.is_empty()).then_some((batch, next)))
             }
         });
-        blocks.map_ok(|some| stream::iter(some).map(Ok)).try_flatten().boxed()
+        blocks.map_ok(|batch| stream::iter(batch).map(Ok)).try_flatten().boxed()
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -214,11 +216,11 @@ impl RaftLogStorage<Types> for RaftLog {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let bytes = codec::encode_vote(vote)?;
-        if plant::is(Plant::UnflushedVote) {
+        if injected_bug::is_active(InjectedBug::UnflushedVote) {
             let saved = self.engine.save_vote(self.group, bytes, Box::new(drop));
             return saved.map_err(io_error);
         }
-        self.durable(|done| self.engine.save_vote(self.group, bytes, done)).await
+        self.run_durably(|done| self.engine.save_vote(self.group, bytes, done)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -256,12 +258,12 @@ impl RaftLogStorage<Types> for RaftLog {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.cut(last.map_or(0, |last| last.index + 1)).await
+        self.truncate_from(last.map_or(0, |last| last.index + 1)).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         let (first, id) = (log_id.index + 1, codec::encode_log_id(&log_id)?);
-        self.durable(|done| self.engine.purge(self.group, first, id, done)).await?;
+        self.run_durably(|done| self.engine.purge(self.group, first, id, done)).await?;
         failpoint::hit(failpoint::PURGE_AFTER);
         Ok(())
     }

@@ -13,9 +13,9 @@ use openraft::{
 
 use super::{
     Types,
-    machine::{Handle, RaftMachine, SnapshotData},
-    snapshot::Copy,
-    storage::{FileReader, RaftLog},
+    machine::{MachineHandle, RaftMachine, SnapshotData},
+    snapshot::SnapshotDir,
+    storage::{IoThread, RaftLog},
 };
 use crate::{
     Environment, GroupId, GroupSpec,
@@ -29,26 +29,27 @@ impl StoreBuilder<Types, RaftLog, RaftMachine, tempfile::TempDir> for Builder {
     async fn build(
         &self,
     ) -> Result<(tempfile::TempDir, RaftLog, RaftMachine), StorageError<Types>> {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let env = Environment::real();
-        let options = LogOptions { segment: 64 << 10, min_free: 0, cache: 256 };
-        let engine = SegmentedLog::open(&env, &folder.path().join("log"), options).unwrap();
-        let files = FileReader::start(&env, "log-reader").unwrap();
+        let options = LogOptions { segment_size: 64 << 10, min_free: 0, cache_size: 256 };
+        let engine = SegmentedLog::open(&env, &dir.path().join("log"), options).unwrap();
+        let files = IoThread::start(&env, "log-reader").unwrap();
         let log = RaftLog { engine: Arc::new(engine), group: GroupId(3), files };
-        let machine = Box::new(Ledger::open(&folder.path().join("ledger")));
-        let handle = Handle::start(&env, "suite", machine, folder.path().join("copies")).unwrap();
+        let machine = Box::new(Ledger::open(&dir.path().join("ledger")));
+        let handle =
+            MachineHandle::start(&env, "suite", machine, dir.path().join("copies")).unwrap();
         let machine = RaftMachine::open(handle).await.unwrap();
-        Ok((folder, log, machine))
+        Ok((dir, log, machine))
     }
 }
 
 #[test]
-fn log_and_state_machine_conform() {
+fn log_and_state_machine_pass_openraft_suite() {
     Types::run(Suite::test_all(Builder)).unwrap();
 }
 
 #[tokio::test]
-async fn a_snapshot_carries_the_whole_state_to_another_node() {
+async fn snapshot_transfers_whole_state_to_another_node() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let node = common::open(from.path()).await;
     let group = common::start(&node, from.path(), 4).await;
@@ -70,8 +71,10 @@ async fn a_snapshot_carries_the_whole_state_to_another_node() {
     assert!(joined.propose(Bytes::new()).await.is_err(), "nobody leads here");
     let vote = openraft::Vote::new_committed(group.status().term, 1);
     let env = Environment::real().disk;
-    let snapshot =
-        Snapshot { meta, snapshot: SnapshotData::Copy(Copy { folder: built.clone(), disk: env }) };
+    let snapshot = Snapshot {
+        meta,
+        snapshot: SnapshotData::Received(SnapshotDir { dir: built.clone(), disk: env }),
+    };
     joined.inner.raft().install_full_snapshot(vote, snapshot).await.unwrap();
 
     let left = std::fs::read_dir(&built).unwrap().count();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The timings of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Timing {
+pub(crate) struct RaftTiming {
     /// The class applies to groups whose slowest member responds within this time.
     pub round_trip: Duration,
     /// The interval between the leader's heartbeats.
@@ -21,12 +21,12 @@ const fn ms(milliseconds: u64) -> Duration {
 /// All classes, in order of increasing latency. A heartbeat times out when the next one is due, so
 /// the interval exceeds the round-trip time. A vote takes two round trips, and the election timeout
 /// is several times that.
-pub(crate) const CLASSES: [Timing; 5] = [
-    Timing { round_trip: ms(10), heartbeat: ms(60), election: (ms(220), ms(380)) },
-    Timing { round_trip: ms(40), heartbeat: ms(90), election: (ms(400), ms(650)) },
-    Timing { round_trip: ms(100), heartbeat: ms(180), election: (ms(700), ms(1100)) },
-    Timing { round_trip: ms(250), heartbeat: ms(350), election: (ms(1400), ms(2200)) },
-    Timing { round_trip: Duration::MAX, heartbeat: ms(1200), election: (ms(5000), ms(8000)) },
+pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
+    RaftTiming { round_trip: ms(10), heartbeat: ms(60), election: (ms(220), ms(380)) },
+    RaftTiming { round_trip: ms(40), heartbeat: ms(90), election: (ms(400), ms(650)) },
+    RaftTiming { round_trip: ms(100), heartbeat: ms(180), election: (ms(700), ms(1100)) },
+    RaftTiming { round_trip: ms(250), heartbeat: ms(350), election: (ms(1400), ms(2200)) },
+    RaftTiming { round_trip: Duration::MAX, heartbeat: ms(1200), election: (ms(5000), ms(8000)) },
 ];
 
 /// How long a leader is certain to remain leader after sending a heartbeat that a quorum
@@ -36,20 +36,20 @@ pub(crate) const READ_LEASE: Duration = ms(340);
 
 /// A faster class is chosen only if the round-trip time is below its limit by this factor, so that
 /// measurements near the limit do not cause flapping.
-const WELL_BELOW: u32 = 2;
+const HYSTERESIS_FACTOR: u32 = 2;
 
-impl Timing {
+impl RaftTiming {
     /// Returns the class for a round-trip time.
-    pub(crate) fn of(round_trip: Duration) -> Self {
-        let [.., far] = CLASSES;
-        CLASSES.into_iter().find(|class| round_trip <= class.round_trip).unwrap_or(far)
+    pub(crate) fn for_round_trip(round_trip: Duration) -> Self {
+        let [.., far] = TIMING_CLASSES;
+        TIMING_CLASSES.into_iter().find(|class| round_trip <= class.round_trip).unwrap_or(far)
     }
 
     /// Returns the class to use after a new measurement of the round-trip time.
-    pub(crate) fn next(self, round_trip: Duration) -> Self {
-        let measured = Self::of(round_trip);
+    pub(crate) fn adapt(self, round_trip: Duration) -> Self {
+        let measured = Self::for_round_trip(round_trip);
         let lower = measured.round_trip < self.round_trip;
-        if lower && Self::of(round_trip * WELL_BELOW) == self {
+        if lower && Self::for_round_trip(round_trip * HYSTERESIS_FACTOR) == self {
             return self;
         }
         measured
@@ -61,7 +61,7 @@ impl Timing {
     }
 
     /// Returns the time within which a new leader is elected in all but rare cases.
-    pub(crate) fn failover(&self) -> Duration {
+    pub(crate) fn failover_time(&self) -> Duration {
         self.election.1 * 3
     }
 }
@@ -71,8 +71,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_class_has_a_lease_that_a_leader_elsewhere_could_outlive() {
-        for class in CLASSES {
+    fn read_lease_is_shorter_than_lease_of_every_class() {
+        for class in TIMING_CLASSES {
             assert!(class.lease() >= READ_LEASE * 11 / 10, "{class:?}");
             assert!(class.heartbeat * 3 < class.election.0, "{class:?}");
             let known = class.round_trip < Duration::MAX;
@@ -82,8 +82,8 @@ mod tests {
     }
 
     #[test]
-    fn a_round_trip_at_a_limit_does_not_change_the_class_back_and_forth() {
-        let [near, regional, _, far, _] = CLASSES;
+    fn class_does_not_flap_at_round_trip_boundary() {
+        let [near, regional, _, far, _] = TIMING_CLASSES;
         let cases = [
             (near, 9, near),
             (near, 11, regional),
@@ -94,7 +94,7 @@ mod tests {
             (far, 1, near),
         ];
         for (now, round_trip, next) in cases {
-            assert_eq!(now.next(ms(round_trip)), next, "{now:?} at {round_trip} ms");
+            assert_eq!(now.adapt(ms(round_trip)), next, "{now:?} at {round_trip} ms");
         }
     }
 }

@@ -15,7 +15,7 @@ use openraft::{
 };
 
 use super::{Entry, LogId, Types, Vote, codec};
-use crate::{GroupId, network::MAX_MESSAGE};
+use crate::{GroupId, network::MAX_MESSAGE_SIZE};
 
 /// The version of the request and response format.
 const VERSION: u8 = 1;
@@ -24,7 +24,7 @@ const MAX_ENTRIES: u32 = 1 << 16;
 
 /// A Raft request between members.
 #[derive(Debug)]
-pub(crate) enum Question {
+pub(crate) enum RaftRequest {
     /// Log entries or a heartbeat.
     Append(AppendEntriesRequest<Types>),
     /// Requests a vote.
@@ -41,9 +41,9 @@ const PRE_VOTE: u8 = 3;
 const TRANSFER: u8 = 4;
 
 /// Describes why a message is malformed.
-type Unreadable = &'static str;
+type DecodeError = &'static str;
 
-const SHORT: Unreadable = "a question or answer between members is cut short";
+const TRUNCATED: DecodeError = "a question or answer between members is cut short";
 
 fn put_vote(out: &mut BytesMut, vote: &Vote) {
     out.put_u64_le(vote.leader_id.term);
@@ -63,37 +63,37 @@ fn put_log_id(out: &mut BytesMut, log_id: Option<&LogId>) {
     }
 }
 
-fn flag(bytes: &mut Bytes) -> Result<bool, Unreadable> {
+fn get_flag(bytes: &mut Bytes) -> Result<bool, DecodeError> {
     match bytes.try_get_u8() {
         Ok(0) => Ok(false),
         Ok(1) => Ok(true),
         Ok(_) => Err("a flag is neither set nor unset"),
-        Err(_) => Err(SHORT),
+        Err(_) => Err(TRUNCATED),
     }
 }
 
-fn number(bytes: &mut Bytes) -> Result<u64, Unreadable> {
-    bytes.try_get_u64_le().map_err(|_| SHORT)
+fn get_u64(bytes: &mut Bytes) -> Result<u64, DecodeError> {
+    bytes.try_get_u64_le().map_err(|_| TRUNCATED)
 }
 
-fn vote(bytes: &mut Bytes) -> Result<Vote, Unreadable> {
-    let leader_id = LeaderId { term: number(bytes)?, node_id: number(bytes)? };
-    Ok(Vote { leader_id, committed: flag(bytes)? })
+fn vote(bytes: &mut Bytes) -> Result<Vote, DecodeError> {
+    let leader_id = LeaderId { term: get_u64(bytes)?, node_id: get_u64(bytes)? };
+    Ok(Vote { leader_id, committed: get_flag(bytes)? })
 }
 
-fn log_id(bytes: &mut Bytes) -> Result<Option<LogId>, Unreadable> {
-    if !flag(bytes)? {
+fn log_id(bytes: &mut Bytes) -> Result<Option<LogId>, DecodeError> {
+    if !get_flag(bytes)? {
         return Ok(None);
     }
-    let leader_id = LeaderId { term: number(bytes)?, node_id: number(bytes)? };
-    let index = number(bytes)?;
+    let leader_id = LeaderId { term: get_u64(bytes)?, node_id: get_u64(bytes)? };
+    let index = get_u64(bytes)?;
     if index == u64::MAX {
         return Err("an impossible index");
     }
     Ok(Some(LogId::new(leader_id, index)))
 }
 
-impl Question {
+impl RaftRequest {
     /// Encodes the request for a member of `group`.
     pub(crate) fn encode(&self, group: GroupId) -> Result<Bytes, String> {
         let mut out = BytesMut::with_capacity(128);
@@ -125,19 +125,19 @@ impl Question {
     }
 
     /// Decodes the output of [`Self::encode`].
-    pub(crate) fn decode(mut bytes: Bytes) -> Result<(GroupId, Self), Unreadable> {
+    pub(crate) fn decode(mut bytes: Bytes) -> Result<(GroupId, Self), DecodeError> {
         let bytes = &mut bytes;
-        if bytes.try_get_u8().map_err(|_| SHORT)? != VERSION {
+        if bytes.try_get_u8().map_err(|_| TRUNCATED)? != VERSION {
             return Err("this version of questions between members is not known here");
         }
-        let kind = bytes.try_get_u8().map_err(|_| SHORT)?;
-        let group = GroupId(number(bytes)?);
-        let question = match kind {
-            APPEND => Self::Append(append(bytes)?),
-            VOTE => Self::Vote(vote_request(bytes)?),
-            PRE_VOTE => Self::PreVote(vote_request(bytes)?),
+        let kind = bytes.try_get_u8().map_err(|_| TRUNCATED)?;
+        let group = GroupId(get_u64(bytes)?);
+        let request = match kind {
+            APPEND => Self::Append(get_append(bytes)?),
+            VOTE => Self::Vote(get_vote_request(bytes)?),
+            PRE_VOTE => Self::PreVote(get_vote_request(bytes)?),
             TRANSFER => {
-                let (from, to) = (vote(bytes)?, number(bytes)?);
+                let (from, to) = (vote(bytes)?, get_u64(bytes)?);
                 Self::Transfer(TransferLeaderRequest::new(from, to, log_id(bytes)?))
             }
             _ => return Err("this kind of question between members is not known here"),
@@ -145,24 +145,24 @@ impl Question {
         if bytes.has_remaining() {
             return Err("a question between members is too long");
         }
-        Ok((group, question))
+        Ok((group, request))
     }
 }
 
-fn vote_request(bytes: &mut Bytes) -> Result<VoteRequest<Types>, Unreadable> {
+fn get_vote_request(bytes: &mut Bytes) -> Result<VoteRequest<Types>, DecodeError> {
     let mut request = VoteRequest::new(vote(bytes)?, log_id(bytes)?);
-    request.leadership_transfer = flag(bytes)?;
+    request.leadership_transfer = get_flag(bytes)?;
     Ok(request)
 }
 
 /// The size of the length and index that precede an entry on the wire.
-const ENTRY: usize = 12;
+const ENTRY_HEADER_LEN: usize = 12;
 
 fn put_append(out: &mut BytesMut, request: &AppendEntriesRequest<Types>) -> Result<(), String> {
     put_vote(out, &request.vote);
     put_log_id(out, request.prev_log_id.as_ref());
     put_log_id(out, request.leader_commit.as_ref());
-    let sizes = request.entries.iter().map(|entry| codec::entry_size(entry) + ENTRY);
+    let sizes = request.entries.iter().map(|entry| codec::entry_size(entry) + ENTRY_HEADER_LEN);
     out.reserve(4 + sizes.sum::<usize>());
     out.put_u32_le(request.entries.len() as u32);
     for entry in &request.entries {
@@ -170,30 +170,30 @@ fn put_append(out: &mut BytesMut, request: &AppendEntriesRequest<Types>) -> Resu
         out.put_u32_le(0);
         out.put_u64_le(entry.index());
         codec::put_entry(entry, out).map_err(|error| error.to_string())?;
-        let len = (out.len() - at - ENTRY) as u32;
+        let len = (out.len() - at - ENTRY_HEADER_LEN) as u32;
         if let Some(field) = out.get_mut(at..at + 4) {
             field.copy_from_slice(&len.to_le_bytes());
         }
     }
-    match out.len() > MAX_MESSAGE {
+    match out.len() > MAX_MESSAGE_SIZE {
         true => Err(format!("entries of {} bytes are too many for one question", out.len())),
         false => Ok(()),
     }
 }
 
-fn append(bytes: &mut Bytes) -> Result<AppendEntriesRequest<Types>, Unreadable> {
+fn get_append(bytes: &mut Bytes) -> Result<AppendEntriesRequest<Types>, DecodeError> {
     let (vote, prev_log_id, leader_commit) = (vote(bytes)?, log_id(bytes)?, log_id(bytes)?);
-    let count = bytes.try_get_u32_le().map_err(|_| SHORT)?;
-    if count > MAX_ENTRIES || count as usize * ENTRY > bytes.len() {
+    let count = bytes.try_get_u32_le().map_err(|_| TRUNCATED)?;
+    if count > MAX_ENTRIES || count as usize * ENTRY_HEADER_LEN > bytes.len() {
         return Err("impossibly many entries");
     }
     let mut entries = Vec::with_capacity(count as usize);
     let first = prev_log_id.map_or(0, |log_id| log_id.index + 1);
     for expected in (first..).take(count as usize) {
-        let len = bytes.try_get_u32_le().map_err(|_| SHORT)? as usize;
-        let index = number(bytes)?;
+        let len = bytes.try_get_u32_le().map_err(|_| TRUNCATED)? as usize;
+        let index = get_u64(bytes)?;
         if len > bytes.len() {
-            return Err(SHORT);
+            return Err(TRUNCATED);
         }
         if index != expected || index == u64::MAX {
             return Err("entries that do not follow each other");
@@ -203,7 +203,7 @@ fn append(bytes: &mut Bytes) -> Result<AppendEntriesRequest<Types>, Unreadable> 
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-fn entry(index: u64, bytes: &Bytes) -> Result<Entry, Unreadable> {
+fn entry(index: u64, bytes: &Bytes) -> Result<Entry, DecodeError> {
     codec::decode_entry(index, bytes).map_err(|_| "an entry cannot be read")
 }
 
@@ -213,9 +213,9 @@ const CONFLICT: u8 = 2;
 const HIGHER_VOTE: u8 = 3;
 
 /// Encodes the response to [`RaftRequest::Append`].
-pub(crate) fn encode_appended(answer: &AppendEntriesResponse<Types>) -> Bytes {
+pub(crate) fn encode_append_response(response: &AppendEntriesResponse<Types>) -> Bytes {
     let mut out = BytesMut::with_capacity(32);
-    match answer {
+    match response {
         AppendEntriesResponse::Success => out.put_u8(SUCCESS),
         AppendEntriesResponse::PartialSuccess(upto) => {
             out.put_u8(PARTIAL);
@@ -230,9 +230,9 @@ pub(crate) fn encode_appended(answer: &AppendEntriesResponse<Types>) -> Bytes {
     out.freeze()
 }
 
-pub(crate) fn decode_appended(
+pub(crate) fn decode_append_response(
     mut bytes: Bytes,
-) -> Result<AppendEntriesResponse<Types>, Unreadable> {
+) -> Result<AppendEntriesResponse<Types>, DecodeError> {
     let bytes = &mut bytes;
     match bytes.try_get_u8() {
         Ok(SUCCESS) => Ok(AppendEntriesResponse::Success),
@@ -240,22 +240,22 @@ pub(crate) fn decode_appended(
         Ok(CONFLICT) => Ok(AppendEntriesResponse::Conflict),
         Ok(HIGHER_VOTE) => Ok(AppendEntriesResponse::HigherVote(vote(bytes)?)),
         Ok(_) => Err("this kind of answer between members is not known here"),
-        Err(_) => Err(SHORT),
+        Err(_) => Err(TRUNCATED),
     }
 }
 
 /// Encodes the response to [`RaftRequest::Vote`] or [`RaftRequest::PreVote`].
-pub(crate) fn encode_voted(answer: &VoteResponse<Types>) -> Bytes {
+pub(crate) fn encode_vote_response(response: &VoteResponse<Types>) -> Bytes {
     let mut out = BytesMut::with_capacity(64);
-    put_vote(&mut out, &answer.vote);
-    out.put_u8(u8::from(answer.vote_granted));
-    put_log_id(&mut out, answer.last_log_id.as_ref());
+    put_vote(&mut out, &response.vote);
+    out.put_u8(u8::from(response.vote_granted));
+    put_log_id(&mut out, response.last_log_id.as_ref());
     out.freeze()
 }
 
-pub(crate) fn decode_voted(mut bytes: Bytes) -> Result<VoteResponse<Types>, Unreadable> {
+pub(crate) fn decode_vote_response(mut bytes: Bytes) -> Result<VoteResponse<Types>, DecodeError> {
     let bytes = &mut bytes;
-    let (vote, granted) = (vote(bytes)?, flag(bytes)?);
+    let (vote, granted) = (vote(bytes)?, get_flag(bytes)?);
     Ok(VoteResponse::new(vote, log_id(bytes)?, granted))
 }
 
@@ -267,7 +267,7 @@ mod tests {
     use super::*;
     use crate::raft::Proposal;
 
-    fn questions() -> Vec<Question> {
+    fn sample_requests() -> Vec<RaftRequest> {
         let leader_id = LeaderId { term: 3, node_id: 1 };
         let vote = Vote { leader_id, committed: true };
         let at = |index| LogId::new(leader_id, index);
@@ -283,36 +283,37 @@ mod tests {
         let (prev_log_id, leader_commit) = (Some(at(4)), Some(at(3)));
         let transferred = VoteRequest { leadership_transfer: true, ..VoteRequest::new(vote, None) };
         vec![
-            Question::Append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }),
-            Question::Append(AppendEntriesRequest {
+            RaftRequest::Append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }),
+            RaftRequest::Append(AppendEntriesRequest {
                 vote,
                 prev_log_id: None,
                 entries: Vec::new(),
                 leader_commit: None,
             }),
-            Question::Vote(VoteRequest::new(vote, Some(at(7)))),
-            Question::PreVote(transferred),
-            Question::Transfer(TransferLeaderRequest::new(vote, 2, Some(at(8)))),
+            RaftRequest::Vote(VoteRequest::new(vote, Some(at(7)))),
+            RaftRequest::PreVote(transferred),
+            RaftRequest::Transfer(TransferLeaderRequest::new(vote, 2, Some(at(8)))),
         ]
     }
 
     #[test]
-    fn questions_are_read_back_and_nothing_shorter_is() {
-        for question in questions() {
-            let bytes = question.encode(GroupId(9)).unwrap();
-            let (group, again) = Question::decode(bytes.clone()).unwrap();
+    fn requests_round_trip_and_truncated_ones_are_rejected() {
+        for request in sample_requests() {
+            let bytes = request.encode(GroupId(9)).unwrap();
+            let (group, again) = RaftRequest::decode(bytes.clone()).unwrap();
             assert_eq!(group, GroupId(9));
-            assert_eq!(again.encode(GroupId(9)).unwrap(), bytes, "{question:?}");
+            assert_eq!(again.encode(GroupId(9)).unwrap(), bytes, "{request:?}");
             for len in 0..bytes.len() {
-                assert!(Question::decode(bytes.slice(..len)).is_err(), "{question:?} of {len}");
+                assert!(RaftRequest::decode(bytes.slice(..len)).is_err(), "{request:?} of {len}");
             }
         }
     }
 
     #[test]
-    fn damaged_questions_are_refused_or_mean_what_they_say() {
+    fn mutated_requests_are_rejected_or_encode_again() {
         let mut random = StdRng::seed_from_u64(5);
-        let seeds: Vec<_> = questions().iter().map(|q| q.encode(GroupId(9)).unwrap()).collect();
+        let seeds: Vec<_> =
+            sample_requests().iter().map(|q| q.encode(GroupId(9)).unwrap()).collect();
         let mut read = 0;
         for round in 0..20_000 {
             let mut bytes = seeds[round % seeds.len()].to_vec();
@@ -325,31 +326,34 @@ mod tests {
                 }
             }
             let bytes = Bytes::from(bytes);
-            let _ = decode_appended(bytes.clone());
-            let _ = decode_voted(bytes.clone());
-            if let Ok((group, question)) = Question::decode(bytes.clone()) {
+            let _ = decode_append_response(bytes.clone());
+            let _ = decode_vote_response(bytes.clone());
+            if let Ok((group, request)) = RaftRequest::decode(bytes.clone()) {
                 read += 1;
-                assert!(question.encode(group).is_ok(), "{question:?}");
+                assert!(request.encode(group).is_ok(), "{request:?}");
             }
         }
         assert!(read > 500, "{read}");
     }
 
     #[test]
-    fn answers_are_read_back() {
+    fn responses_round_trip() {
         let vote = Vote { leader_id: LeaderId { term: 3, node_id: 1 }, committed: false };
         let at = Some(LogId::new(LeaderId { term: 2, node_id: 1 }, 4));
-        for answer in [
+        for response in [
             AppendEntriesResponse::Success,
             AppendEntriesResponse::PartialSuccess(at),
             AppendEntriesResponse::Conflict,
             AppendEntriesResponse::HigherVote(vote),
         ] {
-            assert_eq!(decode_appended(encode_appended(&answer)).unwrap(), answer);
+            assert_eq!(
+                decode_append_response(encode_append_response(&response)).unwrap(),
+                response
+            );
         }
         for granted in [true, false] {
-            let answer = VoteResponse::new(vote, at, granted);
-            assert_eq!(decode_voted(encode_voted(&answer)).unwrap(), answer);
+            let response = VoteResponse::new(vote, at, granted);
+            assert_eq!(decode_vote_response(encode_vote_response(&response)).unwrap(), response);
         }
     }
 }

@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-use crate::env::{Disk, File, Open};
+use crate::env::{Disk, File, OpenMode};
 
 /// The unit of atomic writes.
-const SECTOR: usize = 512;
+const SECTOR_SIZE: usize = 512;
 
 /// The kind of a simulated crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Crash {
+pub enum CrashKind {
     /// The process exits, and the kernel keeps all written data.
     Process,
     /// The power fails. Of the unsynced data, only some sectors of some writes survive.
@@ -27,22 +27,22 @@ pub enum Crash {
 
 /// The sync operation that a faulty disk only pretends to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lie {
+pub enum FakeSync {
     /// `sync_data` reports success and does nothing.
     Data,
     /// `sync_dir` reports success and does nothing.
-    Folders,
+    Directories,
 }
 
 /// A change to a file that has not been synced.
 #[derive(Clone)]
-enum Change {
+enum UnsyncedChange {
     Write(u64, Vec<u8>),
     Length(u64),
 }
 
 #[derive(Clone)]
-enum Naming {
+enum DirChange {
     Link(PathBuf, usize),
     Rename(PathBuf, PathBuf),
     Remove(PathBuf),
@@ -52,57 +52,57 @@ enum Naming {
 struct Inode {
     live: Vec<u8>,
     synced: Vec<u8>,
-    changes: Vec<Change>,
+    changes: Vec<UnsyncedChange>,
 }
 
 #[derive(Clone)]
-struct State {
+struct DiskState {
     random: ChaCha12Rng,
     inodes: Vec<Inode>,
     names: BTreeMap<PathBuf, usize>,
     synced_names: BTreeMap<PathBuf, usize>,
-    namings: Vec<Naming>,
-    folders: BTreeSet<PathBuf>,
+    dir_changes: Vec<DirChange>,
+    dirs: BTreeSet<PathBuf>,
     locked: BTreeSet<PathBuf>,
     operations: u64,
     syncs: u64,
     crash_at: Option<u64>,
     faults: BTreeMap<u64, ErrorKind>,
     off: bool,
-    lie: Option<Lie>,
+    fake_sync: Option<FakeSync>,
     capacity: u64,
 }
 
 /// An in-memory disk. Cheap to clone; all clones share the same disk.
 #[derive(Clone)]
-pub struct SimDisk(Arc<Mutex<State>>);
+pub struct SimDisk(Arc<Mutex<DiskState>>);
 
 struct SimFile {
     disk: SimDisk,
     inode: usize,
 }
 
-fn off() -> io::Error {
+fn power_off_error() -> io::Error {
     io::Error::other("the simulated power is off")
 }
 
 impl SimDisk {
     /// Creates an empty disk. The seed determines what survives a crash.
     pub fn new(seed: u64) -> Self {
-        Self(Arc::new(Mutex::new(State {
+        Self(Arc::new(Mutex::new(DiskState {
             random: ChaCha12Rng::seed_from_u64(seed),
             inodes: Vec::new(),
             names: BTreeMap::new(),
             synced_names: BTreeMap::new(),
-            namings: Vec::new(),
-            folders: BTreeSet::new(),
+            dir_changes: Vec::new(),
+            dirs: BTreeSet::new(),
             locked: BTreeSet::new(),
             operations: 0,
             syncs: 0,
             crash_at: None,
             faults: BTreeMap::new(),
             off: false,
-            lie: None,
+            fake_sync: None,
             capacity: u64::MAX,
         })))
     }
@@ -141,8 +141,8 @@ impl SimDisk {
     }
 
     /// Makes the disk skip a kind of sync from now on, which tests must detect.
-    pub fn lie(&self, about: Lie) {
-        self.0.lock().lie = Some(about);
+    pub fn fake_sync(&self, kind: FakeSync) {
+        self.0.lock().fake_sync = Some(kind);
     }
 
     /// Sets the maximum total size of all files.
@@ -152,7 +152,7 @@ impl SimDisk {
 
     /// Flips bits of one byte in both the live and the synced content, to simulate media
     /// corruption.
-    pub fn flip(&self, path: &Path, offset: u64, bits: u8) {
+    pub fn flip_bits(&self, path: &Path, offset: u64, bits: u8) {
         let mut state = self.0.lock();
         let Some(&inode) = state.names.get(path) else { return };
         let Some(inode) = state.inodes.get_mut(inode) else { return };
@@ -164,18 +164,18 @@ impl SimDisk {
     }
 
     /// Returns the disk as it is after a crash, with the power restored. The original stays off.
-    pub fn crash(&self, how: Crash) -> Self {
+    pub fn crash(&self, how: CrashKind) -> Self {
         let mut old = self.0.lock();
         old.off = true;
         let mut state = old.clone();
         // A later crash of the same disk must have a different outcome.
         old.random = ChaCha12Rng::from_rng(&mut state.random);
         drop(old);
-        if how == Crash::Power {
-            state.lose();
+        if how == CrashKind::Power {
+            state.lose_unsynced();
         }
         for inode in &mut state.inodes {
-            if how == Crash::Power {
+            if how == CrashKind::Power {
                 inode.live = inode.synced.clone();
                 inode.changes.clear();
             }
@@ -187,11 +187,11 @@ impl SimDisk {
     }
 }
 
-impl State {
+impl DiskState {
     /// Counts a mutating operation, and returns an error if it must not take place.
-    fn begin(&mut self) -> io::Result<()> {
+    fn begin_operation(&mut self) -> io::Result<()> {
         if self.off {
-            return Err(off());
+            return Err(power_off_error());
         }
         self.operations += 1;
         if self.crash_at.is_some_and(|at| self.operations >= at) {
@@ -204,43 +204,43 @@ impl State {
     }
 
     /// Fails if the power is off, even if the operation has just taken effect.
-    fn end(&self) -> io::Result<()> {
-        if self.off { Err(off()) } else { Ok(()) }
+    fn check_powered(&self) -> io::Result<()> {
+        if self.off { Err(power_off_error()) } else { Ok(()) }
     }
 
     fn used(&self) -> u64 {
         self.names.values().filter_map(|inode| self.inodes.get(*inode)).map(Inode::len).sum()
     }
 
-    fn grow(&self, by: u64) -> io::Result<()> {
+    fn check_capacity(&self, by: u64) -> io::Result<()> {
         if by > self.capacity.saturating_sub(self.used()) {
             return Err(ErrorKind::StorageFull.into());
         }
         Ok(())
     }
 
-    fn naming(&mut self, naming: Naming) {
-        apply_naming(&mut self.names, &naming);
-        self.namings.push(naming);
+    fn record_dir_change(&mut self, dir_change: DirChange) {
+        apply_dir_change(&mut self.names, &dir_change);
+        self.dir_changes.push(dir_change);
     }
 
     /// Keeps a random subset of the unsynced changes and discards the rest.
-    fn lose(&mut self) {
-        let kept = self.random.random_range(0..=self.namings.len());
-        for naming in self.namings.iter().take(kept) {
-            apply_naming(&mut self.synced_names, naming);
+    fn lose_unsynced(&mut self) {
+        let kept = self.random.random_range(0..=self.dir_changes.len());
+        for dir_change in self.dir_changes.iter().take(kept) {
+            apply_dir_change(&mut self.synced_names, dir_change);
         }
-        self.namings.clear();
+        self.dir_changes.clear();
         self.names = self.synced_names.clone();
         for inode in &mut self.inodes {
             for change in std::mem::take(&mut inode.changes) {
                 match change {
-                    Change::Length(len) if self.random.random_bool(0.5) => {
+                    UnsyncedChange::Length(len) if self.random.random_bool(0.5) => {
                         inode.synced.resize(len as usize, 0);
                     }
-                    Change::Length(_) => {}
-                    Change::Write(offset, data) => {
-                        keep_some(&mut inode.synced, offset as usize, &data, &mut self.random)
+                    UnsyncedChange::Length(_) => {}
+                    UnsyncedChange::Write(offset, data) => {
+                        write_torn(&mut inode.synced, offset as usize, &data, &mut self.random)
                     }
                 }
             }
@@ -248,11 +248,11 @@ impl State {
     }
 }
 
-fn apply_naming(names: &mut BTreeMap<PathBuf, usize>, naming: &Naming) {
+fn apply_dir_change(names: &mut BTreeMap<PathBuf, usize>, naming: &DirChange) {
     match naming {
-        Naming::Link(path, inode) => drop(names.insert(path.clone(), *inode)),
-        Naming::Remove(path) => drop(names.remove(path)),
-        Naming::Rename(from, to) => {
+        DirChange::Link(path, inode) => drop(names.insert(path.clone(), *inode)),
+        DirChange::Remove(path) => drop(names.remove(path)),
+        DirChange::Rename(from, to) => {
             if let Some(inode) = names.remove(from) {
                 names.insert(to.clone(), inode);
             }
@@ -261,12 +261,12 @@ fn apply_naming(names: &mut BTreeMap<PathBuf, usize>, naming: &Naming) {
 }
 
 /// Writes all, none or some sectors of `data`.
-fn keep_some(content: &mut Vec<u8>, offset: usize, data: &[u8], random: &mut ChaCha12Rng) {
+fn write_torn(content: &mut Vec<u8>, offset: usize, data: &[u8], random: &mut ChaCha12Rng) {
     let style = random.random_range(0..4);
     let cut = random.random_range(0..=data.len());
     let mut at = 0;
     while at < data.len() {
-        let end = (at + SECTOR - (offset + at) % SECTOR).min(data.len());
+        let end = (at + SECTOR_SIZE - (offset + at) % SECTOR_SIZE).min(data.len());
         let keep = match style {
             0 => false,
             1 => true,
@@ -299,24 +299,27 @@ impl Inode {
 }
 
 impl SimFile {
-    fn change<T>(&self, change: impl FnOnce(&mut State, usize) -> io::Result<T>) -> io::Result<T> {
+    fn change<T>(
+        &self,
+        change: impl FnOnce(&mut DiskState, usize) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut state = self.disk.0.lock();
-        state.begin()?;
+        state.begin_operation()?;
         let done = change(&mut state, self.inode)?;
-        state.end()?;
+        state.check_powered()?;
         Ok(done)
     }
 }
 
-fn missing() -> io::Error {
+fn not_found() -> io::Error {
     ErrorKind::NotFound.into()
 }
 
 impl File for SimFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let state = self.disk.0.lock();
-        state.end()?;
-        let inode = state.inodes.get(self.inode).ok_or_else(missing)?;
+        state.check_powered()?;
+        let inode = state.inodes.get(self.inode).ok_or_else(not_found)?;
         let content = inode.live.get(offset as usize..).unwrap_or_default();
         let len = content.len().min(buffer.len());
         if let (Some(to), Some(from)) = (buffer.get_mut(..len), content.get(..len)) {
@@ -327,28 +330,28 @@ impl File for SimFile {
 
     fn write_at(&self, data: &[u8], offset: u64) -> io::Result<()> {
         self.change(|state, inode| {
-            let len = state.inodes.get(inode).ok_or_else(missing)?.len();
-            state.grow((offset + data.len() as u64).saturating_sub(len))?;
-            let inode = state.inodes.get_mut(inode).ok_or_else(missing)?;
+            let len = state.inodes.get(inode).ok_or_else(not_found)?.len();
+            state.check_capacity((offset + data.len() as u64).saturating_sub(len))?;
+            let inode = state.inodes.get_mut(inode).ok_or_else(not_found)?;
             put(&mut inode.live, offset as usize, data);
-            inode.changes.push(Change::Write(offset, data.to_vec()));
+            inode.changes.push(UnsyncedChange::Write(offset, data.to_vec()));
             Ok(())
         })
     }
 
     fn len(&self) -> io::Result<u64> {
         let state = self.disk.0.lock();
-        state.end()?;
-        state.inodes.get(self.inode).map(Inode::len).ok_or_else(missing)
+        state.check_powered()?;
+        state.inodes.get(self.inode).map(Inode::len).ok_or_else(not_found)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.change(|state, inode| {
-            let now = state.inodes.get(inode).ok_or_else(missing)?.len();
-            state.grow(len.saturating_sub(now))?;
-            let inode = state.inodes.get_mut(inode).ok_or_else(missing)?;
+            let now = state.inodes.get(inode).ok_or_else(not_found)?.len();
+            state.check_capacity(len.saturating_sub(now))?;
+            let inode = state.inodes.get_mut(inode).ok_or_else(not_found)?;
             inode.live.resize(len as usize, 0);
-            inode.changes.push(Change::Length(len));
+            inode.changes.push(UnsyncedChange::Length(len));
             Ok(())
         })
     }
@@ -357,9 +360,9 @@ impl File for SimFile {
         let mut state = self.disk.0.lock();
         let state = &mut *state;
         state.syncs += 1;
-        let begun = state.begin();
-        let Some(inode) = state.inodes.get_mut(self.inode) else { return Err(missing()) };
-        if let Err(error) = begun {
+        let started = state.begin_operation();
+        let Some(inode) = state.inodes.get_mut(self.inode) else { return Err(not_found()) };
+        if let Err(error) = started {
             if !state.off {
                 // As on Linux, dirty pages are marked clean after a failed sync, so a second sync
                 // reports success.
@@ -367,112 +370,116 @@ impl File for SimFile {
             }
             return Err(error);
         }
-        if state.lie != Some(Lie::Data) && !(state.off && state.random.random_bool(0.5)) {
+        if state.fake_sync != Some(FakeSync::Data) && !(state.off && state.random.random_bool(0.5))
+        {
             inode.synced.clone_from(&inode.live);
             inode.changes.clear();
         }
-        state.end()
+        state.check_powered()
     }
 }
 
 impl Disk for SimDisk {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut state = self.0.lock();
-        let inode = match (state.names.get(path).copied(), how) {
-            (Some(_), Open::New) => return Err(ErrorKind::AlreadyExists.into()),
-            (None, Open::Read | Open::Write) => return Err(missing()),
+        let inode = match (state.names.get(path).copied(), mode) {
+            (Some(_), OpenMode::CreateNew) => return Err(ErrorKind::AlreadyExists.into()),
+            (None, OpenMode::Read | OpenMode::Write) => return Err(not_found()),
             (Some(inode), _) => inode,
-            (None, Open::Create | Open::New) => {
-                state.begin()?;
+            (None, OpenMode::Create | OpenMode::CreateNew) => {
+                state.begin_operation()?;
                 let inode = state.inodes.len();
                 state.inodes.push(Inode::default());
-                state.naming(Naming::Link(path.to_owned(), inode));
+                state.record_dir_change(DirChange::Link(path.to_owned(), inode));
                 inode
             }
         };
-        state.end()?;
+        state.check_powered()?;
         Ok(Arc::new(SimFile { disk: self.clone(), inode }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let mut state = self.0.lock();
-        state.end()?;
-        state.folders.extend(path.ancestors().map(Path::to_owned));
+        state.check_powered()?;
+        state.dirs.extend(path.ancestors().map(Path::to_owned));
         Ok(())
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
         let state = self.0.lock();
-        state.end()?;
-        if !state.folders.contains(folder) {
-            return Err(missing());
+        state.check_powered()?;
+        if !state.dirs.contains(dir) {
+            return Err(not_found());
         }
-        Ok(state.names.keys().filter(|path| path.parent() == Some(folder)).cloned().collect())
+        Ok(state.names.keys().filter(|path| path.parent() == Some(dir)).cloned().collect())
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.0.lock();
-        state.begin()?;
+        state.begin_operation()?;
         if !state.names.contains_key(from) {
-            return Err(missing());
+            return Err(not_found());
         }
-        state.naming(Naming::Rename(from.to_owned(), to.to_owned()));
-        state.end()
+        state.record_dir_change(DirChange::Rename(from.to_owned(), to.to_owned()));
+        state.check_powered()
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let mut state = self.0.lock();
-        state.begin()?;
+        state.begin_operation()?;
         if !state.names.contains_key(path) {
-            return Err(missing());
+            return Err(not_found());
         }
-        state.naming(Naming::Remove(path.to_owned()));
-        state.end()
+        state.record_dir_change(DirChange::Remove(path.to_owned()));
+        state.check_powered()
     }
 
-    fn sync_dir(&self, folder: &Path) -> io::Result<()> {
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.0.lock();
-        state.begin()?;
-        let lost = state.lie == Some(Lie::Folders) || (state.off && state.random.random_bool(0.5));
+        state.begin_operation()?;
+        let lost = state.fake_sync == Some(FakeSync::Directories)
+            || (state.off && state.random.random_bool(0.5));
         if !lost {
             let (mut kept, mut names) = (Vec::new(), state.synced_names.clone());
-            for naming in std::mem::take(&mut state.namings) {
+            for naming in std::mem::take(&mut state.dir_changes) {
                 let path = match &naming {
-                    Naming::Link(path, _) | Naming::Remove(path) | Naming::Rename(_, path) => path,
+                    DirChange::Link(path, _)
+                    | DirChange::Remove(path)
+                    | DirChange::Rename(_, path) => path,
                 };
-                match path.parent() == Some(folder) {
-                    true => apply_naming(&mut names, &naming),
+                match path.parent() == Some(dir) {
+                    true => apply_dir_change(&mut names, &naming),
                     false => kept.push(naming),
                 }
             }
-            (state.namings, state.synced_names) = (kept, names);
+            (state.dir_changes, state.synced_names) = (kept, names);
         }
-        state.end()
+        state.check_powered()
     }
 
     fn free_space(&self, _path: &Path) -> io::Result<u64> {
         let state = self.0.lock();
-        state.end()?;
+        state.check_powered()?;
         Ok(state.capacity.saturating_sub(state.used()))
     }
 
-    fn lock(&self, folder: &Path) -> io::Result<Box<dyn Send + Sync>> {
+    fn lock(&self, dir: &Path) -> io::Result<Box<dyn Send + Sync>> {
         let mut state = self.0.lock();
-        state.end()?;
-        if !state.locked.insert(folder.to_owned()) {
+        state.check_powered()?;
+        if !state.locked.insert(dir.to_owned()) {
             return Err(ErrorKind::WouldBlock.into());
         }
-        Ok(Box::new(Lock { disk: self.clone(), folder: folder.to_owned() }))
+        Ok(Box::new(DirLock { disk: self.clone(), dir: dir.to_owned() }))
     }
 }
 
-struct Lock {
+struct DirLock {
     disk: SimDisk,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
-impl Drop for Lock {
+impl Drop for DirLock {
     fn drop(&mut self) {
-        self.disk.0.lock().locked.remove(&self.folder);
+        self.disk.0.lock().locked.remove(&self.dir);
     }
 }

@@ -15,7 +15,7 @@ use std::{
 mod tests;
 
 /// The maximum number of search states per key.
-const TRIES: usize = 2_000_000;
+const MAX_SEARCH_STATES: usize = 2_000_000;
 
 /// A client's operation on a register, with its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub struct Operation<V> {
 
 /// The reason why a history is not, or is not known to be, linearizable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Anomaly {
+pub enum LinearizabilityError {
     /// No valid order exists. The message lists the operations that cannot follow the longest valid
     /// order.
     #[error("register {key}: {explained} operations can be explained, and then none of: {rest}")]
@@ -52,7 +52,7 @@ pub enum Anomaly {
         rest: String,
     },
     /// The search exceeded its limit.
-    #[error("register {key}: undecided after {TRIES} tries")]
+    #[error("register {key}: undecided after {MAX_SEARCH_STATES} tries")]
     Undecided { key: String },
 }
 
@@ -85,36 +85,38 @@ impl<K: Ord + Debug, V: Clone + Eq + Debug> History<K, V> {
     }
 
     /// Checks that the history of each register is linearizable. Registers start unset.
-    pub fn check(&self) -> Result<(), Anomaly> {
+    pub fn check(&self) -> Result<(), LinearizabilityError> {
         for (key, operations) in &self.operations {
-            Search::new(operations).run().map_err(|found| found.of(format!("{key:?}")))?;
+            Search::new(operations).run().map_err(|found| found.into_error(format!("{key:?}")))?;
         }
         Ok(())
     }
 }
 
-enum Found {
+enum SearchFailure {
     Impossible(usize, String),
     Undecided,
 }
 
-impl Found {
-    fn of(self, key: String) -> Anomaly {
+impl SearchFailure {
+    fn into_error(self, key: String) -> LinearizabilityError {
         match self {
-            Self::Impossible(explained, rest) => Anomaly::Impossible { key, explained, rest },
-            Self::Undecided => Anomaly::Undecided { key },
+            Self::Impossible(explained, rest) => {
+                LinearizabilityError::Impossible { key, explained, rest }
+            }
+            Self::Undecided => LinearizabilityError::Undecided { key },
         }
     }
 }
 
 /// A partial order: one bit per linearized operation, and the write that is currently visible.
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Position {
+struct SearchState {
     done: Vec<u64>,
     value: Option<usize>,
 }
 
-impl Position {
+impl SearchState {
     fn is_done(&self, at: usize) -> bool {
         self.done.get(at / 64).is_some_and(|word| word & (1 << (at % 64)) != 0)
     }
@@ -151,7 +153,7 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
         Self(operations)
     }
 
-    fn value(&self, position: &Position) -> Option<&V> {
+    fn value(&self, position: &SearchState) -> Option<&V> {
         match &self.0.get(position.value?)?.action {
             Action::Write(value) => Some(value),
             Action::Read(_) => None,
@@ -160,7 +162,7 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
 
     /// Returns the operations that can come next: those called before any other pending operation
     /// returned.
-    fn next(&self, position: &Position) -> Vec<usize> {
+    fn candidates(&self, position: &SearchState) -> Vec<usize> {
         let (mut end, mut next) = (u64::MAX, Vec::new());
         for (at, operation) in self.0.iter().enumerate() {
             if operation.called > end {
@@ -176,9 +178,9 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
 
     /// Linearizes all reads that match the current value, which never rules out a later order.
     /// Returns the remaining candidates.
-    fn read(&self, position: &mut Position) -> Vec<usize> {
+    fn linearize_reads(&self, position: &mut SearchState) -> Vec<usize> {
         loop {
-            let next = self.next(position);
+            let next = self.candidates(position);
             let mut any = false;
             for at in &next {
                 let fits = match self.0.get(*at).map(|operation| &operation.action) {
@@ -196,22 +198,22 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
         }
     }
 
-    fn is_complete(&self, position: &Position) -> bool {
+    fn is_complete(&self, position: &SearchState) -> bool {
         let required = |(_, operation): &(usize, &&Operation<V>)| operation.returned.is_some();
         self.0.iter().enumerate().filter(required).all(|(at, _)| position.is_done(at))
     }
 
-    fn run(&self) -> Result<(), Found> {
-        let start = Position { done: vec![0; self.0.len().div_ceil(64)], value: None };
+    fn run(&self) -> Result<(), SearchFailure> {
+        let start = SearchState { done: vec![0; self.0.len().div_ceil(64)], value: None };
         let (mut open, mut tried) = (vec![start], HashSet::new());
         let mut longest: Option<(usize, Vec<usize>)> = None;
         while let Some(mut position) = open.pop() {
-            let next = self.read(&mut position);
+            let next = self.linearize_reads(&mut position);
             if self.is_complete(&position) {
                 return Ok(());
             }
             let count = position.count();
-            if longest.as_ref().is_none_or(|(most, _)| count > *most) {
+            if longest.as_ref().is_none_or(|(best, _)| count > *best) {
                 longest = Some((count, next.clone()));
             }
             for at in next.into_iter().rev() {
@@ -224,24 +226,24 @@ impl<'a, V: Clone + Eq + Debug> Search<'a, V> {
                     }
                 }
             }
-            if tried.len() > TRIES {
-                return Err(Found::Undecided);
+            if tried.len() > MAX_SEARCH_STATES {
+                return Err(SearchFailure::Undecided);
             }
         }
         let (explained, rest) = longest.unwrap_or_default();
         let rest: Vec<_> = rest.iter().filter_map(|at| self.0.get(*at)).collect();
-        Err(Found::Impossible(explained, format!("{rest:?}")))
+        Err(SearchFailure::Impossible(explained, format!("{rest:?}")))
     }
 }
 
 /// Tracks submitted items by id, to check that each is delivered exactly once.
 #[derive(Clone, Debug)]
-pub struct Deliveries<I> {
+pub struct DeliveryTracker<I> {
     offered: BTreeSet<I>,
     acknowledged: BTreeSet<I>,
 }
 
-impl<I> Default for Deliveries<I> {
+impl<I> Default for DeliveryTracker<I> {
     fn default() -> Self {
         Self { offered: BTreeSet::new(), acknowledged: BTreeSet::new() }
     }
@@ -249,23 +251,23 @@ impl<I> Default for Deliveries<I> {
 
 /// The differences between the submitted and the delivered items.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wrong<I> {
+pub struct DeliveryAnomalies<I> {
     /// The items that were acknowledged but are missing.
     pub lost: Vec<I>,
     /// The items that are present more than once.
-    pub doubled: Vec<I>,
+    pub duplicated: Vec<I>,
     /// The items that are present but were never submitted.
     pub phantoms: Vec<I>,
 }
 
-impl<I> Wrong<I> {
+impl<I> DeliveryAnomalies<I> {
     /// Returns whether there are no anomalies.
-    pub fn is_nothing(&self) -> bool {
-        self.lost.is_empty() && self.doubled.is_empty() && self.phantoms.is_empty()
+    pub fn is_empty(&self) -> bool {
+        self.lost.is_empty() && self.duplicated.is_empty() && self.phantoms.is_empty()
     }
 }
 
-impl<I: Ord + Clone> Deliveries<I> {
+impl<I: Ord + Clone> DeliveryTracker<I> {
     /// Records an item that is about to be submitted.
     pub fn offer(&mut self, id: I) {
         self.offered.insert(id);
@@ -282,20 +284,20 @@ impl<I: Ord + Clone> Deliveries<I> {
     }
 
     /// Compares the recorded items with those that were found.
-    pub fn check(&self, found: impl IntoIterator<Item = I>) -> Wrong<I> {
+    pub fn check(&self, found: impl IntoIterator<Item = I>) -> DeliveryAnomalies<I> {
         let mut counts = BTreeMap::<I, u64>::new();
         for id in found {
             *counts.entry(id).or_default() += 1;
         }
-        let doubled = counts.iter().filter(|(_, count)| **count > 1).map(|(id, _)| id.clone());
-        Wrong {
+        let duplicated = counts.iter().filter(|(_, count)| **count > 1).map(|(id, _)| id.clone());
+        DeliveryAnomalies {
             lost: self
                 .acknowledged
                 .iter()
                 .filter(|id| !counts.contains_key(*id))
                 .cloned()
                 .collect(),
-            doubled: doubled.collect(),
+            duplicated: duplicated.collect(),
             phantoms: counts.keys().filter(|id| !self.offered.contains(*id)).cloned().collect(),
         }
     }

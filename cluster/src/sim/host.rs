@@ -17,30 +17,30 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 use tokio::{runtime::Runtime, time::Sleep};
 
-use super::{START, SimDisk, SimRandom, real_thread};
+use super::{START_TIME_MS, SimDisk, SimRandom, real_thread};
 use crate::{
     Environment, Timestamp,
-    env::{BoxFuture, Clock, Spawner, lent::exchange_random},
+    env::{BoxFuture, Clock, Spawner, seeded_rng::swap_thread_rng},
 };
 
 /// The state that a process shares with its machine.
 #[derive(Default)]
-struct Shared {
+struct HostShared {
     /// The machine's monotonic clock in milliseconds.
     monotonic: AtomicU64,
     /// The offset of the wall clock from the monotonic clock in milliseconds, excluding
     /// [`START_TIME_MS`].
-    ahead: AtomicI64,
+    wall_offset_ms: AtomicI64,
     /// The maximum time that a worker waits for its disk, in milliseconds.
-    slow: AtomicU64,
+    max_disk_delay_ms: AtomicU64,
 }
 
-struct HostClock(Arc<Shared>);
+struct HostClock(Arc<HostShared>);
 
 impl Clock for HostClock {
     fn now(&self) -> Timestamp {
-        let time = START + self.0.monotonic.load(Ordering::Relaxed);
-        Timestamp(time.saturating_add_signed(self.0.ahead.load(Ordering::Relaxed)))
+        let time = START_TIME_MS + self.0.monotonic.load(Ordering::Relaxed);
+        Timestamp(time.saturating_add_signed(self.0.wall_offset_ms.load(Ordering::Relaxed)))
     }
 
     fn monotonic(&self) -> Duration {
@@ -54,7 +54,7 @@ impl Clock for HostClock {
 
 /// Runs everything as tasks of the host's runtime, and delays workers by the disk latency.
 struct HostSpawner {
-    shared: Arc<Shared>,
+    shared: Arc<HostShared>,
     random: Arc<Mutex<ChaCha12Rng>>,
 }
 
@@ -73,32 +73,32 @@ impl Spawner for HostSpawner {
 
     fn worker(&self, _name: &str, task: BoxFuture<()>) -> io::Result<()> {
         let (shared, random) = (self.shared.clone(), self.random.clone());
-        tokio::spawn(Worker { task, nap: None, shared, random });
+        tokio::spawn(DelayedWorker { task, delay: None, shared, random });
         Ok(())
     }
 }
 
 /// A worker that sleeps before each poll while its disk is slow. The work then happens instantly
 /// but late, which other tasks cannot distinguish from a slow disk.
-struct Worker {
+struct DelayedWorker {
     task: BoxFuture<()>,
-    nap: Option<Pin<Box<Sleep>>>,
-    shared: Arc<Shared>,
+    delay: Option<Pin<Box<Sleep>>>,
+    shared: Arc<HostShared>,
     random: Arc<Mutex<ChaCha12Rng>>,
 }
 
-impl Future for Worker {
+impl Future for DelayedWorker {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let slow = self.shared.slow.load(Ordering::Relaxed);
-        if slow > 0 && self.nap.is_none() {
-            let wait = Duration::from_millis(self.random.lock().random_range(0..=slow));
-            self.nap = Some(Box::pin(tokio::time::sleep(wait)));
+        let max_delay = self.shared.max_disk_delay_ms.load(Ordering::Relaxed);
+        if max_delay > 0 && self.delay.is_none() {
+            let wait = Duration::from_millis(self.random.lock().random_range(0..=max_delay));
+            self.delay = Some(Box::pin(tokio::time::sleep(wait)));
         }
-        if let Some(nap) = &mut self.nap {
-            ready!(nap.as_mut().poll(context));
-            self.nap = None;
+        if let Some(delay) = &mut self.delay {
+            ready!(delay.as_mut().poll(context));
+            self.delay = None;
         }
         self.task.as_mut().poll(context)
     }
@@ -112,25 +112,25 @@ pub(super) struct Host {
     /// The local milliseconds that pass per millisecond of simulated time.
     pub rate: f64,
     /// The local milliseconds that have passed but for which the process has not run yet.
-    owed: f64,
-    shared: Arc<Shared>,
+    pending_ms: f64,
+    shared: Arc<HostShared>,
     random: ChaCha12Rng,
-    consensus: Option<ChaCha12Rng>,
+    raft_rng: Option<ChaCha12Rng>,
 }
 
 impl Host {
     pub(super) fn new(seed: u64) -> Self {
         let mut random = ChaCha12Rng::seed_from_u64(seed);
-        let consensus = Some(ChaCha12Rng::seed_from_u64(random.random()));
+        let raft_rng = Some(ChaCha12Rng::seed_from_u64(random.random()));
         Self {
             disk: SimDisk::new(random.random()),
             runtime: None,
             stopped: false,
             rate: 1.0,
-            owed: 0.0,
+            pending_ms: 0.0,
             shared: Arc::default(),
             random,
-            consensus,
+            raft_rng,
         }
     }
 
@@ -140,7 +140,7 @@ impl Host {
             .enable_time()
             .start_paused(true)
             .build()?;
-        (self.runtime, self.stopped, self.owed) = (Some(runtime), false, 0.0);
+        (self.runtime, self.stopped, self.pending_ms) = (Some(runtime), false, 0.0);
         let random = Arc::new(Mutex::new(ChaCha12Rng::seed_from_u64(self.random.random())));
         Ok(Environment {
             clock: Arc::new(HostClock(self.shared.clone())),
@@ -152,52 +152,52 @@ impl Host {
 
     /// Advances simulated time by one millisecond, and runs the process during it.
     pub(super) fn step(&mut self) {
-        self.owed += self.rate;
+        self.pending_ms += self.rate;
         if self.stopped && self.runtime.is_some() {
             return;
         }
-        let whole = self.owed.floor();
-        self.owed -= whole;
+        let whole = self.pending_ms.floor();
+        self.pending_ms -= whole;
         let passed = Duration::from_millis(whole as u64);
         if let Some(runtime) = &self.runtime {
-            exchange_random(&mut self.consensus);
-            runtime.block_on(live(passed));
-            exchange_random(&mut self.consensus);
+            swap_thread_rng(&mut self.raft_rng);
+            runtime.block_on(run_for(passed));
+            swap_thread_rng(&mut self.raft_rng);
         }
         self.shared.monotonic.fetch_add(whole as u64, Ordering::Relaxed);
     }
 
     /// Kills the process, which discards its memory.
-    pub(super) fn end(&mut self) {
-        exchange_random(&mut self.consensus);
+    pub(super) fn kill(&mut self) {
+        swap_thread_rng(&mut self.raft_rng);
         drop(self.runtime.take());
-        exchange_random(&mut self.consensus);
+        swap_thread_rng(&mut self.raft_rng);
     }
 
-    pub(super) fn jump(&self, milliseconds: i64) {
-        self.shared.ahead.fetch_add(milliseconds, Ordering::Relaxed);
+    pub(super) fn jump_clock(&self, milliseconds: i64) {
+        self.shared.wall_offset_ms.fetch_add(milliseconds, Ordering::Relaxed);
     }
 
-    pub(super) fn slow(&self, longest: Duration) {
-        self.shared.slow.store(longest.as_millis() as u64, Ordering::Relaxed);
+    pub(super) fn set_disk_delay(&self, longest: Duration) {
+        self.shared.max_disk_delay_ms.store(longest.as_millis() as u64, Ordering::Relaxed);
     }
 }
 
 /// The longest step in which timers fire normally. A longer step means that the process was
 /// suspended, and all its timers are due at once.
-const BREATH: Duration = Duration::from_millis(20);
+const MAX_NORMAL_STEP: Duration = Duration::from_millis(20);
 
-async fn live(passed: Duration) {
-    if passed > BREATH {
+async fn run_for(passed: Duration) {
+    if passed > MAX_NORMAL_STEP {
         tokio::time::advance(passed).await;
     } else if !passed.is_zero() {
         return tokio::time::sleep(passed).await;
     }
     // Run the tasks that are ready without advancing time.
-    for _ in 0..ROUNDS {
+    for _ in 0..IDLE_YIELDS {
         tokio::task::yield_now().await;
     }
 }
 
 /// The number of times that the runtime yields to a process when no time passes.
-const ROUNDS: usize = 100;
+const IDLE_YIELDS: usize = 100;

@@ -14,30 +14,30 @@ use bytes::Bytes;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-use super::{Crash, Lie, SimClock, SimDisk, environment};
+use super::{CrashKind, FakeSync, SimClock, SimDisk, environment};
 use crate::{Group, GroupId, GroupSpec, Node, NodeId, NodeOptions, ProposeError, log::LogOptions};
 
+mod disk_errors;
 mod machine;
 mod many;
-mod refusals;
 
 use machine::Journal;
 
 const GROUPS: u64 = 2;
 /// The segments are small, so that a short run fills and recycles several.
-const LOG: LogOptions = LogOptions { segment: 4096, min_free: 0, cache: 1024 };
+const LOG: LogOptions = LogOptions { segment_size: 4096, min_free: 0, cache_size: 1024 };
 /// A time limit that no run reaches unless it hangs.
-const HANG: Duration = Duration::from_secs(20);
+const HANG_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The commands that clients have proposed, and those that were acknowledged.
 #[derive(Clone, Default)]
-struct World {
+struct ClientState {
     next: u64,
     proposed: BTreeSet<(u64, Vec<u8>)>,
     acknowledged: BTreeSet<(u64, Vec<u8>)>,
 }
 
-fn folder(group: u64) -> PathBuf {
+fn state_dir(group: u64) -> PathBuf {
     PathBuf::from(format!("/state-{group}"))
 }
 
@@ -58,11 +58,11 @@ async fn start_with(
     log: LogOptions,
 ) -> Result<(Node, Vec<Group>), String> {
     let env = environment(seed, disk, &SimClock::default());
-    let options = NodeOptions::alone(NodeId(1), "/log");
+    let options = NodeOptions::standalone(NodeId(1), "/log");
     let node = Node::open_with(env, options, log).await.map_err(|error| error.to_string())?;
     let mut groups = Vec::new();
     for id in 0..GROUPS {
-        let machine = Journal::open(disk, &folder(id)).map_err(|error| error.to_string())?;
+        let machine = Journal::open(disk, &state_dir(id)).map_err(|error| error.to_string())?;
         let spec = GroupSpec { id: GroupId(id), name: format!("group {id}"), bootstrap: true };
         let group = node.start_group(spec, Box::new(machine)).await;
         groups.push(group.map_err(|error| error.to_string())?);
@@ -72,25 +72,25 @@ async fn start_with(
 
 /// Proposes `count` commands concurrently.
 async fn propose(
-    world: &mut World,
+    client: &mut ClientState,
     groups: &[Group],
     random: &mut ChaCha12Rng,
     count: u64,
 ) -> Result<(), ProposeError> {
-    let mut under_way = Vec::new();
+    let mut pending = Vec::new();
     for _ in 0..count {
-        let (number, id) = (world.next, random.random_range(0..GROUPS));
-        world.next += 1;
+        let (number, id) = (client.next, random.random_range(0..GROUPS));
+        client.next += 1;
         let bytes = payload(number, random.random_range(0..300));
-        world.proposed.insert((id, bytes.clone()));
+        client.proposed.insert((id, bytes.clone()));
         let group = &groups[id as usize];
-        under_way.push(async move { (id, group.propose(Bytes::from(bytes)).await) });
+        pending.push(async move { (id, group.propose(Bytes::from(bytes)).await) });
     }
     let mut outcome = Ok(());
-    for (id, answer) in futures_util::future::join_all(under_way).await {
-        match answer {
+    for (id, response) in futures_util::future::join_all(pending).await {
+        match response {
             // The state machine responds with the command itself.
-            Ok(answer) => drop(world.acknowledged.insert((id, answer.to_vec()))),
+            Ok(response) => drop(client.acknowledged.insert((id, response.to_vec()))),
             Err(error) => outcome = Err(error),
         }
     }
@@ -98,8 +98,8 @@ async fn propose(
 }
 
 /// Runs a workload, and stops at the first error.
-async fn work(
-    world: &mut World,
+async fn run_workload(
+    client: &mut ClientState,
     disk: &SimDisk,
     seed: u64,
     steps: u64,
@@ -108,7 +108,7 @@ async fn work(
     let (node, groups) = start(disk, seed).await?;
     for step in 0..steps {
         let count = random.random_range(1..5);
-        propose(world, &groups, random, count).await.map_err(|error| error.to_string())?;
+        propose(client, &groups, random, count).await.map_err(|error| error.to_string())?;
         if step % 5 == 4 {
             let group = &groups[random.random_range(0..GROUPS) as usize];
             group.checkpoint().await.map_err(|error| error.to_string())?;
@@ -124,18 +124,19 @@ async fn work(
 /// failure would.
 fn in_process<T>(task: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async { tokio::time::timeout(HANG, task).await.expect("it hangs") })
+    runtime.block_on(async { tokio::time::timeout(HANG_TIMEOUT, task).await.expect("it hangs") })
 }
 
 /// Restarts the node to bring its state up to date, then checks the invariants.
-fn check(world: &World, disk: &SimDisk) -> Result<(), String> {
+fn check(client: &ClientState, disk: &SimDisk) -> Result<(), String> {
     in_process(async {
         let (node, _) = start(disk, 0).await.map_err(|error| format!("no start: {error}"))?;
         node.shutdown().await.map_err(|error| format!("no stop: {error}"))
     })?;
     let mut found = BTreeMap::new();
     for id in 0..GROUPS {
-        let content = Journal::open(disk, &folder(id)).map_err(|error| error.to_string())?.content;
+        let content =
+            Journal::open(disk, &state_dir(id)).map_err(|error| error.to_string())?.content;
         if !content.entries.is_sorted_by(|a, b| a.0 < b.0) {
             return Err(format!("group {id} applied an entry twice or out of order"));
         }
@@ -146,10 +147,10 @@ fn check(world: &World, disk: &SimDisk) -> Result<(), String> {
     if let Some((what, count)) = found.iter().find(|(_, count)| **count > 1) {
         return Err(format!("{:?} is there {count} times", what.0));
     }
-    if found.keys().any(|what| !world.proposed.contains(what)) {
+    if found.keys().any(|what| !client.proposed.contains(what)) {
         return Err("something is there that nobody proposed, or part of it".into());
     }
-    match world.acknowledged.iter().find(|what| !found.contains_key(*what)) {
+    match client.acknowledged.iter().find(|what| !found.contains_key(*what)) {
         Some((group, bytes)) => {
             let number = bytes.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
             Err(format!("command {number} of group {group} was acknowledged and is lost"))
@@ -159,33 +160,38 @@ fn check(world: &World, disk: &SimDisk) -> Result<(), String> {
 }
 
 /// Returns the number of disk operations in a run without faults.
-fn undisturbed(steps: u64) -> u64 {
+fn count_operations(steps: u64) -> u64 {
     let disk = SimDisk::new(0);
-    let mut world = World::default();
+    let mut client = ClientState::default();
     let mut random = ChaCha12Rng::seed_from_u64(0);
-    in_process(work(&mut world, &disk, 0, steps, &mut random)).unwrap();
-    check(&world, &disk.crash(Crash::Power)).unwrap();
-    assert!(world.acknowledged.len() as u64 > steps && world.acknowledged == world.proposed);
+    in_process(run_workload(&mut client, &disk, 0, steps, &mut random)).unwrap();
+    check(&client, &disk.crash(CrashKind::Power)).unwrap();
+    assert!(client.acknowledged.len() as u64 > steps && client.acknowledged == client.proposed);
     disk.operations()
 }
 
 /// Runs the fixed workload with a crash at `operation`. The error describes the violated invariant.
-fn crashed(operation: u64, steps: u64, how: Crash, lie: Option<Lie>) -> Result<(), String> {
+fn run_with_crash(
+    operation: u64,
+    steps: u64,
+    how: CrashKind,
+    fake_sync: Option<FakeSync>,
+) -> Result<(), String> {
     let disk = SimDisk::new(operation);
-    if let Some(about) = lie {
-        disk.lie(about);
+    if let Some(kind) = fake_sync {
+        disk.fake_sync(kind);
     }
     disk.crash_at(operation);
-    let mut world = World::default();
+    let mut client = ClientState::default();
     let mut random = ChaCha12Rng::seed_from_u64(0);
-    let _ = in_process(work(&mut world, &disk, 0, steps, &mut random));
+    let _ = in_process(run_workload(&mut client, &disk, 0, steps, &mut random));
     let disk = disk.crash(how);
-    check(&world, &disk)
+    check(&client, &disk)
 }
 
 /// Runs the cases on several threads, because a run spends most of its time waiting for openraft's
 /// tick.
-fn all<T: Send + Sync>(cases: Vec<T>, run: impl Fn(&T) + Sync) {
+fn run_parallel<T: Send + Sync>(cases: Vec<T>, run: impl Fn(&T) + Sync) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..8 {
@@ -199,78 +205,78 @@ fn all<T: Send + Sync>(cases: Vec<T>, run: impl Fn(&T) + Sync) {
 }
 
 #[test]
-fn a_crash_at_any_disk_operation_loses_and_doubles_nothing() {
+fn crash_at_any_disk_operation_loses_and_duplicates_nothing() {
     let steps = 20;
-    let operations = undisturbed(steps);
+    let operations = count_operations(steps);
     assert!(operations > 100, "{operations} operations are no test");
-    let powers = (1..=operations).map(|operation| (operation, Crash::Power));
-    let kills = (1..=operations).step_by(3).map(|operation| (operation, Crash::Process));
-    all(powers.chain(kills).collect(), |(operation, how)| {
-        if let Err(what) = crashed(*operation, steps, *how, None) {
+    let powers = (1..=operations).map(|operation| (operation, CrashKind::Power));
+    let kills = (1..=operations).step_by(3).map(|operation| (operation, CrashKind::Process));
+    run_parallel(powers.chain(kills).collect(), |(operation, how)| {
+        if let Err(what) = run_with_crash(*operation, steps, *how, None) {
             panic!("{how:?} crash at operation {operation}: {what}");
         }
     });
 }
 
 #[test]
-fn a_disk_that_only_claims_to_sync_is_found_out() {
+fn disk_that_skips_syncs_is_detected() {
     let steps = 20;
-    let operations = undisturbed(steps);
-    for (about, least) in [(Lie::Data, 50), (Lie::Folders, 10)] {
+    let operations = count_operations(steps);
+    for (kind, min_percent) in [(FakeSync::Data, 50), (FakeSync::Directories, 10)] {
         let tried: Vec<_> = (1..=operations).step_by(4).collect();
         let (lost, count) = (AtomicUsize::new(0), tried.len());
-        all(tried, |operation| {
-            let found = crashed(*operation, steps, Crash::Power, Some(about));
+        run_parallel(tried, |operation| {
+            let found = run_with_crash(*operation, steps, CrashKind::Power, Some(kind));
             if found.is_err_and(|what| what.contains("is lost") || what.contains("damaged")) {
                 lost.fetch_add(1, Ordering::Relaxed);
             }
         });
         let percent = lost.into_inner() * 100 / count;
-        assert!(percent >= least, "{about:?}: only {percent} % of the crashes showed it");
+        assert!(percent >= min_percent, "{kind:?}: only {percent} % of the crashes showed it");
     }
 }
 
 /// The number of times that a node is started on one disk.
-const LIVES: u64 = 6;
+const RESTARTS: u64 = 6;
 
 /// Starts a node on one disk several times, and crashes it at a random point each time.
-fn lives(seed: u64) -> Result<(), String> {
+fn run_with_restarts(seed: u64) -> Result<(), String> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
     let mut disk = SimDisk::new(seed);
-    let mut world = World::default();
-    for life in 0..LIVES {
+    let mut client = ClientState::default();
+    for incarnation in 0..RESTARTS {
         disk.crash_at(disk.operations() + random.random_range(1..120));
         let steps = random.random_range(1..25);
-        let _ = in_process(work(&mut world, &disk, seed, steps, &mut random));
-        let how = if random.random() { Crash::Power } else { Crash::Process };
+        let _ = in_process(run_workload(&mut client, &disk, seed, steps, &mut random));
+        let how = if random.random() { CrashKind::Power } else { CrashKind::Process };
         disk = disk.crash(how);
         // Not every crash is checked, because the clean shutdown in a check would hide what a
         // second crash exposes.
-        if life == LIVES - 1 || random.random() {
-            check(&world, &disk).map_err(|what| format!("life {life}, {how:?}: {what}"))?;
-            disk = disk.crash(Crash::Power);
+        if incarnation == RESTARTS - 1 || random.random() {
+            check(&client, &disk).map_err(|what| format!("life {incarnation}, {how:?}: {what}"))?;
+            disk = disk.crash(CrashKind::Power);
         }
     }
     Ok(())
 }
 
 #[test]
-fn several_lives_with_random_ends_lose_and_double_nothing() {
-    all(super::seeds(50).collect(), |seed| {
-        if let Err(what) = lives(*seed) {
-            panic!("{}={seed}: {what}", super::SEED);
+fn repeated_random_crashes_lose_and_duplicate_nothing() {
+    run_parallel(super::seeds(50).collect(), |seed| {
+        if let Err(what) = run_with_restarts(*seed) {
+            panic!("{}={seed}: {what}", super::SEED_VAR);
         }
     });
 }
 
 #[test]
-fn the_same_seed_gives_the_same_history() {
+fn same_seed_gives_same_history() {
     let history = || {
         let disk = SimDisk::new(3);
-        let mut world = World::default();
+        let mut client = ClientState::default();
         let mut random = ChaCha12Rng::seed_from_u64(3);
-        in_process(work(&mut world, &disk, 3, 12, &mut random)).unwrap();
-        (disk.operations(), disk.syncs(), world.acknowledged)
+        in_process(run_workload(&mut client, &disk, 3, 12, &mut random)).unwrap();
+        (disk.operations(), disk.syncs(), client.acknowledged)
     };
     assert_eq!(history(), history());
 }

@@ -19,7 +19,7 @@ use std::{
 use rand::{Rng, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha12Rng;
 
-use super::{Crash, SimDisk, SimNetwork, Wires, host::Host};
+use super::{CrashKind, SimDisk, SimFabric, SimNetwork, host::Host};
 use crate::{Environment, NodeId};
 
 /// The simulated time per step.
@@ -39,7 +39,7 @@ impl Sequence {
 /// The simulated machines and the network between them.
 pub struct World {
     hosts: BTreeMap<NodeId, Host>,
-    wires: Wires,
+    fabric: SimFabric,
     sequence: Sequence,
     now: Duration,
     random: ChaCha12Rng,
@@ -47,13 +47,13 @@ pub struct World {
 }
 
 /// The resources of a newly started process.
-pub struct Boot {
+pub struct ProcessContext {
     /// The machine's clock, disk, randomness and spawner.
     pub environment: Environment,
     pub network: Arc<SimNetwork>,
     /// The machine's directory. The path is the same on the simulated disk and on the real one,
     /// which only state machines with real files use.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
 }
 
 impl World {
@@ -61,9 +61,9 @@ impl World {
     /// `scratch`.
     pub fn new(seed: u64, scratch: &Path) -> Self {
         let mut random = ChaCha12Rng::seed_from_u64(seed);
-        let wires = Wires::new(random.random());
+        let fabric = SimFabric::new(random.random());
         let (hosts, scratch) = (BTreeMap::new(), scratch.to_owned());
-        Self { hosts, wires, sequence: Sequence::default(), now: Duration::ZERO, random, scratch }
+        Self { hosts, fabric, sequence: Sequence::default(), now: Duration::ZERO, random, scratch }
     }
 
     /// Adds a machine with an empty disk and no process.
@@ -78,13 +78,13 @@ impl World {
     }
 
     /// Starts a process on a machine that has none.
-    pub fn boot(&mut self, node: NodeId) -> io::Result<Boot> {
+    pub fn boot(&mut self, node: NodeId) -> io::Result<ProcessContext> {
         let host = self.hosts.get_mut(&node).ok_or(io::ErrorKind::NotFound)?;
         let environment = host.boot()?;
         let runtime = host.runtime.as_ref().ok_or(io::ErrorKind::NotFound)?;
-        let network = Arc::new(self.wires.attach(node, &host.disk, runtime.handle()));
-        let folder = self.scratch.join(format!("node-{}", node.0));
-        Ok(Boot { environment, network, folder })
+        let network = Arc::new(self.fabric.attach(node, &host.disk, runtime.handle()));
+        let dir = self.scratch.join(format!("node-{}", node.0));
+        Ok(ProcessContext { environment, network, dir })
     }
 
     /// Spawns a task in a machine's process, if it has one.
@@ -95,14 +95,14 @@ impl World {
     }
 
     /// Crashes a machine's process, and replaces its disk with the state that survives the crash.
-    pub fn crash(&mut self, node: NodeId, how: Crash) {
-        self.wires.detach(node);
-        if how == Crash::Process {
-            self.wires.refuse(node);
+    pub fn crash(&mut self, node: NodeId, how: CrashKind) {
+        self.fabric.detach(node);
+        if how == CrashKind::Process {
+            self.fabric.report_process_exit(node);
         }
         if let Some(host) = self.hosts.get_mut(&node) {
             let left = host.disk.crash(how);
-            host.end();
+            host.kill();
             host.disk = left;
         }
     }
@@ -111,7 +111,7 @@ impl World {
     /// caller must call [`Self::crash`] for them.
     pub fn step(&mut self) -> Vec<NodeId> {
         self.now += STEP;
-        self.wires.deliver(self.now);
+        self.fabric.deliver(self.now);
         let mut order = self.nodes();
         order.shuffle(&mut self.random);
         for node in &order {
@@ -125,30 +125,30 @@ impl World {
     }
 
     /// Suspends a machine's process, as SIGSTOP does, or resumes it. Time keeps passing.
-    pub fn stop(&mut self, node: NodeId, stopped: bool) {
+    pub fn set_suspended(&mut self, node: NodeId, stopped: bool) {
         if let Some(host) = self.hosts.get_mut(&node) {
             host.stopped = stopped;
         }
     }
 
     /// Sets the speed of a machine's clocks: 1.1 is 10% too fast.
-    pub fn set_rate(&mut self, node: NodeId, rate: f64) {
+    pub fn set_clock_rate(&mut self, node: NodeId, rate: f64) {
         if let Some(host) = self.hosts.get_mut(&node) {
             host.rate = rate;
         }
     }
 
     /// Shifts a machine's wall clock without affecting its monotonic clock.
-    pub fn jump(&mut self, node: NodeId, milliseconds: i64) {
+    pub fn jump_clock(&mut self, node: NodeId, milliseconds: i64) {
         if let Some(host) = self.hosts.get(&node) {
-            host.jump(milliseconds);
+            host.jump_clock(milliseconds);
         }
     }
 
     /// Sets the maximum delay of a disk operation on a machine.
-    pub fn set_slow(&mut self, node: NodeId, longest: Duration) {
+    pub fn set_disk_delay(&mut self, node: NodeId, longest: Duration) {
         if let Some(host) = self.hosts.get(&node) {
-            host.slow(longest);
+            host.set_disk_delay(longest);
         }
     }
 
@@ -163,8 +163,8 @@ impl World {
     }
 
     /// Returns the network.
-    pub fn wires(&self) -> &Wires {
-        &self.wires
+    pub fn fabric(&self) -> &SimFabric {
+        &self.fabric
     }
 
     /// Returns the counter that orders events.

@@ -9,18 +9,18 @@ use std::{
 use rusqlite::{Connection, OpenFlags};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
-use super::held::{self, Held};
+use super::file_handle::{self, SharedFile};
 use crate::{Environment, MachineError};
 
 type Job = Box<dyn FnOnce(&mut Connection) + Send>;
 
 /// A fixed pool of read-only connections to one database. Cheap to clone.
 #[derive(Clone)]
-pub struct Readers {
+pub struct ReaderPool {
     jobs: mpsc::UnboundedSender<Job>,
 }
 
-impl Readers {
+impl ReaderPool {
     /// Opens `count` read-only connections (at least one), each on its own thread. The threads exit
     /// when the last clone is dropped.
     pub fn open(env: &Environment, path: &Path, count: usize) -> Result<Self, MachineError> {
@@ -31,9 +31,9 @@ impl Readers {
                 path,
                 OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX,
             )?;
-            super::prepare(&connection)?;
-            let (held, queue) = (held::file(path)?, queue.clone());
-            let serve = Box::pin(serve(held, connection, queue));
+            super::configure_connection(&connection)?;
+            let (file, queue) = (file_handle::file(path)?, queue.clone());
+            let serve = Box::pin(serve(file, connection, queue));
             env.spawner.worker(&format!("reader-{number}"), serve)?;
         }
         Ok(Self { jobs })
@@ -46,11 +46,11 @@ impl Readers {
         T: Send + 'static,
         F: FnOnce(&Connection) -> Result<T, MachineError> + Send + 'static,
     {
-        let (answer, result) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         let job: Job = Box::new(move |connection| {
             // Skip the query if the caller has been cancelled.
-            if !answer.is_closed() {
-                let _ = answer.send(in_transaction(connection, query));
+            if !sender.is_closed() {
+                let _ = sender.send(in_transaction(connection, query));
             }
         });
         let gone = || MachineError::Storage("the readers have ended".into());
@@ -61,7 +61,7 @@ impl Readers {
 
 /// Runs jobs on one connection. `_file` is dropped after the connection.
 async fn serve(
-    _held: Held,
+    _file: SharedFile,
     mut connection: Connection,
     queue: Arc<Mutex<mpsc::UnboundedReceiver<Job>>>,
 ) {

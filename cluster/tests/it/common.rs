@@ -8,12 +8,12 @@ use std::{
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    Applied, Command, CopyWork, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId,
-    NodeOptions, Schema, StateMachine,
+    AppliedPosition, Command, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId,
+    NodeOptions, SchemaVersion, SnapshotJob, StateMachine,
     sqlite::{Database, Migration},
 };
 
-const STEPS: &[Migration] = &[Migration::Changes(
+const STEPS: &[Migration] = &[Migration::Breaking(
     "CREATE TABLE entry (position INTEGER PRIMARY KEY, request INTEGER UNIQUE, data BLOB NOT NULL) STRICT",
 )];
 
@@ -48,13 +48,17 @@ impl Ledger {
 }
 
 impl StateMachine for Ledger {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.0.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         let transaction = self.0.connection().transaction()?;
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for command in batch {
             if command.data == POISON {
                 return Err(MachineError::Storage("it met the poison".into()));
@@ -72,14 +76,14 @@ impl StateMachine for Ledger {
             let count: i64 = transaction
                 .prepare_cached("SELECT count(*) FROM entry")?
                 .query_row([], |row| row.get(0))?;
-            answers.push(Bytes::copy_from_slice(&count.to_le_bytes()));
+            responses.push(Bytes::copy_from_slice(&count.to_le_bytes()));
         }
         Database::set_applied(&transaction, applied)?;
         transaction.commit()?;
-        Ok(answers)
+        Ok(responses)
     }
 
-    fn schema(&self) -> Schema {
+    fn schema(&self) -> SchemaVersion {
         self.0.schema()
     }
 
@@ -87,7 +91,7 @@ impl StateMachine for Ledger {
         self.0.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
         self.0.snapshot(&into.join("ledger"))
     }
 
@@ -104,19 +108,19 @@ pub fn content(path: &Path) -> Vec<Vec<u8>> {
     statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
 }
 
-pub fn options(folder: &Path) -> NodeOptions {
-    NodeOptions::alone(NodeId(1), folder.join("log"))
+pub fn options(dir: &Path) -> NodeOptions {
+    NodeOptions::standalone(NodeId(1), dir.join("log"))
 }
 
-pub async fn open(folder: &Path) -> Node {
-    Node::open(Environment::real(), options(folder)).await.unwrap()
+pub async fn open(dir: &Path) -> Node {
+    Node::open(Environment::real(), options(dir)).await.unwrap()
 }
 
-pub fn ledger_path(folder: &Path, id: u64) -> PathBuf {
-    folder.join(format!("ledger-{id}"))
+pub fn ledger_path(dir: &Path, id: u64) -> PathBuf {
+    dir.join(format!("ledger-{id}"))
 }
 
-pub async fn start(node: &Node, folder: &Path, id: u64) -> Group {
+pub async fn start(node: &Node, dir: &Path, id: u64) -> Group {
     let spec = GroupSpec { id: GroupId(id), name: format!("group-{id}"), bootstrap: true };
-    node.start_group(spec, Box::new(Ledger::open(&ledger_path(folder, id)))).await.unwrap()
+    node.start_group(spec, Box::new(Ledger::open(&ledger_path(dir, id)))).await.unwrap()
 }

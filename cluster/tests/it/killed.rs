@@ -16,10 +16,10 @@ use posthouse_cluster::failpoint;
 use crate::common::{content, ledger_path, open, start};
 
 /// The environment variable that marks the child process and names its directory.
-const CHILD: &str = "POSTHOUSE_TEST_CHILD";
+const CHILD_VAR: &str = "POSTHOUSE_TEST_CHILD";
 /// The environment variable that numbers the runs in one directory.
-const LIFE: &str = "POSTHOUSE_TEST_LIFE";
-const COMMANDS: u64 = 60;
+const RUN_VAR: &str = "POSTHOUSE_TEST_LIFE";
+const COMMANDS_PER_RUN: u64 = 60;
 
 fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(bytes[..8].try_into().unwrap())
@@ -28,17 +28,17 @@ fn number(bytes: &[u8]) -> u64 {
 /// Runs the child's workload and exits if this process is the child. Each test executes itself
 /// again as the child that is killed.
 fn run_if_child() {
-    let Some(folder) = std::env::var_os(CHILD) else { return };
-    let folder = Path::new(&folder);
+    let Some(dir) = std::env::var_os(CHILD_VAR) else { return };
+    let dir = Path::new(&dir);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let mut acknowledged =
-            fs::OpenOptions::new().create(true).append(true).open(folder.join("acks")).unwrap();
-        let node = open(folder).await;
-        let group = start(&node, folder, 0).await;
-        let life: u64 = std::env::var(LIFE).unwrap().parse().unwrap();
-        let first = life * 1000;
-        for i in first..first + COMMANDS {
+            fs::OpenOptions::new().create(true).append(true).open(dir.join("acks")).unwrap();
+        let node = open(dir).await;
+        let group = start(&node, dir, 0).await;
+        let run: u64 = std::env::var(RUN_VAR).unwrap().parse().unwrap();
+        let first = run * 1000;
+        for i in first..first + COMMANDS_PER_RUN {
             let command = Bytes::from(i.to_le_bytes().repeat(20));
             group.propose(command).await.unwrap();
             acknowledged.write_all(&i.to_le_bytes()).unwrap();
@@ -51,12 +51,12 @@ fn run_if_child() {
     std::process::exit(0);
 }
 
-fn live(folder: &Path, life: u64, fail_point: &str) -> std::process::Child {
+fn spawn_child(dir: &Path, run: u64, fail_point: &str) -> std::process::Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", std::thread::current().name().unwrap(), "--nocapture"])
-        .env(CHILD, folder)
-        .env(LIFE, life.to_string())
-        .env(failpoint::VARIABLE, fail_point)
+        .env(CHILD_VAR, dir)
+        .env(RUN_VAR, run.to_string())
+        .env(failpoint::ENV_VAR, fail_point)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
@@ -64,21 +64,24 @@ fn live(folder: &Path, life: u64, fail_point: &str) -> std::process::Child {
 }
 
 /// Restarts the node and checks its contents.
-fn check(folder: &Path, what: &str) {
+fn check(dir: &Path, what: &str) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let began = Instant::now();
     runtime.block_on(async {
-        let node = open(folder).await;
-        start(&node, folder, 0).await;
+        let node = open(dir).await;
+        start(&node, dir, 0).await;
         assert!(began.elapsed() < Duration::from_secs(2), "{what}: took {:?}", began.elapsed());
         node.shutdown().await.unwrap();
     });
-    let there: Vec<_> = content(&ledger_path(folder, 0));
-    assert!(there.iter().all(|bytes| bytes[..] == bytes[..8].repeat(20)), "{what}: half a command");
-    let numbers: Vec<_> = there.iter().map(|bytes| number(bytes)).collect();
+    let stored: Vec<_> = content(&ledger_path(dir, 0));
+    assert!(
+        stored.iter().all(|bytes| bytes[..] == bytes[..8].repeat(20)),
+        "{what}: half a command"
+    );
+    let numbers: Vec<_> = stored.iter().map(|bytes| number(bytes)).collect();
     let once: BTreeSet<_> = numbers.iter().copied().collect();
     assert_eq!(once.len(), numbers.len(), "{what}: something is there twice");
-    for acknowledged in fs::read(folder.join("acks")).unwrap_or_default().chunks_exact(8) {
+    for acknowledged in fs::read(dir.join("acks")).unwrap_or_default().chunks_exact(8) {
         let acknowledged = number(acknowledged);
         assert!(
             once.contains(&acknowledged),
@@ -88,29 +91,29 @@ fn check(folder: &Path, what: &str) {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
+fn crash_at_any_fail_point_loses_and_duplicates_nothing() {
     run_if_child();
     for point in failpoint::POINTS {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for visit in [1, 3] {
             let point = format!("{point}:{visit}");
-            let died = live(folder.path(), visit, &point).wait().unwrap();
+            let died = spawn_child(dir.path(), visit, &point).wait().unwrap();
             assert_eq!(died.code(), None, "{point} was not met");
-            check(folder.path(), &point);
+            check(dir.path(), &point);
         }
     }
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_or_doubled_when_killed_at_random() {
+fn random_kill_loses_and_duplicates_nothing() {
     run_if_child();
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for round in 0..5u64 {
-        let mut child = live(folder.path(), round, "");
+        let mut child = spawn_child(dir.path(), round, "");
         // The kill time varies between rounds, whatever the speed of the machine.
         std::thread::sleep(Duration::from_millis(20 + round * 37 % 150));
         child.kill().unwrap();
         child.wait().unwrap();
-        check(folder.path(), &format!("round {round}"));
+        check(dir.path(), &format!("round {round}"));
     }
 }

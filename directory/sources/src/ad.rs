@@ -1,8 +1,8 @@
 //! Active Directory support: attribute mapping (MS-ADA1..3) and queries.
 
-mod codec;
 mod dirsync;
 mod entry;
+mod mapping;
 mod notify;
 mod query;
 mod reader;
@@ -10,11 +10,12 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
-pub use codec::map;
-pub use entry::{Entry, Values, guid_text, split_extended_dn};
-pub(crate) use notify::Changes;
+pub use entry::{AttributeValues, LdapEntry, format_guid, split_extended_dn};
+pub use mapping::map_entry;
+pub(crate) use notify::ChangeListener;
 use query::{
-    ATTRIBUTES, MEMBER_STEP, PHOTO_ATTRIBUTES, accounts_filter, changed_since, extended_dn,
-    groups_of_filter, guid_dn, photos_filter, show_deleted, tombstones_filter,
+    ATTRIBUTES, MEMBER_RANGE_SIZE, PHOTO_ATTRIBUTES, accounts_filter, changed_since,
+    extended_dn_control, groups_of_filter, guid_dn, photos_filter, show_deleted_control,
+    tombstones_filter,
 };
-pub(crate) use reader::Reader;
+pub(crate) use reader::AdReader;

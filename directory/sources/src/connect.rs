@@ -9,9 +9,9 @@ use tokio::{net::TcpStream, time::timeout};
 
 use crate::{
     SourceError,
-    error::short,
-    flaw::Flaw,
-    locate::{Controller, addresses},
+    cert_error::ServerCertError,
+    error::sanitize_message,
+    locate::{Controller, resolve},
     trust,
 };
 
@@ -33,7 +33,7 @@ pub(crate) mod code {
 /// Returns the TLS configuration for the source's CAs, or `None` to use the system's CAs.
 /// Certificates are always verified.
 pub(crate) fn tls_config(spec: &SourceSpec) -> Result<Option<Arc<ClientConfig>>, SourceError> {
-    trust::client_config(&spec.ca).map_err(|_| SourceError::BadAuthority)
+    trust::client_config(&spec.ca).map_err(|_| SourceError::InvalidCa)
 }
 
 /// Connects to one server and performs a simple bind.
@@ -47,31 +47,31 @@ pub(crate) async fn connect(
     if password.is_empty() || spec.bind_name.trim().is_empty() {
         return Err(SourceError::WrongPassword);
     }
-    let mut ldap = protected(spec, controller, config).await?;
+    let mut ldap = connect_tls(spec, controller, config).await?;
     let unreachable =
         |cause: String| SourceError::Unreachable { host: controller.to_string(), cause };
-    let answer = timeout(HANDSHAKE_TIMEOUT, ldap.simple_bind(spec.bind_name.trim(), password))
+    let response = timeout(HANDSHAKE_TIMEOUT, ldap.simple_bind(spec.bind_name.trim(), password))
         .await
         .map_err(|_| unreachable("no answer to the sign-on in time".into()))?
-        .map_err(|e| unreachable(short(&e.to_string())))?;
-    match answer.rc {
+        .map_err(|e| unreachable(sanitize_message(&e.to_string())))?;
+    match response.rc {
         code::SUCCESS => Ok(ldap),
-        code::INVALID_CREDENTIALS => Err(refused_bind(&answer.text)),
+        code::INVALID_CREDENTIALS => Err(bind_error(&response.text)),
         other => Err(SourceError::Refused {
             host: controller.to_string(),
             code: other,
-            text: short(&answer.text),
+            text: sanitize_message(&response.text),
         }),
     }
 }
 
 /// Connects to one server over TLS, without binding.
-pub(crate) async fn protected(
+pub(crate) async fn connect_tls(
     spec: &SourceSpec,
     controller: &Controller,
     config: &Option<Arc<ClientConfig>>,
 ) -> Result<Ldap, SourceError> {
-    let stream = dial(controller).await?;
+    let stream = connect_tcp(controller).await?;
     let host = &controller.host;
     let unreachable =
         |cause: String| SourceError::Unreachable { host: controller.to_string(), cause };
@@ -101,9 +101,9 @@ pub(crate) async fn protected(
     Ok(ldap)
 }
 
-pub(crate) async fn dial(controller: &Controller) -> Result<TcpStream, SourceError> {
+pub(crate) async fn connect_tcp(controller: &Controller) -> Result<TcpStream, SourceError> {
     let mut cause = "it has no address".to_owned();
-    for address in addresses(controller).await? {
+    for address in resolve(controller).await? {
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => cause = format!("{address}: {error}"),
@@ -115,7 +115,7 @@ pub(crate) async fn dial(controller: &Controller) -> Result<TcpStream, SourceErr
 
 /// Classifies a failed bind. The number after `data` in the diagnostic message is a hexadecimal
 /// Windows error code.
-fn refused_bind(text: &str) -> SourceError {
+fn bind_error(text: &str) -> SourceError {
     let data = text.split("data ").nth(1).and_then(|rest| rest.split([',', ' ']).next());
     SourceError::AccountRefused(
         match data {
@@ -137,27 +137,27 @@ pub fn tls_error(host: &str, error: LdapError) -> SourceError {
     let host = host.to_owned();
     let found = match &error {
         LdapError::Rustls { source } => Some(source),
-        LdapError::Io { source } => inner(source),
+        LdapError::Io { source } => inner_tls_error(source),
         LdapError::LdapResult { result } => {
             return SourceError::Tls {
                 host,
-                cause: format!("StartTLS is refused: {}", short(&result.text)),
+                cause: format!("StartTLS is refused: {}", sanitize_message(&result.text)),
             };
         }
         _ => None,
     };
     let Some(found) = found else {
-        return SourceError::Tls { host, cause: short(&error.to_string()) };
+        return SourceError::Tls { host, cause: sanitize_message(&error.to_string()) };
     };
     match found {
         rustls::Error::InvalidCertificate(error) => {
-            SourceError::Certificate { host, flaw: Flaw::of(error) }
+            SourceError::Certificate { host, reason: ServerCertError::from_rustls(error) }
         }
         other => SourceError::Tls { host, cause: other.to_string() },
     }
 }
 
-fn inner(error: &io::Error) -> Option<&rustls::Error> {
+fn inner_tls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref()?.downcast_ref()
 }
 
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refused_sign_on_is_told_apart() {
+    fn bind_failure_reasons_are_distinguished() {
         let text = |data| {
             format!(
                 "80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data {data}, v1db1"
@@ -181,9 +181,9 @@ mod tests {
             ("773", "must be changed"),
             ("775", "locked out"),
         ] {
-            let error = refused_bind(&text(data)).to_string();
+            let error = bind_error(&text(data)).to_string();
             assert!(error.contains(want), "{data}: {error}");
         }
-        assert_eq!(refused_bind(""), SourceError::WrongPassword);
+        assert_eq!(bind_error(""), SourceError::WrongPassword);
     }
 }

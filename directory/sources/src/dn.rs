@@ -2,12 +2,12 @@
 
 /// Separates the RDNs in the normalised form.
 const SEPARATOR: char = '\u{1f}';
-const MAX_PARTS: usize = 64;
+const MAX_RDNS: usize = 64;
 
 /// Normalises a DN for comparison only: lower case, no spaces around separators, escapes resolved.
 /// Returns `None` if `dn` is not a valid DN.
-pub fn normal(dn: &str) -> Option<String> {
-    let parts = split(dn)?;
+pub fn normalize(dn: &str) -> Option<String> {
+    let parts = split_rdns(dn)?;
     let mut out = String::with_capacity(dn.len());
     for (at, part) in parts.iter().enumerate() {
         let (kind, value) = part.split_once('=')?;
@@ -27,13 +27,13 @@ pub fn normal(dn: &str) -> Option<String> {
 }
 
 /// Returns whether `dn` equals `base` or lies below it.
-pub fn is_below(dn: &str, base: &str) -> bool {
-    let (Some(dn), Some(base)) = (normal(dn), normal(base)) else { return false };
+pub fn is_in_subtree(dn: &str, base: &str) -> bool {
+    let (Some(dn), Some(base)) = (normalize(dn), normalize(base)) else { return false };
     dn.strip_suffix(&base).is_some_and(|rest| rest.is_empty() || rest.ends_with(SEPARATOR))
 }
 
 /// Splits a DN into its RDNs as written, leaf first.
-fn split(dn: &str) -> Option<Vec<&str>> {
+fn split_rdns(dn: &str) -> Option<Vec<&str>> {
     let (mut parts, mut start, mut escaped) = (Vec::new(), 0, false);
     for (at, c) in dn.char_indices() {
         match c {
@@ -45,7 +45,7 @@ fn split(dn: &str) -> Option<Vec<&str>> {
             }
             _ => {}
         }
-        if parts.len() >= MAX_PARTS {
+        if parts.len() >= MAX_RDNS {
             return None;
         }
     }
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_name_are_the_same() {
+    fn equivalent_dns_normalize_to_the_same_form() {
         for (a, b) in [
             ("uid=anna,ou=People,dc=x", "UID=Anna, OU=people,DC=X"),
             ("cn=Berg\\, Anna,dc=x", "cn=Berg\\2C Anna,dc=x"),
@@ -98,12 +98,12 @@ mod tests {
             ("cn=a  ,dc=x", "cn=a,dc=x"),
             ("cn=a+sn=b,dc=x", "CN=a+sn=b,dc=x"),
         ] {
-            assert_eq!(normal(a).unwrap(), normal(b).unwrap(), "{a} {b}");
+            assert_eq!(normalize(a).unwrap(), normalize(b).unwrap(), "{a} {b}");
         }
     }
 
     #[test]
-    fn an_entry_is_below_its_branch_and_no_other() {
+    fn subtree_check_compares_whole_rdns() {
         for (dn, base, below) in [
             ("uid=a,ou=x,dc=t", "OU=X, DC=T", true),
             ("ou=x,dc=t", "ou=x,dc=t", true),
@@ -111,19 +111,19 @@ mod tests {
             ("ou=x,dc=t", "uid=a,ou=x,dc=t", false),
             ("nonsense", "dc=t", false),
         ] {
-            assert_eq!(is_below(dn, base), below, "{dn} {base}");
+            assert_eq!(is_in_subtree(dn, base), below, "{dn} {base}");
         }
     }
 
     #[test]
-    fn different_names_stay_different() {
+    fn different_dns_stay_different() {
         for (a, b) in [
             ("cn=a\\,cn=b,dc=x", "cn=a,cn=b,dc=x"),
             ("cn=a\\ ,dc=x", "cn=a,dc=x"),
             ("cn=a,dc=x", "cn=a,dc=y"),
             ("cn=a\\=b,dc=x", "cn=a,dc=x"),
         ] {
-            assert_ne!(normal(a).unwrap(), normal(b).unwrap(), "{a} {b}");
+            assert_ne!(normalize(a).unwrap(), normalize(b).unwrap(), "{a} {b}");
         }
         for text in [
             "",
@@ -136,7 +136,7 @@ mod tests {
             "cn=a\\c",
         ] {
             // The last case is valid: it is an escaped letter.
-            assert_eq!(normal(text).is_some(), text == "cn=a\\c", "{text}");
+            assert_eq!(normalize(text).is_some(), text == "cn=a\\c", "{text}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt;
 
-use crate::{flaw::Flaw, options::BadOptions};
+use crate::{cert_error::ServerCertError, options::OptionsError};
 
 /// An error from reading a source. The message states the cause, and [`SourceError::remedy`] says
 /// what to do.
@@ -18,14 +18,14 @@ pub enum SourceError {
     #[error("{host} does not answer: {cause}")]
     Unreachable { host: String, cause: String },
     /// The server's certificate was rejected.
-    #[error("the certificate of {host} {flaw}")]
-    Certificate { host: String, flaw: Flaw },
+    #[error("the certificate of {host} {reason}")]
+    Certificate { host: String, reason: ServerCertError },
     /// TLS failed for a reason other than the certificate.
     #[error("no TLS with {host}: {cause}")]
     Tls { host: String, cause: String },
     /// The configured CA is not a PEM certificate.
     #[error("the certificate authority of the source is not a PEM certificate")]
-    BadAuthority,
+    InvalidCa,
     /// The name or password of the bind account is wrong.
     #[error("the directory refuses the name or the password of the account for reading")]
     WrongPassword,
@@ -55,10 +55,10 @@ pub enum SourceError {
     },
     /// The response is malformed, or unexpected for this kind of directory.
     #[error("{host} does not answer like a directory of this kind: {cause}")]
-    Garbled { host: String, cause: String },
+    InvalidResponse { host: String, cause: String },
     /// The source was read, but the result could not be written to the cluster's directory.
     #[error("what was read could not be written: {0}")]
-    NotWritten(String),
+    WriteFailed(String),
     /// The bind account reached the server's size limit.
     #[error(
         "{host} does not give all entries to the account for reading: its size limit is reached"
@@ -71,7 +71,7 @@ pub enum SourceError {
     AdminLimit { host: String },
     /// The search base is on another server.
     #[error("{host} does not have {base}: it refers to {to}")]
-    Referred {
+    Referral {
         host: String,
         base: String,
         /// The referral URLs.
@@ -79,7 +79,7 @@ pub enum SourceError {
     },
     /// The source's mapping is invalid.
     #[error(transparent)]
-    BadMapping(#[from] BadOptions),
+    BadMapping(#[from] OptionsError),
     /// The response exceeds a limit of this crate.
     #[error("the directory has more than {0}")]
     TooLarge(String),
@@ -98,11 +98,11 @@ impl SourceError {
             Self::Unreachable { .. } => {
                 "Check that the controller runs and that no firewall blocks port 636 (LDAPS) or 389 (StartTLS)."
             }
-            Self::Certificate { flaw, .. } => flaw.remedy(),
+            Self::Certificate { reason, .. } => reason.remedy(),
             Self::Tls { .. } => {
                 "Check that the controller offers TLS 1.2 or 1.3 on this port: it needs a certificate for LDAPS and StartTLS."
             }
-            Self::BadAuthority => "Paste the whole text from BEGIN CERTIFICATE to END CERTIFICATE.",
+            Self::InvalidCa => "Paste the whole text from BEGIN CERTIFICATE to END CERTIFICATE.",
             Self::WrongPassword => {
                 "Check both; the name may be written user@domain, DOMAIN\\user or as a distinguished name."
             }
@@ -118,8 +118,10 @@ impl SourceError {
             Self::Refused { .. } => {
                 "See the controller's log; the account for reading may lack the right to read."
             }
-            Self::Garbled { .. } => "Check that host and port are those of a domain controller.",
-            Self::NotWritten(_) => {
+            Self::InvalidResponse { .. } => {
+                "Check that host and port are those of a domain controller."
+            }
+            Self::WriteFailed(_) => {
                 "It is tried again; see the state of the domain group and the disk."
             }
             Self::SizeLimit { .. } => {
@@ -128,7 +130,7 @@ impl SourceError {
             Self::AdminLimit { .. } => {
                 "Lift the limit for this account: 389-ds looks at 5,000 entries for one search unless the account has `nsLookThroughLimit: -1` (and `nsSizeLimit: -1`); OpenLDAP has `limits dn.exact=\"…\" size=unlimited size.unchecked=unlimited`."
             }
-            Self::Referred { .. } => {
+            Self::Referral { .. } => {
                 "Correct the base; if it is a domain or a directory of its own, add that as a source."
             }
             Self::BadMapping(_) => "Correct the mapping of the source.",
@@ -137,7 +139,7 @@ impl SourceError {
     }
 
     /// Returns whether trying another server may help.
-    pub(crate) fn another_may_help(&self) -> bool {
+    pub(crate) fn should_fail_over(&self) -> bool {
         match self {
             Self::HostNotFound { .. }
             | Self::Unreachable { .. }
@@ -145,18 +147,18 @@ impl SourceError {
             | Self::Tls { .. }
             | Self::Interrupted { .. }
             | Self::Refused { .. }
-            | Self::Garbled { .. } => true,
+            | Self::InvalidResponse { .. } => true,
             // Trying a wrong password on every server would lock the account.
             Self::WrongPassword | Self::AccountRefused(_) => false,
             Self::NoControllers { .. }
-            | Self::BadAuthority
+            | Self::InvalidCa
             | Self::NoPassword
             | Self::NoSuchBase(_)
             | Self::BadFilter(_)
-            | Self::NotWritten(_)
+            | Self::WriteFailed(_)
             | Self::SizeLimit { .. }
             | Self::AdminLimit { .. }
-            | Self::Referred { .. }
+            | Self::Referral { .. }
             | Self::BadMapping(_)
             | Self::TooLarge(_) => false,
         }
@@ -169,22 +171,25 @@ impl SourceError {
 }
 
 /// The maximum length of a server message that is passed on.
-const MAX_SAID: usize = 300;
+const MAX_MESSAGE_CHARS: usize = 300;
 
 /// Truncates a server's message and replaces its control characters, so that it fits on one line.
-pub(crate) fn short(text: &str) -> String {
+pub(crate) fn sanitize_message(text: &str) -> String {
     let line = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
-    line.take(MAX_SAID).collect()
+    line.take(MAX_MESSAGE_CHARS).collect()
 }
 
 /// Runs an LDAP operation and converts a panic into an error. The LDAP library panics on some
 /// malformed responses, which must fail only this operation.
-pub(crate) async fn guarded<T>(
+pub(crate) async fn catch_panic<T>(
     host: &str,
-    reading: impl Future<Output = Result<T, SourceError>>,
+    operation: impl Future<Output = Result<T, SourceError>>,
 ) -> Result<T, SourceError> {
-    std::panic::AssertUnwindSafe(reading).catch_unwind().await.unwrap_or_else(|_| {
-        Err(SourceError::Garbled { host: host.to_owned(), cause: "it breaks the protocol".into() })
+    std::panic::AssertUnwindSafe(operation).catch_unwind().await.unwrap_or_else(|_| {
+        Err(SourceError::InvalidResponse {
+            host: host.to_owned(),
+            cause: "it breaks the protocol".into(),
+        })
     })
 }
 
@@ -193,17 +198,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_controller_says_is_one_short_line() {
-        let said = short(&format!(" a\r\n{}", "ü".repeat(1 << 20)));
-        assert_eq!(said.chars().count(), MAX_SAID);
-        assert!(said.starts_with("a  ü") && !said.contains(char::is_control));
+    fn server_message_is_truncated_to_one_line() {
+        let message = sanitize_message(&format!(" a\r\n{}", "ü".repeat(1 << 20)));
+        assert_eq!(message.chars().count(), MAX_MESSAGE_CHARS);
+        assert!(message.starts_with("a  ü") && !message.contains(char::is_control));
     }
 
     #[tokio::test]
-    async fn a_panic_in_a_reading_becomes_its_error() {
-        let reading = async { Vec::<Result<u8, SourceError>>::new().remove(0) };
-        let error = guarded("dc1", reading).await.unwrap_err();
-        assert!(matches!(error, SourceError::Garbled { .. }), "{error}");
-        assert_eq!(guarded("dc1", async { Ok(1) }).await, Ok(1));
+    async fn panic_in_an_operation_becomes_an_error() {
+        let operation = async { Vec::<Result<u8, SourceError>>::new().remove(0) };
+        let error = catch_panic("dc1", operation).await.unwrap_err();
+        assert!(matches!(error, SourceError::InvalidResponse { .. }), "{error}");
+        assert_eq!(catch_panic("dc1", async { Ok(1) }).await, Ok(1));
     }
 }

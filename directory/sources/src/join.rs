@@ -7,34 +7,34 @@
 //! ```
 
 mod account;
+mod ca_discovery;
 mod commands;
 mod error;
 mod kadmin;
 mod keys;
 mod keytab;
-mod lasting;
-mod look;
 mod machine;
 mod names;
+mod probe;
 mod realms;
 mod session;
 mod trusts;
 mod user;
 
 pub use account::{
-    AccountState, Administrator, Made, Wanted, change_password, make, preflight, quoted_password,
-    remove, set_hosts, state,
+    AccountSpec, AccountState, DirectoryCredentials, JoinResult, change_password, create_account,
+    encode_unicode_pwd, preflight, read_account_state, remove_account, set_hosts,
 };
-pub use commands::{Commands, commands};
-pub use error::{Conflict, JoinError};
-pub use kadmin::{MadeKeys, make_keys};
-pub use keys::{AES_ONLY, Key, keys_of, machine_salt};
+pub use ca_discovery::{CaDiscovery, discover_cas, is_pinned, trust_expiry};
+pub use commands::{KeytabCommands, keytab_commands};
+pub use error::{JoinError, SpnConflict};
+pub use kadmin::{CreatedKeys, create_keys};
+pub use keys::{AES_ONLY, KerberosKey, derive_keys, machine_salt};
 pub use keytab::KeytabWriter;
-pub use lasting::{Lasting, is_pinned, lasting, trust_ends};
-pub use look::{Look, MAX_SKEW, Shown, look, pem};
-pub use machine::{Machine, MachineKey, machine_password};
-pub use names::{MAX_HOSTS, account_of, principals};
-pub use realms::{host_of, listed_hosts, realms};
-pub use session::Target;
-pub use trusts::trusts;
-pub use user::{UserAccount, user_account};
+pub use machine::{Machine, MachineKey, generate_machine_password};
+pub use names::{MAX_HOSTS, computer_account_name, service_principals};
+pub use probe::{CertificateInfo, DomainProbe, MAX_SKEW, probe_domain, to_pem};
+pub use realms::{configured_hosts, controller_host, realms_section};
+pub use session::JoinTarget;
+pub use trusts::list_trusts;
+pub use user::{UserAccount, read_user_account};

@@ -4,7 +4,7 @@
 //! queried with an overlap. Deletions are detected by listing all keys. If a directory has no
 //! modifyTimestamp, every sync is a full sync.
 
-mod codec;
+mod mapping;
 mod reader;
 
-pub(crate) use reader::Reader;
+pub(crate) use reader::LdapReader;

@@ -1,6 +1,6 @@
 //! Locates the servers of a source, orders them by site and resolves their addresses.
 
-mod found;
+mod discovery;
 pub(crate) mod ping;
 mod site;
 mod srv;
@@ -43,7 +43,7 @@ impl Controller {
 
     /// Parses `host` or `host:port`. An IPv6 address with a port must be in brackets.
     pub(crate) fn parse(text: &str, tls: SourceTls) -> Self {
-        let default = port(tls);
+        let default = default_port(tls);
         let text = text.trim();
         if let Some((host, rest)) = text.strip_prefix('[').and_then(|t| t.split_once(']')) {
             let port = rest.strip_prefix(':').and_then(|p| p.parse().ok()).unwrap_or(default);
@@ -58,7 +58,7 @@ impl Controller {
     }
 }
 
-fn port(tls: SourceTls) -> u16 {
+fn default_port(tls: SourceTls) -> u16 {
     match tls {
         SourceTls::Ldaps => 636,
         SourceTls::StartTls => 389,
@@ -68,15 +68,15 @@ fn port(tls: SourceTls) -> u16 {
 /// Returns the configured servers in their order or, if there are none, those from DNS with the
 /// nearest first. `last` is the server that responded most recently. It comes first among
 /// configured servers, and first within its distance class among discovered ones.
-pub(crate) async fn in_order(
+pub(crate) async fn ordered_controllers(
     spec: &SourceSpec,
     last: Option<&Controller>,
 ) -> Result<Vec<Controller>, SourceError> {
-    let listed = spec.controllers.iter().filter(|c| !c.trim().is_empty());
-    let mut order: Vec<_> = listed.map(|c| Controller::parse(c, spec.tls)).collect();
+    let configured = spec.controllers.iter().filter(|c| !c.trim().is_empty());
+    let mut order: Vec<_> = configured.map(|c| Controller::parse(c, spec.tls)).collect();
     if order.is_empty() {
-        let port = port(spec.tls);
-        let found = found::found(spec).await?.in_order(last.map(|last| last.host.as_str()));
+        let port = default_port(spec.tls);
+        let found = discovery::discover(spec).await?.ordered(last.map(|last| last.host.as_str()));
         order = found.into_iter().map(|host| Controller { host, port }).collect();
     } else if let Some(at) = order.iter().position(|c| Some(c) == last) {
         order[..=at].rotate_right(1);
@@ -87,13 +87,13 @@ pub(crate) async fn in_order(
 
 /// Returns the servers in order, without preferring one that responded before.
 pub(crate) async fn controllers(spec: &SourceSpec) -> Result<Vec<Controller>, SourceError> {
-    in_order(spec, None).await
+    ordered_controllers(spec, None).await
 }
 
 /// Records that a server failed. Other servers discovered through DNS are then preferred for a
 /// while.
-pub(crate) fn pass_over(controller: &Controller) {
-    found::pass_over(&controller.host);
+pub(crate) fn mark_failed(controller: &Controller) {
+    discovery::mark_failed(&controller.host);
 }
 
 /// Returns the servers of a source as `host` or `host:port`, in the order in which they are tried.
@@ -103,30 +103,34 @@ pub(crate) fn pass_over(controller: &Controller) {
 ///
 /// # Errors
 /// Returns the reason why no server was found.
-pub async fn controllers_of(spec: &SourceSpec, last: Option<&str>) -> Result<Vec<String>, String> {
+pub async fn locate_controllers(
+    spec: &SourceSpec,
+    last: Option<&str>,
+) -> Result<Vec<String>, String> {
     let last = last.map(|last| Controller::parse(last, spec.tls));
-    let order = in_order(spec, last.as_ref()).await.map_err(|error| error.to_string())?;
-    let port = port(spec.tls);
-    let shown = |one: Controller| match one.port == port && !one.host.contains(':') {
+    let order =
+        ordered_controllers(spec, last.as_ref()).await.map_err(|error| error.to_string())?;
+    let port = default_port(spec.tls);
+    let format = |one: Controller| match one.port == port && !one.host.contains(':') {
         true => one.host,
         false => one.address(),
     };
-    Ok(order.into_iter().map(shown).collect())
+    Ok(order.into_iter().map(format).collect())
 }
 
 /// Resolves a server's host name.
-pub(crate) async fn addresses(controller: &Controller) -> Result<Vec<SocketAddr>, SourceError> {
+pub(crate) async fn resolve(controller: &Controller) -> Result<Vec<SocketAddr>, SourceError> {
     if let Ok(ip) = controller.host.parse() {
         return Ok(vec![SocketAddr::new(ip, controller.port)]);
     }
     let unknown =
         |cause: String| SourceError::HostNotFound { host: controller.host.clone(), cause };
     let resolver = srv::resolver().map_err(unknown)?;
-    let answer = timeout(DNS_TIMEOUT, resolver.lookup_ip(controller.host.as_str()))
+    let response = timeout(DNS_TIMEOUT, resolver.lookup_ip(controller.host.as_str()))
         .await
         .map_err(|_| unknown("DNS did not answer in time".into()))?
         .map_err(|e| unknown(e.to_string()))?;
-    let found = answer.iter().take(MAX_ADDRESSES);
+    let found = response.iter().take(MAX_ADDRESSES);
     Ok(found.map(|ip| SocketAddr::new(ip, controller.port)).collect())
 }
 
@@ -135,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn controllers_are_listed_with_or_without_port() {
+    fn controllers_are_parsed_with_or_without_port() {
         for (text, tls, host, port) in [
             ("dc1.ad.test", SourceTls::Ldaps, "dc1.ad.test", 636),
             ("dc1.ad.test", SourceTls::StartTls, "dc1.ad.test", 389),
@@ -150,8 +154,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn listed_controllers_stay_in_their_order_but_for_the_one_that_answered_last() {
-        let mut spec = crate::join::Target {
+    async fn configured_order_is_kept_with_last_used_first() {
+        let mut spec = crate::join::JoinTarget {
             domain: "ad.test".into(),
             controllers: ["dc1.ad.test", "dc2.ad.test:1636", "", "2001:db8::1"]
                 .map(Into::into)
@@ -159,16 +163,16 @@ mod tests {
             tls: SourceTls::Ldaps,
             ca: String::new(),
         }
-        .spec("");
+        .to_source_spec("");
         for (last, want) in [
             (None, "dc1.ad.test dc2.ad.test:1636 [2001:db8::1]:636"),
             (Some("dc2.ad.test:1636"), "dc2.ad.test:1636 dc1.ad.test [2001:db8::1]:636"),
             (Some("dc9.ad.test"), "dc1.ad.test dc2.ad.test:1636 [2001:db8::1]:636"),
         ] {
-            assert_eq!(controllers_of(&spec, last).await.unwrap().join(" "), want);
+            assert_eq!(locate_controllers(&spec, last).await.unwrap().join(" "), want);
         }
         spec.controllers.clear();
         spec.directory_domain = "invalid".into();
-        assert!(controllers_of(&spec, None).await.is_err());
+        assert!(locate_controllers(&spec, None).await.is_err());
     }
 }

@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Person, ResourceInfo, Sid};
 use serde::{Deserialize, Serialize};
 
-pub use crate::mail_facts::{ForwardedTo, MailFacts, Mailbox};
+pub use crate::mail_attributes::{ForwardTarget, MailAttributes, MailboxType};
 
 /// A mapped directory entry. [`EntryHeader`] decodes its leading fields, so their order matters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub struct MappedEntry {
     pub addresses: Vec<String>,
     /// The kind of each address that has an `SMTP:` or `smtp:` prefix. All other addresses are [`AddressKind::Plain`].
     pub proxy_addresses: BTreeMap<String, AddressKind>,
-    pub mail: MailFacts,
+    pub mail: MailAttributes,
     /// The time of the last change, according to the server.
     pub changed: Option<Timestamp>,
     /// All keys of the entry, if the directory has several key attributes.
@@ -42,15 +42,15 @@ pub enum AddressKind {
 /// The identifying fields of a [`MappedEntry`], borrowed from its serialised form without decoding
 /// the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub struct Head<'a> {
+pub struct EntryHeader<'a> {
     pub key: &'a [u8],
     pub dn: &'a str,
-    pub kind: HeadKind<'a>,
+    pub kind: EntryHeaderKind<'a>,
 }
 
 /// The variants of [`MappedKind`], each with its first string field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub enum HeadKind<'a> {
+pub enum EntryHeaderKind<'a> {
     /// [`MappedUser::account_name`].
     User(&'a str),
     /// The name of the group.
@@ -64,11 +64,11 @@ pub enum HeadKind<'a> {
 /// The type of an entry, with its type-specific data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MappedKind {
-    User(Users),
+    User(MappedUser),
     /// A group, with its direct members.
     Group {
         name: String,
-        members: Vec<Member>,
+        members: Vec<MemberRef>,
     },
     /// An external contact.
     Contact(Person),
@@ -84,7 +84,7 @@ pub enum MappedKind {
 
 /// A reference to another entry, such as a group member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Member {
+pub enum MemberRef {
     /// The entry's immutable key.
     Key(Vec<u8>),
     /// The entry's DN, normalised by [`crate::dn::normalize`].
@@ -94,7 +94,7 @@ pub enum Member {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Users {
+pub struct MappedUser {
     /// The sAMAccountName or uid, in lower case. It must be the first field, for
     /// [`EntryHeaderKind`].
     pub account_name: String,
@@ -103,7 +103,7 @@ pub struct Users {
     /// The Kerberos principals that the entry lists. Those of other realms are ignored.
     pub principals: Vec<String>,
     /// Additional login names, in lower case and without a domain.
-    pub further_names: Vec<String>,
+    pub additional_logins: Vec<String>,
     /// Whether the account is disabled in the directory.
     pub disabled: bool,
     pub expires: Option<Timestamp>,
@@ -115,7 +115,7 @@ pub struct Users {
 
 /// The reason why an entry is skipped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Skipped {
+pub enum MappingError {
     /// The entry has no key, because the bind account may not read it or the directory is of
     /// another kind.
     #[error("{0} has no {1}")]
@@ -125,7 +125,7 @@ pub enum Skipped {
     NoName(String, String),
     /// The entry is not a user, a group or a contact.
     #[error("{0} is neither user nor group nor contact")]
-    OtherKind(String),
+    UnsupportedClass(String),
     /// The key or the DN is longer than this number of bytes.
     #[error("{0}: its key or its name is longer than {1} bytes")]
     TooLong(String, usize),

@@ -9,22 +9,24 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use posthouse_directory::{Directory, SourceId, SourceKind, Space};
+use posthouse_directory::{Directory, DocumentSpace, SourceId, SourceKind};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub use fields::{CLASSES, Class, ClassRow, FIELDS, Field, FieldRow, mapping_markdown};
-pub(crate) use rules::{EntryRule, expiry, generalized_time, split_form, to_generalized_time};
+pub use fields::{CLASSES, ClassRow, EntryClass, FIELDS, Field, FieldRow, mapping_markdown};
+pub(crate) use rules::{
+    EntryRule, expiry, format_generalized_time, parse_generalized_time, split_time_format,
+};
 
 use crate::SourceError;
 
 /// The maximum number of attributes per field.
 const MAX_ATTRIBUTES: usize = 16;
-const MAX_FILTER: usize = 8 * 1024;
+const MAX_FILTER_BYTES: usize = 8 * 1024;
 /// The maximum number of search bases per source.
 const MAX_BASES: usize = 64;
 /// The maximum number of individually selected accounts and groups.
-const MAX_CHOSEN: usize = 5_000;
+const MAX_SELECTED: usize = 5_000;
 /// The maximum length of a key or a search base, in bytes.
 const MAX_TEXT: usize = 1_024;
 /// The maximum lifetime of a cached password, which equals the limit of the global setting.
@@ -46,7 +48,7 @@ pub struct SourceOptions {
     pub bases: Vec<String>,
     /// The Kerberos realm. If it is empty, the directory's domain in upper case is used.
     pub realm: String,
-    pub mode: Mode,
+    pub mode: SelectionMode,
     /// The keys ([`format_key`]) of the entries that are mapped in [`SelectionMode::Chosen`].
     /// Selecting a group also selects its direct and nested members.
     pub chosen: Vec<String>,
@@ -76,7 +78,7 @@ pub enum PasswordChange {
 /// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Mode {
+pub enum SelectionMode {
     /// All entries that match the filters.
     #[default]
     All,
@@ -86,25 +88,25 @@ pub enum Mode {
 
 /// The reason why a source's options are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadOptions {
+pub enum OptionsError {
     #[error("there is no field {0:?}; the fields are {1}")]
     UnknownField(String, String),
     #[error("there is no class of entries {0:?}; the classes are {1}")]
     UnknownClass(String, String),
     /// An attribute name or a rule is malformed.
-    #[error("{field}: {text:?} is not {wanted}")]
+    #[error("{field}: {text:?} is not {expected}")]
     BadAttribute {
         field: String,
         /// The rejected value.
         text: String,
-        wanted: &'static str,
+        expected: &'static str,
     },
     /// The password cache lifetime exceeds this maximum, in hours.
     #[error("passwords are kept for {0} hours at most")]
-    TooLong(u64),
+    CacheTimeTooLong(u64),
     /// A required field has no attribute.
     #[error("the field {0} needs an attribute")]
-    Needed(&'static str),
+    MissingField(&'static str),
     #[error("{0:?} is not an LDAP filter; write it as in (department=Sales), brackets in pairs")]
     BadFilter(String),
     /// A search base is not a valid DN.
@@ -120,65 +122,65 @@ pub enum BadOptions {
 
 impl SourceOptions {
     /// Performs all validation that does not need the directory.
-    pub fn check(&self, kind: SourceKind) -> Result<(), BadOptions> {
+    pub fn validate(&self, kind: SourceKind) -> Result<(), OptionsError> {
         for (name, attributes) in &self.attributes {
-            let row = fields::row(name).ok_or_else(|| {
+            let row = fields::find_field(name).ok_or_else(|| {
                 let names: Vec<_> = FIELDS.iter().map(|row| row.name).collect();
-                BadOptions::UnknownField(name.clone(), names.join(", "))
+                OptionsError::UnknownField(name.clone(), names.join(", "))
             })?;
-            check_attributes(row, attributes)?;
+            validate_attributes(row, attributes)?;
         }
         for (name, filter) in &self.filters {
-            if fields::class(name).is_none() {
+            if fields::find_class(name).is_none() {
                 let names: Vec<_> = CLASSES.iter().map(|row| row.name).collect();
-                return Err(BadOptions::UnknownClass(name.clone(), names.join(", ")));
+                return Err(OptionsError::UnknownClass(name.clone(), names.join(", ")));
             }
-            check_filter(filter)?;
+            validate_filter(filter)?;
         }
         if self.bases.len() > MAX_BASES {
-            return Err(BadOptions::TooMany(format!("{MAX_BASES} bases")));
+            return Err(OptionsError::TooMany(format!("{MAX_BASES} bases")));
         }
         for base in &self.bases {
-            if base.len() > MAX_TEXT || crate::dn::normal(base).is_none() {
-                return Err(BadOptions::BadBase(base.clone()));
+            if base.len() > MAX_TEXT || crate::dn::normalize(base).is_none() {
+                return Err(OptionsError::BadBase(base.clone()));
             }
         }
-        if self.chosen.len() > MAX_CHOSEN || self.chosen.iter().any(|key| key.len() > MAX_TEXT) {
-            let text = format!("{MAX_CHOSEN} chosen accounts: choose a group, or map all");
-            return Err(BadOptions::TooMany(text));
+        if self.chosen.len() > MAX_SELECTED || self.chosen.iter().any(|key| key.len() > MAX_TEXT) {
+            let text = format!("{MAX_SELECTED} chosen accounts: choose a group, or map all");
+            return Err(OptionsError::TooMany(text));
         }
         if self.cached_passwords_hours.is_some_and(|hours| hours > MAX_CACHED_HOURS) {
-            return Err(BadOptions::TooLong(MAX_CACHED_HOURS));
+            return Err(OptionsError::CacheTimeTooLong(MAX_CACHED_HOURS));
         }
         let realm_fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
         if self.realm.len() > 255 || !self.realm.chars().all(realm_fits) {
-            return Err(BadOptions::BadAttribute {
+            return Err(OptionsError::BadAttribute {
                 field: "realm".into(),
                 text: self.realm.clone(),
-                wanted: "a Kerberos realm",
+                expected: "a Kerberos realm",
             });
         }
-        let options = Options::new(kind, self.clone());
+        let options = EffectiveOptions::new(kind, self.clone());
         for needed in [Field::Key, Field::Login] {
             if kind != SourceKind::ActiveDirectory && options.attributes(needed).is_empty() {
-                return Err(BadOptions::Needed(fields::name_of(needed)));
+                return Err(OptionsError::MissingField(fields::field_name(needed)));
             }
         }
         Ok(())
     }
 
     /// Loads the options of a source, or returns the defaults if none are stored.
-    pub fn of(directory: &Directory, source: SourceId) -> Result<Self, BadOptions> {
-        match directory.document(Space::SourceOptions, source.0.as_bytes()) {
+    pub fn load(directory: &Directory, source: SourceId) -> Result<Self, OptionsError> {
+        match directory.document(DocumentSpace::SourceOptions, source.0.as_bytes()) {
             None => Ok(Self::default()),
             Some(text) => {
-                serde_json::from_str(&text).map_err(|e| BadOptions::Unreadable(e.to_string()))
+                serde_json::from_str(&text).map_err(|e| OptionsError::Unreadable(e.to_string()))
             }
         }
     }
 
     /// Returns the configured Kerberos realm, or the default for the directory's domain.
-    pub fn realm_of(&self, directory_domain: &str) -> String {
+    pub fn realm_for(&self, directory_domain: &str) -> String {
         match self.realm.trim() {
             "" => directory_domain.trim_end_matches('.').to_uppercase(),
             realm => realm.to_uppercase(),
@@ -191,27 +193,27 @@ impl SourceOptions {
     }
 }
 
-fn check_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), BadOptions> {
+fn validate_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), OptionsError> {
     if attributes.len() > MAX_ATTRIBUTES {
-        return Err(BadOptions::TooMany(format!("{MAX_ATTRIBUTES} attributes of {}", row.name)));
+        return Err(OptionsError::TooMany(format!("{MAX_ATTRIBUTES} attributes of {}", row.name)));
     }
     for text in attributes {
-        let (fits, wanted) = match row.field {
+        let (is_valid, expected) = match row.field {
             field if field.is_rule() => (
                 EntryRule::parse(text).is_some(),
                 "a rule such as employeeType=Room, authAuthority~;DisabledUser; or userAccountControl&2",
             ),
             Field::Expires => (
-                rules::split_form(text).is_some_and(|(name, _)| is_attribute(name)),
+                rules::split_time_format(text).is_some_and(|(name, _)| is_attribute_name(name)),
                 "an attribute, with its form behind a colon: shadowExpire:days, krbPrincipalExpiration:time",
             ),
-            _ => (is_attribute(text), "the name of an attribute"),
+            _ => (is_attribute_name(text), "the name of an attribute"),
         };
-        if !fits {
-            return Err(BadOptions::BadAttribute {
+        if !is_valid {
+            return Err(OptionsError::BadAttribute {
                 field: row.name.to_owned(),
                 text: text.clone(),
-                wanted,
+                expected,
             });
         }
     }
@@ -219,20 +221,20 @@ fn check_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), BadOpti
 }
 
 /// Returns whether `text` is an attribute description without options (RFC 4512 §2.5) or an OID.
-fn is_attribute(text: &str) -> bool {
+fn is_attribute_name(text: &str) -> bool {
     !text.is_empty()
         && text.len() <= 128
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'_'))
 }
 
-fn check_filter(filter: &str) -> Result<(), BadOptions> {
+fn validate_filter(filter: &str) -> Result<(), OptionsError> {
     let filter = filter.trim();
-    let bad = || BadOptions::BadFilter(filter.chars().take(200).collect());
+    let bad = || OptionsError::BadFilter(filter.chars().take(200).collect());
     if filter.is_empty() {
         return Ok(());
     }
-    if filter.len() > MAX_FILTER || !(filter.starts_with('(') && filter.ends_with(')')) {
+    if filter.len() > MAX_FILTER_BYTES || !(filter.starts_with('(') && filter.ends_with(')')) {
         return Err(bad());
     }
     ldap3::parse_filter(filter).map(|_| ()).map_err(|_| bad())
@@ -240,62 +242,62 @@ fn check_filter(filter: &str) -> Result<(), BadOptions> {
 
 /// [`SourceOptions`] combined with the defaults for a kind of directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options {
+pub struct EffectiveOptions {
     kind: SourceKind,
-    given: SourceOptions,
+    overrides: SourceOptions,
     /// The highest of `LEVELS` that the cluster has reached. Fields that need a higher level are
     /// not mapped.
     level: u32,
 }
 
 /// The cluster levels that introduced fields, newest first.
-const LEVELS: [u32; 2] = [fields::MAIL_FACTS, 6];
+const LEVELS: [u32; 2] = [fields::MIN_LEVEL_MAIL_ATTRIBUTES, 6];
 
-impl Options {
+impl EffectiveOptions {
     /// Applies the administrator's overrides to the defaults for `kind`.
-    pub fn new(kind: SourceKind, given: SourceOptions) -> Self {
-        Self { kind, given, level: LEVELS[0] }
+    pub fn new(kind: SourceKind, overrides: SourceOptions) -> Self {
+        Self { kind, overrides, level: LEVELS[0] }
     }
 
     /// Loads and validates the stored options of a source.
-    pub(crate) fn stored(
+    pub(crate) fn load(
         directory: &Directory,
         source: SourceId,
         kind: SourceKind,
     ) -> Result<Self, SourceError> {
-        let given = SourceOptions::of(directory, source).and_then(|given| {
-            given.check(kind)?;
-            Ok(given)
+        let overrides = SourceOptions::load(directory, source).and_then(|overrides| {
+            overrides.validate(kind)?;
+            Ok(overrides)
         });
-        let level = LEVELS.into_iter().find(|level| directory.reaches(*level)).unwrap_or(1);
-        given.map(|given| Self { kind, given, level }).map_err(SourceError::BadMapping)
+        let level = LEVELS.into_iter().find(|level| directory.supports_level(*level)).unwrap_or(1);
+        overrides.map(|overrides| Self { kind, overrides, level }).map_err(SourceError::BadMapping)
     }
 
     /// Returns the attributes of a field, in order of precedence.
     pub fn attributes(&self, field: Field) -> Vec<&str> {
         let row = FIELDS.iter().find(|row| row.field == field);
-        let Some(row) = row.filter(|_| field.level() <= self.level) else { return Vec::new() };
-        match self.given.attributes.get(row.name) {
-            Some(given) => given.iter().map(String::as_str).collect(),
+        let Some(row) = row.filter(|_| field.min_level() <= self.level) else { return Vec::new() };
+        match self.overrides.attributes.get(row.name) {
+            Some(overrides) => overrides.iter().map(String::as_str).collect(),
             None => row.defaults(self.kind).to_vec(),
         }
     }
 
     /// Returns whether the cluster level allows [`crate::mail_attributes::MailAttributes`] to be
     /// stored.
-    pub(crate) fn knows_mail_facts(&self) -> bool {
-        self.level >= fields::MAIL_FACTS
+    pub(crate) fn supports_mail_attributes(&self) -> bool {
+        self.level >= fields::MIN_LEVEL_MAIL_ATTRIBUTES
     }
 
     /// Returns all attributes in the mapping table, except photos.
-    pub(crate) fn requested(&self) -> BTreeSet<String> {
+    pub(crate) fn requested_attributes(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for row in FIELDS {
             for text in self.attributes(row.field) {
                 let name = match row.field {
                     Field::Photo => continue,
                     field if field.is_rule() => EntryRule::parse(text).map(|rule| rule.attribute()),
-                    Field::Expires => split_form(text).map(|(name, _)| name),
+                    Field::Expires => split_time_format(text).map(|(name, _)| name),
                     _ => Some(text),
                 };
                 names.extend(name.map(str::to_owned));
@@ -305,55 +307,55 @@ impl Options {
     }
 
     /// Returns the filter of a class, or `None` if the class is not mapped.
-    pub fn filter(&self, class: Class) -> Option<&str> {
+    pub fn filter(&self, class: EntryClass) -> Option<&str> {
         let row = CLASSES.iter().find(|row| row.class == class)?;
-        let filter = match self.given.filters.get(row.name) {
-            Some(given) => given.trim(),
-            None => row.default(self.kind),
+        let filter = match self.overrides.filters.get(row.name) {
+            Some(overrides) => overrides.trim(),
+            None => row.default_filter(self.kind),
         };
         (!filter.is_empty()).then_some(filter)
     }
 
     /// Returns the search bases that override the source's base.
     pub(crate) fn bases(&self) -> &[String] {
-        &self.given.bases
+        &self.overrides.bases
     }
 
     /// Returns the configured Kerberos realm, or the default for the directory's domain.
     pub(crate) fn realm(&self, directory_domain: &str) -> String {
-        self.given.realm_of(directory_domain)
+        self.overrides.realm_for(directory_domain)
     }
 
     /// Returns the keys of the selected entries, or `None` if all entries are mapped.
-    pub(crate) fn chosen(&self) -> Option<HashSet<Vec<u8>>> {
-        (self.given.mode == Mode::Chosen)
-            .then(|| self.given.chosen.iter().map(|text| key_bytes(self.kind, text)).collect())
+    pub(crate) fn selected_keys(&self) -> Option<HashSet<Vec<u8>>> {
+        (self.overrides.mode == SelectionMode::Chosen)
+            .then(|| self.overrides.chosen.iter().map(|text| parse_key(self.kind, text)).collect())
     }
 
-    pub(crate) fn check_filter(&self, filter: &str) -> Result<(), SourceError> {
-        check_filter(filter).map_err(|_| SourceError::BadFilter(filter.to_owned()))
+    pub(crate) fn validate_filter(&self, filter: &str) -> Result<(), SourceError> {
+        validate_filter(filter).map_err(|_| SourceError::BadFilter(filter.to_owned()))
     }
 
     /// Returns whether accounts are selected individually. This needs full syncs, because a user's
     /// entry does not change when the user joins a selected group.
-    pub(crate) fn needs_everything(&self) -> bool {
-        self.given.mode == Mode::Chosen
+    pub(crate) fn is_selective(&self) -> bool {
+        self.overrides.mode == SelectionMode::Chosen
     }
 
     /// Returns a string that changes whenever the selection or the mapping does, for comparison
     /// with an earlier sync.
     pub(crate) fn fingerprint(&self) -> String {
-        let given = match self.given == SourceOptions::default() {
+        let overrides = match self.overrides == SourceOptions::default() {
             true => String::new(),
-            false => self.given.to_document(),
+            false => self.overrides.to_document(),
         };
         // Including the level forces a full sync once all nodes support more fields.
-        if self.level > 1 { format!("{given} {}", self.level) } else { given }
+        if self.level > 1 { format!("{overrides} {}", self.level) } else { overrides }
     }
 }
 
 /// Formats a key as administrators see and enter it.
-pub fn key_text(kind: SourceKind, key: &[u8]) -> String {
+pub fn format_key(kind: SourceKind, key: &[u8]) -> String {
     match (<[u8; 16]>::try_from(key), kind) {
         (Ok(bytes), SourceKind::ActiveDirectory) => Uuid::from_bytes_le(bytes).to_string(),
         (Ok(bytes), SourceKind::OpenDirectory | SourceKind::Ldap) => {
@@ -374,7 +376,7 @@ pub fn is_uuid(key: &[u8]) -> bool {
 }
 
 /// Parses a key: a UUID into its bytes, and anything else into lower-case text.
-pub fn key_bytes(kind: SourceKind, text: &str) -> Vec<u8> {
+pub fn parse_key(kind: SourceKind, text: &str) -> Vec<u8> {
     let text = text.trim();
     match (Uuid::try_parse(text), kind) {
         (Ok(uuid), SourceKind::ActiveDirectory) => uuid.to_bytes_le().to_vec(),

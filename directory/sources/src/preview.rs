@@ -3,31 +3,35 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountId, Kind, Origin, SourceSpec, State, fresh_id};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, SourceSpec, new_id,
+};
 
 use crate::{
     SourceError,
-    ad::Entry,
-    error::guarded,
+    ad::LdapEntry,
+    error::catch_panic,
     mapped::MappedEntry,
-    options::{EntryRule, FIELDS, Field, Options, SourceOptions, key_text, split_form},
-    plan::{self, Mapping, Plan, Previous, Reading},
-    reader::Reader,
-    spool::Spool,
-    understood::{Understood, understood},
+    options::{
+        EffectiveOptions, EntryRule, FIELDS, Field, SourceOptions, format_key, split_time_format,
+    },
+    packed_list::PackedList,
+    plan::{self, KnownAccounts, PlanConfig, ReadResult, SyncPlan},
+    reader::SourceReader,
+    statistics::{PreviewStatistic, collect_statistics},
 };
 
 /// The maximum length of each list in a preview.
 const MAX_LISTED: usize = 200;
 /// The maximum number of values shown per field.
 const MAX_VALUES: usize = 10;
-const MAX_VALUE: usize = 200;
+const MAX_VALUE_CHARS: usize = 200;
 
-const LONGEST: Duration = Duration::from_secs(300);
+const PREVIEW_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A summary of the accounts that a source would provide.
 #[derive(Clone, Debug, Default)]
-pub struct Preview {
+pub struct SyncPreview {
     /// The server that responded, as `host:port`.
     pub controller: String,
     /// The NetBIOS name of the domain.
@@ -39,15 +43,15 @@ pub struct Preview {
     /// The number of users that are disabled in the directory.
     pub disabled: usize,
     /// Further counts, mostly by mail attribute.
-    pub understood: Vec<Understood>,
+    pub statistics: Vec<PreviewStatistic>,
     /// The first entries, sorted by kind (users first) and name.
-    pub entries: Vec<PreviewEntry>,
+    pub entries: Vec<PreviewRow>,
     pub warnings: Vec<String>,
 }
 
 /// One account in a preview.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PreviewEntry {
+pub struct PreviewRow {
     /// `user`, `group`, `resource` or `contact`.
     pub kind: &'static str,
     /// The local account name.
@@ -69,7 +73,7 @@ pub struct EntryPreview {
     /// Each field of the mapping table, with its attributes and the entry's values.
     pub fields: Vec<FieldPreview>,
     /// The resulting account, or `None` if the entry is not mapped.
-    pub account: Option<PreviewEntry>,
+    pub account: Option<PreviewRow>,
     pub login_names: Vec<String>,
     /// The Kerberos principals.
     pub principals: Vec<String>,
@@ -96,8 +100,8 @@ pub async fn preview(
     options: &SourceOptions,
     mail_domain: &str,
     password: &str,
-) -> Result<Preview, SourceError> {
-    in_time(spec, read(spec, options, mail_domain, password)).await
+) -> Result<SyncPreview, SourceError> {
+    with_timeout(spec, read_preview(spec, options, mail_domain, password)).await
 }
 
 /// Reads one entry by login name, address, name or DN, and shows how it would be mapped. Returns
@@ -109,16 +113,16 @@ pub async fn preview_entry(
     password: &str,
     name: &str,
 ) -> Result<Option<EntryPreview>, SourceError> {
-    in_time(spec, read_entry(spec, options, mail_domain, password, name)).await
+    with_timeout(spec, read_entry(spec, options, mail_domain, password, name)).await
 }
 
 /// Runs an operation with `PREVIEW_TIMEOUT`, because an administrator is waiting for the result.
-pub(crate) async fn in_time<T>(
+pub(crate) async fn with_timeout<T>(
     spec: &SourceSpec,
-    reading: impl Future<Output = Result<T, SourceError>>,
+    operation: impl Future<Output = Result<T, SourceError>>,
 ) -> Result<T, SourceError> {
-    let reading = guarded(&spec.directory_domain, reading);
-    tokio::time::timeout(LONGEST, reading).await.unwrap_or_else(|_| {
+    let operation = catch_panic(&spec.directory_domain, operation);
+    tokio::time::timeout(PREVIEW_TIMEOUT, operation).await.unwrap_or_else(|_| {
         let (host, cause) = (spec.directory_domain.clone(), "it is too slow".to_owned());
         Err(SourceError::Interrupted { host, cause })
     })
@@ -131,13 +135,13 @@ async fn read_entry(
     password: &str,
     name: &str,
 ) -> Result<Option<EntryPreview>, SourceError> {
-    options.check(spec.kind)?;
-    let options = Options::new(spec.kind, options.clone());
-    let mut reader = Reader::open(spec, &options, password, None).await?;
+    options.validate(spec.kind)?;
+    let options = EffectiveOptions::new(spec.kind, options.clone());
+    let mut reader = SourceReader::open(spec, &options, password, None).await?;
     let Some((entry, mapped)) = reader.find(name).await? else { return Ok(None) };
     let mut preview = EntryPreview {
         dn: entry.dn.clone(),
-        fields: fields(&entry, &options),
+        fields: field_previews(&entry, &options),
         ..EntryPreview::default()
     };
     match mapped {
@@ -146,16 +150,23 @@ async fn read_entry(
             if let crate::mapped::MappedKind::Group { members, .. } = &mapped.kind {
                 preview.members = members.len();
             }
-            let chosen = options.chosen().is_none_or(|chosen| chosen.contains(&mapped.key));
-            let plan =
-                planned(spec, &options, &reader, mail_domain, [mapped].into_iter().collect(), true);
+            let selected =
+                options.selected_keys().is_none_or(|selected| selected.contains(&mapped.key));
+            let plan = plan_preview(
+                spec,
+                &options,
+                &reader,
+                mail_domain,
+                [mapped].into_iter().collect(),
+                true,
+            );
             preview.warnings.extend(plan.warnings.iter().cloned());
-            if !chosen {
+            if !selected {
                 let text = "it is not chosen; it is mapped only as a member of a chosen group";
                 preview.warnings.push(text.into());
             }
             if let Some(account) = plan.changed.get(0) {
-                preview.account = Some(line(&account, mail_domain, spec));
+                preview.account = Some(preview_row(&account, mail_domain, spec));
                 preview.addresses.clone_from(&account.addresses);
                 if let Some(user) = account.user() {
                     preview.login_names.clone_from(&user.login_names);
@@ -168,141 +179,141 @@ async fn read_entry(
 }
 
 /// Returns the entry's values for each field.
-fn fields(entry: &Entry, options: &Options) -> Vec<FieldPreview> {
-    let mut fields = Vec::new();
+fn field_previews(entry: &LdapEntry, options: &EffectiveOptions) -> Vec<FieldPreview> {
+    let mut field_previews = Vec::new();
     for row in FIELDS {
         let attributes = options.attributes(row.field);
         let mut values = Vec::new();
         for text in &attributes {
             let name = match row.field {
                 field if field.is_rule() => EntryRule::parse(text).map(|rule| rule.attribute()),
-                Field::Expires => split_form(text).map(|(name, _)| name),
+                Field::Expires => split_time_format(text).map(|(name, _)| name),
                 _ => Some(*text),
             };
             let name = name.unwrap_or_default().to_ascii_lowercase();
-            values.extend(entry.texts(&name).take(MAX_VALUES).map(shortened));
+            values.extend(entry.texts(&name).take(MAX_VALUES).map(truncate_value));
         }
         values.truncate(MAX_VALUES);
         if !attributes.is_empty() {
-            fields.push(FieldPreview {
+            field_previews.push(FieldPreview {
                 field: row.name,
                 attributes: attributes.into_iter().map(str::to_owned).collect(),
                 values,
             });
         }
     }
-    fields
+    field_previews
 }
 
-fn shortened(text: &str) -> String {
+fn truncate_value(text: &str) -> String {
     let plain = text.chars().map(|c| if c.is_control() { ' ' } else { c });
-    plain.take(MAX_VALUE).collect()
+    plain.take(MAX_VALUE_CHARS).collect()
 }
 
 /// Plans a sync of these entries as if no accounts existed yet.
-pub(crate) fn planned(
+pub(crate) fn plan_preview(
     spec: &SourceSpec,
-    options: &Options,
-    reader: &Reader,
+    options: &EffectiveOptions,
+    reader: &SourceReader,
     mail_domain: &str,
-    entries: Spool<MappedEntry>,
-    all: bool,
-) -> Plan {
-    let mapping = Mapping {
+    entries: PackedList<MappedEntry>,
+    ignore_selection: bool,
+) -> SyncPlan {
+    let config = PlanConfig {
         source: spec.id,
         domain: spec.domain,
         directory_domain: spec.directory_domain.clone(),
         realm: options.realm(&spec.directory_domain),
         netbios: reader.netbios().to_owned(),
-        chosen: if all { None } else { options.chosen() },
-        proven_gone: Default::default(),
+        selected: if ignore_selection { None } else { options.selected_keys() },
+        verified_deleted: Default::default(),
         mail_domains: [mail_domain.to_lowercase()].into(),
         domain_aliases: Default::default(),
         store: None,
         removal_threshold_percent: spec.removal_threshold_percent,
         removals_confirmed: false,
-        lags: None,
-        mail_facts: true,
+        since_failover: None,
+        mail_attributes: true,
         now: Timestamp(0),
     };
-    let reading = Reading { entries, whole: true, ..Reading::default() };
-    plan::plan(&mapping, &Previous::default(), &reading, &mut || AccountId(fresh_id()))
+    let read = ReadResult { entries, is_full: true, ..ReadResult::default() };
+    plan::plan_sync(&config, &KnownAccounts::default(), &read, &mut || AccountId(new_id()))
 }
 
-async fn read(
+async fn read_preview(
     spec: &SourceSpec,
     options: &SourceOptions,
     mail_domain: &str,
     password: &str,
-) -> Result<Preview, SourceError> {
-    options.check(spec.kind)?;
-    let options = Options::new(spec.kind, options.clone());
-    let mut reader = Reader::open(spec, &options, password, None).await?;
-    let entries = reader.all().await?;
+) -> Result<SyncPreview, SourceError> {
+    options.validate(spec.kind)?;
+    let options = EffectiveOptions::new(spec.kind, options.clone());
+    let mut reader = SourceReader::open(spec, &options, password, None).await?;
+    let entries = reader.read_all().await?;
     let mail_domain = mail_domain.to_lowercase();
-    let (understood, clashes) = understood(&entries.mapped, &mail_domain);
-    let plan = planned(spec, &options, &reader, &mail_domain, entries.mapped, false);
+    let (statistics, conflicts) = collect_statistics(&entries.mapped, &mail_domain);
+    let plan = plan_preview(spec, &options, &reader, &mail_domain, entries.mapped, false);
     let mut warnings = entries.warnings;
     warnings.truncate(MAX_LISTED);
-    warnings.extend(clashes);
+    warnings.extend(conflicts);
     warnings.extend(plan.warnings);
     let (mut counts, mut disabled, mut entries) = (BTreeMap::new(), 0, Vec::new());
     for account in plan.changed.drain() {
-        if let Some(kind) = plan::plural(&account.kind) {
+        if let Some(kind) = plan::plural_label(&account.kind) {
             *counts.entry(kind).or_default() += 1;
         }
-        disabled += usize::from(account.state != State::Enabled);
-        entries.push(line(&account, &mail_domain, spec));
+        disabled += usize::from(account.state != AccountState::Enabled);
+        entries.push(preview_row(&account, &mail_domain, spec));
         if entries.len() >= 10 * MAX_LISTED {
-            only_first(&mut entries);
+            sort_and_truncate(&mut entries);
         }
     }
-    only_first(&mut entries);
+    sort_and_truncate(&mut entries);
     if !counts.contains_key("users") {
         warnings.push(
             "no users were found: check base and filter, and that the account for reading may read them".into(),
         );
     }
-    Ok(Preview {
+    Ok(SyncPreview {
         controller: reader.controller().to_string(),
         netbios: reader.netbios().to_owned(),
         base: reader.base(),
         counts,
         disabled,
-        understood,
+        statistics,
         entries,
         warnings,
     })
 }
 
 /// Keeps only the rows that the preview lists.
-fn only_first(entries: &mut Vec<PreviewEntry>) {
-    entries.sort_by(|a, b| (rank(a.kind), &a.name).cmp(&(rank(b.kind), &b.name)));
+fn sort_and_truncate(entries: &mut Vec<PreviewRow>) {
+    entries.sort_by(|a, b| (kind_order(a.kind), &a.name).cmp(&(kind_order(b.kind), &b.name)));
     entries.truncate(MAX_LISTED);
 }
 
-fn rank(kind: &str) -> usize {
+fn kind_order(kind: &str) -> usize {
     ["user", "group", "resource", "contact"].iter().position(|k| *k == kind).unwrap_or(4)
 }
 
-fn line(account: &Account, mail_domain: &str, spec: &SourceSpec) -> PreviewEntry {
+fn preview_row(account: &Account, mail_domain: &str, spec: &SourceSpec) -> PreviewRow {
     let (kind, own) = match account.kind {
-        Kind::User(_) => ("user", format!("{}@{mail_domain}", account.name)),
-        Kind::Group(_) => ("group", String::new()),
-        Kind::Resource(_) => ("resource", String::new()),
-        Kind::Contact(_) | Kind::Alias(_) => ("contact", String::new()),
+        AccountKind::User(_) => ("user", format!("{}@{mail_domain}", account.name)),
+        AccountKind::Group(_) => ("group", String::new()),
+        AccountKind::Resource(_) => ("resource", String::new()),
+        AccountKind::Contact(_) | AccountKind::Alias(_) => ("contact", String::new()),
     };
     let (dn, key) = match &account.origin {
-        Origin::Mapped { dn, key, .. } => (dn.clone(), key_text(spec.kind, key)),
-        Origin::Local => (String::new(), String::new()),
+        AccountOrigin::Mapped { dn, key, .. } => (dn.clone(), format_key(spec.kind, key)),
+        AccountOrigin::Local => (String::new(), String::new()),
     };
-    PreviewEntry {
+    PreviewRow {
         kind,
         name: account.name.clone(),
         display_name: account.display_name.clone(),
         mail: account.addresses.first().cloned().unwrap_or(own),
         dn,
         key,
-        disabled: account.state != State::Enabled,
+        disabled: account.state != AccountState::Enabled,
     }
 }

@@ -7,13 +7,14 @@ use posthouse_directory::{SourceKind, SourceSpec};
 
 use crate::{
     SourceError,
-    ad::{self, Entry},
-    connect, ldap,
-    link::Link,
+    ad::{self, LdapEntry},
+    connect,
+    connection::LdapConnection,
+    ldap,
     locate::{self, Controller},
-    mapped::{MappedEntry, Skipped},
-    options::Options,
-    spool::Spool,
+    mapped::{MappedEntry, MappingError},
+    options::EffectiveOptions,
+    packed_list::PackedList,
 };
 
 /// The maximum number of entries per source.
@@ -23,67 +24,69 @@ pub(crate) const MAX_MEMBERS: usize = 200_000;
 
 /// Pairs of entry key and photo.
 pub(crate) type Photos = Vec<(Vec<u8>, Vec<u8>)>;
-pub(crate) type Keys = HashSet<Vec<u8>>;
+pub(crate) type KeySet = HashSet<Vec<u8>>;
 
 /// The key and DN of an entry, as the key listing returns them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Listed {
+pub(crate) struct ListedEntry {
     pub(crate) key: Vec<u8>,
     pub(crate) dn: String,
 }
 
 /// The mapped entries, with warnings about those that were skipped.
 #[derive(Debug, Default)]
-pub(crate) struct Entries {
-    pub(crate) mapped: Spool<MappedEntry>,
+pub(crate) struct MappedEntries {
+    pub(crate) mapped: PackedList<MappedEntry>,
     pub(crate) warnings: Vec<String>,
 }
 
 /// The maximum number of skipped entries that are reported individually.
-const MAX_SKIPPED: usize = 100;
+const MAX_WARNINGS: usize = 100;
 
-impl Entries {
+impl MappedEntries {
     /// Adds an entry, or a warning if it could not be mapped.
-    pub(crate) fn take(&mut self, entry: Result<MappedEntry, Skipped>) {
-        let taken = entry.and_then(|entry| match self.mapped.push(&entry) {
+    pub(crate) fn push(&mut self, entry: Result<MappedEntry, MappingError>) {
+        let result = entry.and_then(|entry| match self.mapped.push(&entry) {
             Ok(()) => Ok(()),
-            Err(_) => Err(Skipped::TooLong(entry.dn, u32::MAX as usize)),
+            Err(_) => Err(MappingError::TooLong(entry.dn, u32::MAX as usize)),
         });
-        if let Err(skipped) = taken {
+        if let Err(skipped) = result {
             self.warn(&skipped);
         }
     }
 
     /// Appends the results of another search.
-    pub(crate) fn add(&mut self, other: Self) {
+    pub(crate) fn append(&mut self, other: Self) {
         for entry in other.mapped.drain() {
             // This cannot fail, because the entry has already been packed once.
             let _ = self.mapped.push(&entry);
         }
         self.warnings.extend(other.warnings);
-        self.warnings.truncate(MAX_SKIPPED);
+        self.warnings.truncate(MAX_WARNINGS);
     }
 
     /// Records a warning about a skipped entry.
-    fn warn(&mut self, skipped: &Skipped) {
-        if self.warnings.len() < MAX_SKIPPED {
+    fn warn(&mut self, skipped: &MappingError) {
+        if self.warnings.len() < MAX_WARNINGS {
             let text = skipped.to_string();
             self.warnings.push(
-                text.get(..text.floor_char_boundary(MAX_WARNING)).unwrap_or_default().to_owned(),
+                text.get(..text.floor_char_boundary(MAX_WARNING_BYTES))
+                    .unwrap_or_default()
+                    .to_owned(),
             );
         }
     }
 }
 
-const MAX_WARNING: usize = 1_500;
+const MAX_WARNING_BYTES: usize = 1_500;
 
 /// The point from which a sync resumes. The number is specific to the server: an update sequence
 /// number or a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Start {
+pub(crate) enum SyncStart {
     /// A full sync is needed, because there is no usable watermark or the database is a different
     /// one.
-    Anew,
+    Full,
     /// The changes after this point must be read.
     After(u64),
     /// Nothing has changed after this point.
@@ -92,9 +95,9 @@ pub(crate) enum Start {
 
 /// The position in a paged search for photos.
 #[derive(Debug, Default)]
-pub(crate) struct Cursor {
+pub(crate) struct PhotoCursor {
     /// The index of the current search, if several are needed.
-    pub(crate) at: usize,
+    pub(crate) search_index: usize,
     /// The cookie for the next page.
     pub(crate) cookie: Vec<u8>,
     /// Whether the last page has been read.
@@ -111,22 +114,22 @@ pub(crate) struct MemberName {
 }
 
 /// A bound connection to a server of a source.
-pub(crate) enum Reader {
-    ActiveDirectory(Box<ad::Reader>),
-    Ldap(Box<ldap::Reader>),
+pub(crate) enum SourceReader {
+    ActiveDirectory(Box<ad::AdReader>),
+    Ldap(Box<ldap::LdapReader>),
 }
 
-impl Reader {
+impl SourceReader {
     /// Connects to the first working server. `preferred`, the server of the previous sync, is tried
     /// first unless others are nearer.
     pub(crate) async fn open(
         spec: &SourceSpec,
-        options: &Options,
+        options: &EffectiveOptions,
         password: &str,
         preferred: Option<&Controller>,
     ) -> Result<Self, SourceError> {
-        options.check_filter(&spec.user_filter)?;
-        let controllers = locate::in_order(spec, preferred).await?;
+        options.validate_filter(&spec.user_filter)?;
+        let controllers = locate::ordered_controllers(spec, preferred).await?;
         Self::open_first(spec, options, password, controllers).await
     }
 
@@ -134,15 +137,17 @@ impl Reader {
     /// alias does not count. Returns `None` if there is no other server.
     pub(crate) async fn open_another(
         spec: &SourceSpec,
-        options: &Options,
+        options: &EffectiveOptions,
         password: &str,
-        than: &Self,
+        current: &Self,
     ) -> Result<Option<Self>, SourceError> {
-        let known = locate::addresses(than.controller()).await?;
+        let current_addresses = locate::resolve(current.controller()).await?;
         let mut others = Vec::new();
         for controller in locate::controllers(spec).await? {
-            let addresses = locate::addresses(&controller).await.unwrap_or_default();
-            if !addresses.is_empty() && !addresses.iter().any(|address| known.contains(address)) {
+            let addresses = locate::resolve(&controller).await.unwrap_or_default();
+            if !addresses.is_empty()
+                && !addresses.iter().any(|address| current_addresses.contains(address))
+            {
                 others.push(controller);
             }
         }
@@ -154,7 +159,7 @@ impl Reader {
 
     async fn open_first(
         spec: &SourceSpec,
-        options: &Options,
+        options: &EffectiveOptions,
         password: &str,
         controllers: Vec<Controller>,
     ) -> Result<Self, SourceError> {
@@ -163,14 +168,15 @@ impl Reader {
         for controller in controllers {
             let opened = async {
                 let ldap = connect::connect(spec, &controller, &config, password).await?;
-                Self::on(Link::new(ldap, controller.clone()), spec, options).await
+                Self::from_connection(LdapConnection::new(ldap, controller.clone()), spec, options)
+                    .await
             };
             match opened.await {
                 Ok(reader) => return Ok(reader),
-                Err(error) if error.another_may_help() => {
+                Err(error) if error.should_fail_over() => {
                     let host = controller.to_string();
                     tracing::warn!(target: "warning", source = spec.name, host, %error, "controller passed over");
-                    locate::pass_over(&controller);
+                    locate::mark_failed(&controller);
                     first_error.get_or_insert(error);
                 }
                 Err(error) => return Err(error),
@@ -182,31 +188,35 @@ impl Reader {
         }))
     }
 
-    async fn on(link: Link, spec: &SourceSpec, options: &Options) -> Result<Self, SourceError> {
+    async fn from_connection(
+        connection: LdapConnection,
+        spec: &SourceSpec,
+        options: &EffectiveOptions,
+    ) -> Result<Self, SourceError> {
         Ok(match spec.kind {
-            SourceKind::ActiveDirectory => {
-                Self::ActiveDirectory(Box::new(ad::Reader::open(link, spec, options).await?))
-            }
+            SourceKind::ActiveDirectory => Self::ActiveDirectory(Box::new(
+                ad::AdReader::open(connection, spec, options).await?,
+            )),
             SourceKind::OpenDirectory | SourceKind::Ldap => {
-                Self::Ldap(Box::new(ldap::Reader::open(link, spec, options).await?))
+                Self::Ldap(Box::new(ldap::LdapReader::open(connection, spec, options).await?))
             }
         })
     }
 
-    fn link(&self) -> &Link {
+    fn connection(&self) -> &LdapConnection {
         match self {
-            Self::ActiveDirectory(reader) => &reader.link,
-            Self::Ldap(reader) => &reader.link,
+            Self::ActiveDirectory(reader) => &reader.connection,
+            Self::Ldap(reader) => &reader.connection,
         }
     }
 
     pub(crate) fn controller(&self) -> &Controller {
-        &self.link().controller
+        &self.connection().controller
     }
 
     /// Returns warnings about the referrals that were not followed.
-    pub(crate) fn elsewhere(&self) -> Vec<String> {
-        self.link().elsewhere.told()
+    pub(crate) fn referral_warnings(&self) -> Vec<String> {
+        self.connection().referrals.warnings()
     }
 
     /// Returns the search base for display.
@@ -226,10 +236,13 @@ impl Reader {
     }
 
     /// Determines where the sync resumes, given the watermark of the last completed sync.
-    pub(crate) async fn start(&mut self, stored: Option<&[u8]>) -> Result<Start, SourceError> {
+    pub(crate) async fn sync_start(
+        &mut self,
+        stored: Option<&[u8]>,
+    ) -> Result<SyncStart, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.start(stored).await,
-            Self::Ldap(reader) => Ok(reader.start(stored)),
+            Self::ActiveDirectory(reader) => reader.sync_start(stored).await,
+            Self::Ldap(reader) => Ok(reader.sync_start(stored)),
         }
     }
 
@@ -242,100 +255,109 @@ impl Reader {
         }
     }
 
-    pub(crate) async fn all(&mut self) -> Result<Entries, SourceError> {
+    pub(crate) async fn read_all(&mut self) -> Result<MappedEntries, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.all().await,
-            Self::Ldap(reader) => reader.all().await,
+            Self::ActiveDirectory(reader) => reader.read_all().await,
+            Self::Ldap(reader) => reader.read_all().await,
         }
     }
 
-    pub(crate) async fn changed(&mut self, since: u64) -> Result<Entries, SourceError> {
+    pub(crate) async fn read_changed(&mut self, since: u64) -> Result<MappedEntries, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.changed(since).await,
-            Self::Ldap(reader) => reader.changed(since).await,
+            Self::ActiveDirectory(reader) => reader.read_changed(since).await,
+            Self::Ldap(reader) => reader.read_changed(since).await,
         }
     }
 
     /// Reads the groups that contain these accounts. A group does not change when one of its
     /// members starts to be mapped.
-    pub(crate) async fn groups_of(
+    pub(crate) async fn read_groups_of(
         &mut self,
         members: &[MemberName],
-    ) -> Result<Entries, SourceError> {
+    ) -> Result<MappedEntries, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => {
                 let names: Vec<_> = members.iter().map(|member| member.dn.as_str()).collect();
-                reader.groups_of(&names).await
+                reader.read_groups_of(&names).await
             }
-            Self::Ldap(reader) => reader.groups_of(members).await,
+            Self::Ldap(reader) => reader.read_groups_of(members).await,
         }
     }
 
     /// Sets the keys of the accounts that are already mapped. A directory may have several keys for
     /// each entry.
-    pub(crate) fn know(&mut self, keys: Keys) {
+    pub(crate) fn set_known_keys(&mut self, keys: KeySet) {
         match self {
             Self::ActiveDirectory(_) => {}
-            Self::Ldap(reader) => reader.known_by = keys,
+            Self::Ldap(reader) => reader.known_keys = keys,
         }
     }
 
     /// Visits the key and DN of every account.
-    pub(crate) async fn list(
+    pub(crate) async fn list_keys(
         &mut self,
-        visit: &mut (dyn FnMut(Listed) + Send),
+        visit: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.list(visit).await,
-            Self::Ldap(reader) => reader.list(visit).await,
+            Self::ActiveDirectory(reader) => reader.list_keys(visit).await,
+            Self::Ldap(reader) => reader.list_keys(visit).await,
         }
     }
 
     /// Reads the given accounts, omitting those that no longer exist or no longer match the filter.
-    pub(crate) async fn some(&mut self, wanted: &[Listed]) -> Result<Entries, SourceError> {
+    pub(crate) async fn read_accounts(
+        &mut self,
+        wanted: &[ListedEntry],
+    ) -> Result<MappedEntries, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.some(wanted).await,
-            Self::Ldap(reader) => reader.some(wanted).await,
+            Self::ActiveDirectory(reader) => reader.read_accounts(wanted).await,
+            Self::Ldap(reader) => reader.read_accounts(wanted).await,
         }
     }
 
-    pub(crate) async fn photos_of(&mut self, wanted: &[Listed]) -> Result<Photos, SourceError> {
+    pub(crate) async fn read_photos_of(
+        &mut self,
+        wanted: &[ListedEntry],
+    ) -> Result<Photos, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.photos_of(wanted).await,
-            Self::Ldap(reader) => reader.photos_of(wanted).await,
+            Self::ActiveDirectory(reader) => reader.read_photos_of(wanted).await,
+            Self::Ldap(reader) => reader.read_photos_of(wanted).await,
         }
     }
 
     /// Returns those of `keys` that exist in the directory, regardless of search base and filter.
-    pub(crate) async fn known(&mut self, keys: &[&[u8]]) -> Result<HashSet<Vec<u8>>, SourceError> {
+    pub(crate) async fn existing_keys(
+        &mut self,
+        keys: &[&[u8]],
+    ) -> Result<HashSet<Vec<u8>>, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.known(keys).await,
-            Self::Ldap(reader) => reader.known(keys).await,
+            Self::ActiveDirectory(reader) => reader.existing_keys(keys).await,
+            Self::Ldap(reader) => reader.existing_keys(keys).await,
         }
     }
 
     /// Returns whether the previous sync used another server, which may have had newer data than
     /// this one.
-    pub(crate) fn has_changed(&self) -> bool {
+    pub(crate) fn server_changed(&self) -> bool {
         match self {
-            Self::ActiveDirectory(reader) => reader.has_changed,
-            Self::Ldap(reader) => reader.has_changed,
+            Self::ActiveDirectory(reader) => reader.server_changed,
+            Self::Ldap(reader) => reader.server_changed,
         }
     }
 
     /// Returns whether this is certainly the database on which the previous sync ended.
-    pub(crate) fn goes_on(&self) -> bool {
+    pub(crate) fn is_same_database(&self) -> bool {
         match self {
-            Self::ActiveDirectory(reader) => reader.goes_on,
+            Self::ActiveDirectory(reader) => reader.same_database,
             // The same host name may refer to a different database.
             Self::Ldap(_) => false,
         }
     }
 
     /// Returns the keys of the entries that the directory reports as deleted.
-    pub(crate) async fn deleted(&mut self, since: u64) -> Result<Vec<Vec<u8>>, SourceError> {
+    pub(crate) async fn deleted_keys(&mut self, since: u64) -> Result<Vec<Vec<u8>>, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.deleted(since).await,
+            Self::ActiveDirectory(reader) => reader.deleted_keys(since).await,
             // The key listing detects deletions.
             Self::Ldap(_) => Ok(Vec::new()),
         }
@@ -346,13 +368,13 @@ impl Reader {
     pub(crate) async fn find(
         &mut self,
         name: &str,
-    ) -> Result<Option<(Entry, Result<MappedEntry, Skipped>)>, SourceError> {
+    ) -> Result<Option<(LdapEntry, Result<MappedEntry, MappingError>)>, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.find(name).await,
             Self::Ldap(reader) => {
                 let found = reader.find(name).await?;
                 Ok(found.map(|(entry, class)| {
-                    let mapped = reader.map(&entry, class);
+                    let mapped = reader.map_entry(&entry, class);
                     (entry, mapped)
                 }))
             }
@@ -361,14 +383,14 @@ impl Reader {
 
     /// Reads the next page of photos of the accounts that changed after `since`, or of all accounts
     /// if `since` is `None`.
-    pub(crate) async fn photos(
+    pub(crate) async fn next_photo_page(
         &mut self,
         since: Option<u64>,
-        cursor: &mut Cursor,
+        cursor: &mut PhotoCursor,
     ) -> Result<Photos, SourceError> {
         match self {
-            Self::ActiveDirectory(reader) => reader.photos(since, cursor).await,
-            Self::Ldap(reader) => reader.photos(since, cursor).await,
+            Self::ActiveDirectory(reader) => reader.next_photo_page(since, cursor).await,
+            Self::Ldap(reader) => reader.next_photo_page(since, cursor).await,
         }
     }
 }

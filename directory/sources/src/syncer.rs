@@ -2,10 +2,10 @@
 //! their status.
 
 mod apply;
+mod cycle;
 mod listing;
 mod notify;
-mod round;
-mod witness;
+mod verify_removals;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -15,27 +15,29 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_cluster::{NodeId, Timestamp};
-use posthouse_directory::{Actor, Change, Directory, SourceId, SourceSpec, Space, SyncBatch, key};
+use posthouse_directory::{
+    Actor, Change, Directory, DocumentSpace, SourceId, SourceSpec, SyncBatch, key,
+};
 use tokio::{task::JoinHandle, time::Instant};
 
-use crate::{SourceError, error::guarded, locate::Controller, plan::Withheld};
+use crate::{SourceError, error::catch_panic, locate::Controller, plan::WithheldRemovals};
 
 /// Decrypts [`SourceSpec::bind_secret`], or returns `None` on failure. The vault in `auth`, which
 /// depends on this crate, provides the function.
 pub type Unseal = Arc<dyn Fn(&SourceSpec) -> Option<String> + Send + Sync>;
 
 /// The maximum delay between retries after failures.
-const MAX_BACK_OFF: Duration = Duration::from_secs(300);
-const MAX_ROUND: Duration = Duration::from_secs(3_600);
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// The delay between syncs as a multiple of their duration. It limits the share of time that
 /// repeated full syncs take.
-const READING_SHARE: u32 = 20;
-const LISTING_EVERY: Duration = Duration::from_secs(10);
+const SYNC_DELAY_FACTOR: u32 = 20;
+const MIN_LISTING_INTERVAL: Duration = Duration::from_secs(10);
 /// The delay between key listings as a multiple of their duration. It limits the share of time that
 /// listings take.
-const LISTING_SHARE: u32 = 10;
+const LISTING_DELAY_FACTOR: u32 = 10;
 /// How often the scheduler checks for due syncs.
-const TICK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub struct SyncerOptions {
@@ -54,7 +56,7 @@ pub struct SourceStatus {
     /// When the last successful sync ended.
     pub last_success: Option<Timestamp>,
     /// The duration of that sync.
-    pub took: Duration,
+    pub duration: Duration,
     /// Whether that sync was a full sync.
     pub full: bool,
     /// The number of accounts that it created or changed.
@@ -64,74 +66,73 @@ pub struct SourceStatus {
     /// The current problem and its remedy, or an empty string.
     pub problem: String,
     /// Removals that wait for [`Syncer::confirm_removals`].
-    pub withheld: Option<Withheld>,
+    pub withheld: Option<WithheldRemovals>,
     /// The warnings of the last sync, for example about skipped entries.
     pub warnings: Vec<String>,
 }
 
 /// The in-memory state between the syncs of one source. Losing it costs one key listing.
 #[derive(Default)]
-struct Memory {
+struct SyncState {
     controller: Option<Controller>,
     last_full: Option<Instant>,
-    full_took: Duration,
+    full_duration: Duration,
     last_listing: Option<Instant>,
-    listing_took: Duration,
+    listing_duration: Duration,
     /// Whether something changed since the last key listing, so that removals may be undetected.
-    owes_listing: bool,
+    needs_listing: bool,
     /// Whether something changed that requires a full sync to determine the selection.
-    owes_whole: bool,
-    withheld: Option<Withheld>,
+    needs_full_sync: bool,
+    withheld: Option<WithheldRemovals>,
     removals_confirmed: bool,
     /// When the sync first used a different server than before.
-    another_since: Option<Instant>,
-    passed: listing::Passed,
+    failover_at: Option<Instant>,
+    ignored: listing::IgnoredEntries,
     /// The keys of the accounts whose mail attributes refer to unknown accounts.
-    incomplete: HashSet<Vec<u8>>,
+    unresolved: HashSet<Vec<u8>>,
     /// The unresolved accounts that must be read again because new accounts have appeared since.
-    to_read: HashSet<Vec<u8>>,
+    to_refetch: HashSet<Vec<u8>>,
     /// The warnings of the last full sync.
     warnings: Vec<String>,
     failures: u32,
     /// Whether every sync must be a full one, because the directory cannot report changes.
-    always_whole: bool,
+    always_full: bool,
     due: Option<Instant>,
     /// The source's configuration, without its progress fields, and its mapping at the time of the
     /// last sync.
-    read: Option<(SourceSpec, Option<Arc<str>>)>,
+    last_config: Option<(SourceSpec, Option<Arc<str>>)>,
 }
 
-impl Memory {
-    fn until_listing(&self) -> Duration {
-        let pause = LISTING_EVERY.max(self.listing_took * LISTING_SHARE);
-        self.last_listing.map_or(Duration::ZERO, |last| pause.saturating_sub(last.elapsed()))
+impl SyncState {
+    fn time_until_listing(&self) -> Duration {
+        let delay = MIN_LISTING_INTERVAL.max(self.listing_duration * LISTING_DELAY_FACTOR);
+        self.last_listing.map_or(Duration::ZERO, |last| delay.saturating_sub(last.elapsed()))
     }
 
     /// Returns the time until the next full sync is allowed, for sources that need them repeatedly.
-    fn until_whole(&self) -> Duration {
-        let pause = self.full_took * READING_SHARE;
-        self.last_full.map_or(Duration::ZERO, |last| pause.saturating_sub(last.elapsed()))
+    fn time_until_full_sync(&self) -> Duration {
+        let delay = self.full_duration * SYNC_DELAY_FACTOR;
+        self.last_full.map_or(Duration::ZERO, |last| delay.saturating_sub(last.elapsed()))
     }
 
     /// Returns the delay before the next sync, given the duration of the last one.
-    fn pause(&self, interval: Duration, took: Duration) -> Duration {
+    fn next_delay(&self, interval: Duration, duration: Duration) -> Duration {
         match self.failures {
             // A source that always needs full syncs spends at most a twentieth of the time on them.
-            0 if self.always_whole => interval.max(took * READING_SHARE),
+            0 if self.always_full => interval.max(duration * SYNC_DELAY_FACTOR),
             // Accounts may have been removed, so the listing must not wait for the full interval.
-            0 if self.owes_listing => interval.min(self.until_listing().max(TICK)),
+            0 if self.needs_listing => interval.min(self.time_until_listing().max(POLL_INTERVAL)),
             0 => interval,
-            failures => (interval * (1 << failures.min(10))).min(MAX_BACK_OFF).max(interval),
+            failures => (interval * (1 << failures.min(10))).min(MAX_BACKOFF).max(interval),
         }
     }
 
     /// Returns whether the delay has elapsed or the configuration has changed. An administrator who
     /// corrects a password should not have to wait.
     fn is_due(&self, spec: &SourceSpec, options: &Option<Arc<str>>) -> bool {
-        let same = self
-            .read
-            .as_ref()
-            .is_some_and(|(read, mapping)| mapping == options && *read == without_progress(spec));
+        let same = self.last_config.as_ref().is_some_and(|(last_config, mapping)| {
+            mapping == options && *last_config == without_progress(spec)
+        });
         self.due.is_none_or(|due| due <= Instant::now()) || !same
     }
 }
@@ -140,33 +141,33 @@ fn without_progress(spec: &SourceSpec) -> SourceSpec {
     SourceSpec { watermark: None, problem: String::new(), ..spec.clone() }
 }
 
-const MAX_PROBLEM: usize = 2_000;
+const MAX_PROBLEM_BYTES: usize = 2_000;
 
 #[derive(Default)]
-struct Slot {
-    memory: tokio::sync::Mutex<Memory>,
+struct SourceSlot {
+    state: tokio::sync::Mutex<SyncState>,
     status: Mutex<SourceStatus>,
     /// Whether a change notification task is running for the source.
     listening: AtomicBool,
 }
 
-struct Inner {
+struct SyncerInner {
     directory: Directory,
     options: SyncerOptions,
-    slots: Mutex<HashMap<SourceId, Arc<Slot>>>,
+    slots: Mutex<HashMap<SourceId, Arc<SourceSlot>>>,
 }
 
 /// Synchronises all sources periodically while this node is the leader. It stops when the last
 /// clone is dropped.
 #[derive(Clone)]
 pub struct Syncer {
-    inner: Arc<Inner>,
-    _task: Arc<Task>,
+    inner: Arc<SyncerInner>,
+    _task: Arc<AbortOnDrop>,
 }
 
-struct Task(JoinHandle<()>);
+struct AbortOnDrop(JoinHandle<()>);
 
-impl Drop for Task {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -175,9 +176,9 @@ impl Drop for Task {
 impl Syncer {
     /// Spawns the scheduler.
     pub fn start(directory: Directory, options: SyncerOptions) -> Self {
-        let inner = Arc::new(Inner { directory, options, slots: Mutex::default() });
-        let task = tokio::spawn(watch(Arc::downgrade(&inner)));
-        Self { inner, _task: Arc::new(Task(task)) }
+        let inner = Arc::new(SyncerInner { directory, options, slots: Mutex::default() });
+        let task = tokio::spawn(run_scheduler(Arc::downgrade(&inner)));
+        Self { inner, _task: Arc::new(AbortOnDrop(task)) }
     }
 
     /// Synchronises a source now and waits for the result. The error message is meant for the
@@ -185,10 +186,10 @@ impl Syncer {
     pub async fn sync_now(&self, source: SourceId) -> Result<SourceStatus, String> {
         let spec = self.spec(source)?;
         let slot = self.inner.slot(source);
-        let mut memory = slot.memory.lock().await;
+        let mut state = slot.state.lock().await;
         // A manual sync must detect every difference, so it forces a key listing.
-        (memory.last_listing, memory.owes_listing) = (None, true);
-        self.inner.round(&spec, &slot, &mut memory).await.map_err(|e| e.explain())?;
+        (state.last_listing, state.needs_listing) = (None, true);
+        self.inner.run_sync(&spec, &slot, &mut state).await.map_err(|e| e.explain())?;
         Ok(slot.status.lock().clone())
     }
 
@@ -196,9 +197,9 @@ impl Syncer {
     pub async fn confirm_removals(&self, source: SourceId) -> Result<SourceStatus, String> {
         let spec = self.spec(source)?;
         let slot = self.inner.slot(source);
-        let mut memory = slot.memory.lock().await;
-        memory.removals_confirmed = true;
-        self.inner.round(&spec, &slot, &mut memory).await.map_err(|e| e.explain())?;
+        let mut state = slot.state.lock().await;
+        state.removals_confirmed = true;
+        self.inner.run_sync(&spec, &slot, &mut state).await.map_err(|e| e.explain())?;
         Ok(slot.status.lock().clone())
     }
 
@@ -208,7 +209,7 @@ impl Syncer {
     }
 
     fn spec(&self, source: SourceId) -> Result<Arc<SourceSpec>, String> {
-        if !self.inner.leads() {
+        if !self.inner.is_leader() {
             return Err("this node does not lead the domain; ask the one that does".into());
         }
         self.inner.spec(source).ok_or_else(|| "there is no such source".into())
@@ -216,11 +217,11 @@ impl Syncer {
 }
 
 /// Starts the syncs that are due, checking every `POLL_INTERVAL`.
-async fn watch(inner: std::sync::Weak<Inner>) {
+async fn run_scheduler(inner: std::sync::Weak<SyncerInner>) {
     loop {
         let Some(inner) = inner.upgrade() else { return };
-        if !inner.leads() {
-            inner.forget_listings();
+        if !inner.is_leader() {
+            inner.reset_listings();
         } else {
             for spec in inner.directory.sources() {
                 if spec.enabled {
@@ -230,30 +231,30 @@ async fn watch(inner: std::sync::Weak<Inner>) {
             }
         }
         drop(inner);
-        tokio::time::sleep(TICK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn start_if_due(inner: &Arc<Inner>, spec: Arc<SourceSpec>) {
+fn start_if_due(inner: &Arc<SyncerInner>, spec: Arc<SourceSpec>) {
     let slot = inner.slot(spec.id);
     // A source whose sync is in progress holds the lock and is not due.
-    let options = inner.options_of(&spec);
-    let due = slot.memory.try_lock().is_ok_and(|memory| memory.is_due(&spec, &options));
+    let options = inner.options_document(&spec);
+    let due = slot.state.try_lock().is_ok_and(|state| state.is_due(&spec, &options));
     if !due {
         return;
     }
     let inner = inner.clone();
     tokio::spawn(async move {
-        let mut memory = slot.memory.lock().await;
-        if memory.is_due(&spec, &options) {
+        let mut state = slot.state.lock().await;
+        if state.is_due(&spec, &options) {
             // The result is recorded in the status, in the directory and in the log.
-            let _ = inner.round(&spec, &slot, &mut memory).await;
+            let _ = inner.run_sync(&spec, &slot, &mut state).await;
         }
     });
 }
 
-impl Inner {
-    fn leads(&self) -> bool {
+impl SyncerInner {
+    fn is_leader(&self) -> bool {
         self.directory.status().leader == Some(self.options.node)
     }
 
@@ -262,60 +263,61 @@ impl Inner {
     }
 
     /// Returns the stored mapping document of a source.
-    fn options_of(&self, spec: &SourceSpec) -> Option<Arc<str>> {
-        self.directory.document(Space::SourceOptions, spec.id.0.as_bytes())
+    fn options_document(&self, spec: &SourceSpec) -> Option<Arc<str>> {
+        self.directory.document(DocumentSpace::SourceOptions, spec.id.0.as_bytes())
     }
 
     /// Forces a key listing when this node next becomes leader, because the current leader may
     /// leave one outstanding.
-    fn forget_listings(&self) {
+    fn reset_listings(&self) {
         for slot in self.slots.lock().values() {
-            if let Ok(mut memory) = slot.memory.try_lock() {
-                memory.last_listing = None;
+            if let Ok(mut state) = slot.state.try_lock() {
+                state.last_listing = None;
             }
         }
     }
 
-    fn slot(&self, source: SourceId) -> Arc<Slot> {
+    fn slot(&self, source: SourceId) -> Arc<SourceSlot> {
         self.slots.lock().entry(source).or_default().clone()
     }
 
     /// Runs one sync with a timeout, then updates the schedule, the metrics and the status.
-    async fn round(
+    async fn run_sync(
         self: &Arc<Self>,
         spec: &SourceSpec,
-        slot: &Slot,
-        memory: &mut Memory,
+        slot: &SourceSlot,
+        state: &mut SyncState,
     ) -> Result<(), SourceError> {
         let started = Instant::now();
-        let mapping = self.options_of(spec);
+        let mapping = self.options_document(spec);
         slot.status.lock().running = true;
         let outcome = match (self.options.unseal)(spec) {
             None => Err(SourceError::NoPassword),
             Some(password) => {
-                let reading = guarded(&spec.directory_domain, self.read(spec, &password, memory));
-                tokio::time::timeout(MAX_ROUND, reading)
+                let sync =
+                    catch_panic(&spec.directory_domain, self.sync_source(spec, &password, state));
+                tokio::time::timeout(SYNC_TIMEOUT, sync)
                     .await
-                    .unwrap_or_else(|_| Err(too_slow(spec)))
+                    .unwrap_or_else(|_| Err(timeout_error(spec)))
             }
         };
         let interval = Duration::from_secs(self.directory.integer(key::SOURCE_INTERVAL));
-        memory.failures = if outcome.is_ok() { 0 } else { memory.failures.saturating_add(1) };
-        memory.due = Some(Instant::now() + memory.pause(interval, started.elapsed()));
-        memory.read = Some((without_progress(spec), mapping));
-        let took = started.elapsed();
+        state.failures = if outcome.is_ok() { 0 } else { state.failures.saturating_add(1) };
+        state.due = Some(Instant::now() + state.next_delay(interval, started.elapsed()));
+        state.last_config = Some((without_progress(spec), mapping));
+        let duration = started.elapsed();
         let name = match &outcome {
             Ok(_) => "complete",
             Err(_) => "failed",
         };
         metrics::counter!("posthouse_source_readings_total", "outcome" => name).increment(1);
-        metrics::histogram!("posthouse_source_reading_seconds").record(took.as_secs_f64());
+        metrics::histogram!("posthouse_source_reading_seconds").record(duration.as_secs_f64());
         let mut status = slot.status.lock().clone();
         status.running = false;
         let result = match outcome {
             Ok(report) => {
                 status = SourceStatus {
-                    took,
+                    duration,
                     last_success: Some(self.directory.environment().clock.now()),
                     ..report
                 };
@@ -329,14 +331,14 @@ impl Inner {
         };
         let problem = status.problem.clone();
         *slot.status.lock() = status;
-        self.tell(spec, problem).await;
+        self.store_problem(spec, problem).await;
         result
     }
 
     /// Stores the source's current problem if it has changed.
-    async fn tell(&self, spec: &SourceSpec, mut problem: String) {
-        problem.truncate(problem.floor_char_boundary(MAX_PROBLEM));
-        if self.spec(spec.id).is_none_or(|present| present.problem == problem) {
+    async fn store_problem(&self, spec: &SourceSpec, mut problem: String) {
+        problem.truncate(problem.floor_char_boundary(MAX_PROBLEM_BYTES));
+        if self.spec(spec.id).is_none_or(|stored| stored.problem == problem) {
             return;
         }
         let batch = SyncBatch {
@@ -357,7 +359,7 @@ fn actor(spec: &SourceSpec) -> Actor {
     Actor::System(format!("sync of source {}", spec.name))
 }
 
-fn too_slow(spec: &SourceSpec) -> SourceError {
+fn timeout_error(spec: &SourceSpec) -> SourceError {
     SourceError::Interrupted { host: spec.directory_domain.clone(), cause: "it is too slow".into() }
 }
 
@@ -368,8 +370,8 @@ mod tests {
     /// An account that is disabled in the directory must lose access within a minute, even after a
     /// long initial sync.
     #[test]
-    fn only_a_directory_that_is_always_read_whole_is_read_less_often() {
-        for (failures, always_whole, took, pause) in [
+    fn delay_grows_only_for_failures_and_full_only_sources() {
+        for (failures, always_full, duration, expected) in [
             (0, false, 1, 30),
             (0, false, 600, 30),
             (0, true, 1, 30),
@@ -379,9 +381,9 @@ mod tests {
             (2, true, 1, 120),
             (30, false, 1, 300),
         ] {
-            let memory = Memory { failures, always_whole, ..Memory::default() };
-            let got = memory.pause(Duration::from_secs(30), Duration::from_secs(took));
-            assert_eq!(got.as_secs(), pause, "{failures} {always_whole} {took}");
+            let state = SyncState { failures, always_full, ..SyncState::default() };
+            let got = state.next_delay(Duration::from_secs(30), Duration::from_secs(duration));
+            assert_eq!(got.as_secs(), expected, "{failures} {always_full} {duration}");
         }
     }
 }

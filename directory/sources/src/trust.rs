@@ -15,12 +15,12 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 use tokio::{net::TcpStream, time::timeout};
 
-use crate::flaw::Flaw;
+use crate::cert_error::ServerCertError;
 
 /// The timeout for fetching a server's certificate chain.
-const SHOW_TIMEOUT: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of the StartTLS response, in bytes.
-const MAX_START_TLS: usize = 4_096;
+const MAX_START_TLS_RESPONSE: usize = 4_096;
 
 /// Builds a TLS configuration that trusts the CA certificates in `pem`, and any server that
 /// presents exactly one of the certificates in `pem`. Returns `None` for an empty string, which
@@ -33,7 +33,7 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
         return Ok(None);
     }
     let mut roots = RootCertStore::empty();
-    let mut exact = Vec::new();
+    let mut pinned_certs = Vec::new();
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
         let certificate = certificate.map_err(|e| e.to_string())?;
         let parsed = x509_parser::parse_x509_certificate(&certificate);
@@ -42,13 +42,13 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
         if parsed.is_ca() {
             roots.add(certificate.clone()).map_err(|e| e.to_string())?;
         }
-        exact.push(certificate);
+        pinned_certs.push(certificate);
     }
-    if exact.is_empty() {
+    if pinned_certs.is_empty() {
         return Err("it holds no certificate".to_owned());
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let authorities = match roots.is_empty() {
+    let ca_verifier = match roots.is_empty() {
         true => None,
         false => Some(
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone())
@@ -56,41 +56,45 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
                 .map_err(|e| e.to_string())?,
         ),
     };
-    let verifier = Arc::new(Trust { authorities, exact, provider: provider.clone() });
+    let verifier =
+        Arc::new(PinningVerifier { ca_verifier, pinned_certs, provider: provider.clone() });
     config(provider, verifier).map(Some)
 }
 
 /// Returns the certificates in `pem` if all of them are server certificates and none is a CA.
-pub(crate) fn pinned(pem: &str) -> Option<Vec<CertificateDer<'static>>> {
+pub(crate) fn pinned_certificates(pem: &str) -> Option<Vec<CertificateDer<'static>>> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let all = all.ok().filter(|all| !all.is_empty())?;
-    (!all.iter().any(is_authority)).then_some(all)
+    (!all.iter().any(is_ca)).then_some(all)
 }
 
-pub(crate) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
+pub(crate) fn is_ca(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())
 }
 
 /// Verifies a server's chain against these CAs only.
-pub(crate) fn vouch(
-    authorities: &[CertificateDer<'static>],
+pub(crate) fn verify_chain(
+    cas: &[CertificateDer<'static>],
     chain: &[CertificateDer<'_>],
     host: &str,
-) -> Result<(), Flaw> {
-    let other = |text: String| Flaw::Other(text);
+) -> Result<(), ServerCertError> {
+    let other = |text: String| ServerCertError::Other(text);
     let mut roots = RootCertStore::empty();
-    for one in authorities {
+    for one in cas {
         roots.add(one.clone()).map_err(|e| other(e.to_string()))?;
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     let verifier = verifier.map_err(|e| other(e.to_string()))?;
     let name = ServerName::try_from(host.to_owned()).map_err(|e| other(e.to_string()))?;
-    let (own, above) = chain.split_first().ok_or_else(|| other("nothing is shown".into()))?;
+    let (end_entity, intermediates) =
+        chain.split_first().ok_or_else(|| other("nothing is shown".into()))?;
     let now = UnixTime::now();
-    match verifier.verify_server_cert(own, above, &name, &[], now) {
+    match verifier.verify_server_cert(end_entity, intermediates, &name, &[], now) {
         Ok(_) => Ok(()),
-        Err(rustls::Error::InvalidCertificate(error)) => Err(Flaw::within(&error, own, above, now)),
+        Err(rustls::Error::InvalidCertificate(error)) => {
+            Err(ServerCertError::from_chain(&error, end_entity, intermediates, now))
+        }
         Err(error) => Err(other(error.to_string())),
     }
 }
@@ -111,13 +115,13 @@ fn config(
 /// Verifies certificates by the Web PKI rules, and also accepts pinned certificates, such as a
 /// domain controller's self-signed one.
 #[derive(Debug)]
-struct Trust {
-    authorities: Option<Arc<WebPkiServerVerifier>>,
-    exact: Vec<CertificateDer<'static>>,
+struct PinningVerifier {
+    ca_verifier: Option<Arc<WebPkiServerVerifier>>,
+    pinned_certs: Vec<CertificateDer<'static>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for PinningVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -126,13 +130,13 @@ impl ServerCertVerifier for Trust {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        if self.exact.iter().any(|known| known.as_ref() == end_entity.as_ref()) {
+        if self.pinned_certs.iter().any(|known| known.as_ref() == end_entity.as_ref()) {
             return Ok(ServerCertVerified::assertion());
         }
         let unknown = || rustls::CertificateError::UnknownIssuer;
-        let verified = match &self.authorities {
+        let verified = match &self.ca_verifier {
             None => Err(unknown().into()),
-            Some(authorities) => authorities.verify_server_cert(
+            Some(ca_verifier) => ca_verifier.verify_server_cert(
                 end_entity,
                 intermediates,
                 server_name,
@@ -143,8 +147,8 @@ impl ServerCertVerifier for Trust {
         verified.map_err(|error| match error {
             // rustls does not report which certificate in the chain has expired.
             rustls::Error::InvalidCertificate(error) => {
-                match Flaw::within(&error, end_entity, intermediates, now) {
-                    flaw @ Flaw::AuthorityNotNow(_) => flaw.into_error(),
+                match ServerCertError::from_chain(&error, end_entity, intermediates, now) {
+                    reason @ ServerCertError::CaOutsideValidity(_) => reason.into_rustls(),
                     _ => error.into(),
                 }
             }
@@ -179,12 +183,12 @@ impl ServerCertVerifier for Trust {
 
 /// Records the server's chain and always rejects it, so no data is ever sent over the connection.
 #[derive(Debug)]
-struct Witness {
+struct ChainRecorder {
     provider: Arc<CryptoProvider>,
-    shown: Mutex<Vec<CertificateDer<'static>>>,
+    chain: Mutex<Vec<CertificateDer<'static>>>,
 }
 
-impl ServerCertVerifier for Witness {
+impl ServerCertVerifier for ChainRecorder {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -194,7 +198,7 @@ impl ServerCertVerifier for Witness {
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let all = std::iter::once(end_entity).chain(intermediates);
-        *self.shown.lock() = all.map(|one| one.clone().into_owned()).collect();
+        *self.chain.lock() = all.map(|one| one.clone().into_owned()).collect();
         Err(rustls::Error::General("only looked at".to_owned()))
     }
 
@@ -223,36 +227,36 @@ impl ServerCertVerifier for Witness {
 
 /// Returns the certificate chain that a server presents, leaf first. The handshake is aborted
 /// before any application data is sent.
-pub(crate) async fn shown_by(
+pub(crate) async fn fetch_server_chain(
     mut stream: TcpStream,
     host: &str,
     start_tls: bool,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let witness = Arc::new(Witness { provider: provider.clone(), shown: Mutex::default() });
-    let config = config(provider, witness.clone())?;
+    let recorder = Arc::new(ChainRecorder { provider: provider.clone(), chain: Mutex::default() });
+    let config = config(provider, recorder.clone())?;
     let name = ServerName::try_from(host.to_owned()).map_err(|e| e.to_string())?;
-    let look = async {
+    let handshake = async {
         if start_tls {
-            ask_for_tls(&mut stream).await.map_err(|e| e.to_string())?;
+            send_start_tls(&mut stream).await.map_err(|e| e.to_string())?;
         }
         let connected = tokio_rustls::TlsConnector::from(config).connect(name, stream).await;
-        let shown = std::mem::take(&mut *witness.shown.lock());
-        match (connected, shown.is_empty()) {
-            (_, false) => Ok(shown),
+        let chain = std::mem::take(&mut *recorder.chain.lock());
+        match (connected, chain.is_empty()) {
+            (_, false) => Ok(chain),
             (Err(error), true) => Err(error.to_string()),
             (Ok(_), true) => Err("it shows no certificate".to_owned()),
         }
     };
-    timeout(SHOW_TIMEOUT, look).await.map_err(|_| "no TLS in time".to_owned())?
+    timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| "no TLS in time".to_owned())?
 }
 
 /// Sends the StartTLS request (RFC 4511 §4.14.1) and waits for a successful response.
-async fn ask_for_tls(stream: &mut TcpStream) -> io::Result<()> {
+async fn send_start_tls(stream: &mut TcpStream) -> io::Result<()> {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    const NAME: &[u8] = b"1.3.6.1.4.1.1466.20037";
+    const START_TLS_OID: &[u8] = b"1.3.6.1.4.1.1466.20037";
     let mut request = vec![0x30, 0x1d, 0x02, 0x01, 0x01, 0x77, 0x18, 0x80, 0x16];
-    request.extend_from_slice(NAME);
+    request.extend_from_slice(START_TLS_OID);
     stream.write_all(&request).await?;
     let refused = || io::Error::other("StartTLS is refused");
     let mut head = [0; 2];
@@ -261,18 +265,18 @@ async fn ask_for_tls(stream: &mut TcpStream) -> io::Result<()> {
         short @ 0..=0x7f => usize::from(short),
         long @ 0x81..=0x84 => {
             let mut bytes = [0; 4];
-            let wanted = bytes.get_mut(..usize::from(long - 0x80)).ok_or_else(refused)?;
-            stream.read_exact(wanted).await?;
-            wanted.iter().fold(0, |length, byte| length << 8 | usize::from(*byte))
+            let length_bytes = bytes.get_mut(..usize::from(long - 0x80)).ok_or_else(refused)?;
+            stream.read_exact(length_bytes).await?;
+            length_bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte))
         }
         _ => return Err(refused()),
     };
-    if head[0] != 0x30 || length > MAX_START_TLS {
+    if head[0] != 0x30 || length > MAX_START_TLS_RESPONSE {
         return Err(refused());
     }
-    let mut answer = vec![0; length];
-    stream.read_exact(&mut answer).await?;
+    let mut response = vec![0; length];
+    stream.read_exact(&mut response).await?;
     // The result code, ENUMERATED 0 for success, is the first element of the ExtendedResponse.
-    let success = answer.windows(3).any(|w| w == [0x0a, 0x01, 0x00]);
+    let success = response.windows(3).any(|w| w == [0x0a, 0x01, 0x00]);
     if success { Ok(()) } else { Err(refused()) }
 }

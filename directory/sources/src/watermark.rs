@@ -5,14 +5,14 @@ use std::hash::{Hash, Hasher};
 use posthouse_directory::SourceSpec;
 use serde::{Deserialize, Serialize};
 
-use crate::options::Options;
+use crate::options::EffectiveOptions;
 
 /// The format version. An unknown version forces a full sync.
 const VERSION: u8 = 3;
 /// The revision of the mapping rules. Raise it when existing accounts must be read again, for example to store a new attribute.
 const MAPPING_REVISION: u8 = 1;
 /// The maximum number of other servers whose positions are stored.
-const MAX_OTHERS: usize = 8;
+const MAX_OTHER_SERVERS: usize = 8;
 
 /// The position up to which a source has been synchronised, and on which server. Each domain
 /// controller has its own update sequence numbers. For directories other than Active Directory,
@@ -26,7 +26,7 @@ pub struct Watermark {
     /// The highestCommittedUSN at the start of the sync.
     pub usn: u64,
     /// A hash of the settings that determine the selection and the mapping.
-    pub scope: u64,
+    pub config_hash: u64,
     /// The invocation id and update sequence number of other servers, so that a sync that returns
     /// to one of them can resume.
     others: Vec<(Vec<u8>, u64)>,
@@ -34,32 +34,32 @@ pub struct Watermark {
     /// is not used.
     pub cookie: Vec<u8>,
     /// The objectGUID of the domain to which the cookie belongs.
-    pub(crate) family: Vec<u8>,
+    pub(crate) domain_guid: Vec<u8>,
 }
 
 /// Format version 2, which has no DirSync cookie.
 #[derive(Serialize, Deserialize)]
-struct Version2 {
+struct WatermarkV2 {
     version: u8,
     invocation: Vec<u8>,
     usn: u64,
-    scope: u64,
+    config_hash: u64,
     others: Vec<(Vec<u8>, u64)>,
 }
 
 /// Format version 1, which has no positions of other servers.
 #[derive(Serialize, Deserialize)]
-struct Version1 {
+struct WatermarkV1 {
     version: u8,
     invocation: Vec<u8>,
     usn: u64,
-    scope: u64,
+    config_hash: u64,
 }
 
 impl Watermark {
-    pub fn new(invocation: Vec<u8>, usn: u64, scope: u64) -> Self {
-        let (others, cookie, family) = Default::default();
-        Self { version: VERSION, invocation, usn, scope, others, cookie, family }
+    pub fn new(invocation: Vec<u8>, usn: u64, config_hash: u64) -> Self {
+        let (others, cookie, domain_guid) = Default::default();
+        Self { version: VERSION, invocation, usn, config_hash, others, cookie, domain_guid }
     }
 
     /// Returns whether changes are queried with DirSync.
@@ -78,20 +78,20 @@ impl Watermark {
         {
             return Some(mark);
         }
-        if let Ok(old) = postcard::from_bytes::<Version2>(bytes)
+        if let Ok(old) = postcard::from_bytes::<WatermarkV2>(bytes)
             && old.version == 2
         {
             return Some(Self {
                 others: old.others,
-                ..Self::new(old.invocation, old.usn, old.scope)
+                ..Self::new(old.invocation, old.usn, old.config_hash)
             });
         }
-        let old: Version1 = postcard::from_bytes(bytes).ok()?;
-        (old.version == 1).then(|| Self::new(old.invocation, old.usn, old.scope))
+        let old: WatermarkV1 = postcard::from_bytes(bytes).ok()?;
+        (old.version == 1).then(|| Self::new(old.invocation, old.usn, old.config_hash))
     }
 
     /// Returns the position on the server with this invocation id.
-    pub(crate) fn at(&self, invocation: &[u8]) -> Option<u64> {
+    pub(crate) fn usn_for(&self, invocation: &[u8]) -> Option<u64> {
         if self.invocation == invocation {
             return Some(self.usn);
         }
@@ -99,18 +99,19 @@ impl Watermark {
     }
 
     /// Copies the positions of other servers from the previous watermark, most recent first.
-    pub(crate) fn remember(&mut self, before: &Self) {
-        if before.scope != self.scope {
+    pub(crate) fn inherit_positions(&mut self, previous: &Self) {
+        if previous.config_hash != self.config_hash {
             return;
         }
-        let last = (before.invocation.clone(), before.usn);
-        let all = std::iter::once(last).chain(before.others.iter().cloned());
-        self.others = all.filter(|(other, _)| *other != self.invocation).take(MAX_OTHERS).collect();
+        let last = (previous.invocation.clone(), previous.usn);
+        let all = std::iter::once(last).chain(previous.others.iter().cloned());
+        self.others =
+            all.filter(|(other, _)| *other != self.invocation).take(MAX_OTHER_SERVERS).collect();
     }
 }
 
 /// Returns a hash of the settings whose change requires a full sync.
-pub(crate) fn scope_of(spec: &SourceSpec, options: &Options) -> u64 {
+pub(crate) fn config_hash(spec: &SourceSpec, options: &EffectiveOptions) -> u64 {
     // FNV-1a gives the same result on every node and in every release.
     struct Fnv(u64);
     impl Hasher for Fnv {
@@ -146,30 +147,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_controller_is_read_on_from_where_it_was_left() {
+    fn each_controller_resumes_from_its_own_position() {
         let dc1 = Watermark::new(b"dc1".to_vec(), 100, 7);
         let mut dc2 = Watermark::new(b"dc2".to_vec(), 9_000, 7);
-        dc2.remember(&dc1);
+        dc2.inherit_positions(&dc1);
         let mut again = Watermark::new(b"dc1".to_vec(), 150, 7);
-        again.remember(&Watermark::decode(&dc2.encode()).unwrap());
+        again.inherit_positions(&Watermark::decode(&dc2.encode()).unwrap());
         let again = Watermark::decode(&again.encode()).unwrap();
         for (invocation, usn) in [(&b"dc1"[..], Some(150)), (b"dc2", Some(9_000)), (b"dc3", None)] {
-            assert_eq!(again.at(invocation), usn);
+            assert_eq!(again.usn_for(invocation), usn);
         }
-        let mut other_scope = Watermark::new(b"dc1".to_vec(), 200, 8);
-        other_scope.remember(&again);
-        assert_eq!(other_scope.at(b"dc2"), None, "others were read by another filter");
+        let mut other_config = Watermark::new(b"dc1".to_vec(), 200, 8);
+        other_config.inherit_positions(&again);
+        assert_eq!(other_config.usn_for(b"dc2"), None, "others were read by another filter");
     }
 
     #[test]
-    fn watermarks_of_older_forms_are_gone_on_from() {
-        let old = Version1 { version: 1, invocation: b"dc1".to_vec(), usn: 5, scope: 7 };
+    fn older_watermark_versions_are_decoded() {
+        let old = WatermarkV1 { version: 1, invocation: b"dc1".to_vec(), usn: 5, config_hash: 7 };
         let bytes = postcard::to_allocvec(&old).unwrap();
         assert_eq!(Watermark::decode(&bytes), Some(Watermark::new(b"dc1".to_vec(), 5, 7)));
         let (invocation, others) = (b"dc1".to_vec(), vec![(b"dc2".to_vec(), 9)]);
-        let old = Version2 { version: 2, invocation, usn: 5, scope: 7, others };
+        let old = WatermarkV2 { version: 2, invocation, usn: 5, config_hash: 7, others };
         let read = Watermark::decode(&postcard::to_allocvec(&old).unwrap()).unwrap();
-        assert_eq!((read.at(b"dc1"), read.at(b"dc2")), (Some(5), Some(9)));
+        assert_eq!((read.usn_for(b"dc1"), read.usn_for(b"dc2")), (Some(5), Some(9)));
         assert_eq!(Watermark::decode(b""), None);
     }
 }

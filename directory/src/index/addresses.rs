@@ -2,13 +2,13 @@
 
 use super::Index;
 use crate::{
-    Account, Kind,
-    claim::{Place, is_mapped, place},
+    Account, AccountKind,
+    claim::{ParsedAddress, is_mapped, parse_address},
     name,
 };
 
 /// Returns all addresses of an account, with the primary address first.
-pub(super) fn spelled(account: &Account, index: &Index) -> Vec<String> {
+pub(super) fn qualified_addresses(account: &Account, index: &Index) -> Vec<String> {
     let Some(domain) = index.domain(account.domain) else { return Default::default() };
     let mut all: Vec<String> = Vec::new();
     let mut add = |address: String| {
@@ -17,24 +17,24 @@ pub(super) fn spelled(account: &Account, index: &Index) -> Vec<String> {
         }
     };
     for address in &account.addresses {
-        match place(address, account.domain, index) {
-            Some(Place::Ours(_, local)) if !address.contains('@') => {
+        match parse_address(address, account.domain, index) {
+            Some(ParsedAddress::Local(_, local)) if !address.contains('@') => {
                 add(format!("{local}@{}", domain.name));
             }
             Some(_) => add(address.clone()),
             None => {}
         }
     }
-    let named = match account.kind {
-        Kind::User(_) if is_mapped(account) => {
-            let called = name::local(&account.name).is_some();
-            called && !index.is_given(account.domain, &account.name)
+    let has_name_address = match account.kind {
+        AccountKind::User(_) if is_mapped(account) => {
+            let is_valid = name::local(&account.name).is_some();
+            is_valid && !index.is_assigned(account.domain, &account.name)
         }
-        Kind::User(_) => name::local(&account.name).is_some(),
-        Kind::Alias(_) => !name::is_wildcard(&account.name),
-        Kind::Group(_) | Kind::Contact(_) | Kind::Resource(_) => false,
+        AccountKind::User(_) => name::local(&account.name).is_some(),
+        AccountKind::Alias(_) => !name::is_wildcard(&account.name),
+        AccountKind::Group(_) | AccountKind::Contact(_) | AccountKind::Resource(_) => false,
     };
-    if named {
+    if has_name_address {
         add(format!("{}@{}", account.name, domain.name));
     }
     all

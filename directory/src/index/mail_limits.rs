@@ -1,12 +1,12 @@
 //! Enforces the limits that restrict users to mail within their own domain.
 
 use super::Index;
-use crate::{AccountId, Limited, MailLimits, Space, Target};
+use crate::{AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailLimits};
 
 impl Index {
     /// Returns the limits set directly on an account.
     pub(crate) fn own_mail_limits(&self, account: AccountId) -> MailLimits {
-        let text = self.document(Space::MailLimits, account.0.as_bytes());
+        let text = self.document(DocumentSpace::MailLimits, account.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
@@ -19,32 +19,34 @@ impl Index {
     }
 
     /// See [`crate::Directory::apply_mail_limits`].
-    pub(crate) fn limit_mail(
+    pub(crate) fn apply_mail_limits(
         &self,
         sender: Option<AccountId>,
-        targets: &mut Vec<Target>,
-    ) -> Limited {
-        let mut limited = Limited::default();
-        if self.documents.get(&Space::MailLimits).is_none_or(|all| all.is_empty()) {
+        targets: &mut Vec<DeliveryTarget>,
+    ) -> MailLimitViolations {
+        let mut limited = MailLimitViolations::default();
+        if self.documents.get(&DocumentSpace::MailLimits).is_none_or(|all| all.is_empty()) {
             return limited;
         }
         let domain = |id| self.view(id).map(|account| account.domain);
         let from = sender.and_then(domain);
-        let stays = sender.is_some_and(|id| self.mail_limits(id).own_domain_only);
+        let sender_limited = sender.is_some_and(|id| self.mail_limits(id).own_domain_only);
         targets.retain(|target| {
-            let (mailbox, home) = match target {
-                Target::Mailbox(id) => (Some(*id), domain(*id)),
+            let (mailbox, target_domain) = match target {
+                DeliveryTarget::Mailbox(id) => (Some(*id), domain(*id)),
                 // A remote target in a local domain is a room, or a user whose mailbox is still on
                 // another server.
-                Target::Remote(address) => (None, self.meant_by(address).map(|(home, _)| home)),
+                DeliveryTarget::Remote(address) => {
+                    (None, self.effective_address(address).map(|(target_domain, _)| target_domain))
+                }
             };
-            if from.is_some() && home == from {
+            if from.is_some() && target_domain == from {
                 return true;
             }
-            let refuses = mailbox.is_some_and(|id| self.mail_limits(id).own_domain_only);
-            limited.sender |= stays;
-            limited.recipient |= refuses;
-            !(stays || refuses)
+            let recipient_limited = mailbox.is_some_and(|id| self.mail_limits(id).own_domain_only);
+            limited.sender |= sender_limited;
+            limited.recipient |= recipient_limited;
+            !(sender_limited || recipient_limited)
         });
         limited
     }

@@ -6,15 +6,15 @@ use std::{
     hash::{BuildHasher, Hash, RandomState},
 };
 
-use crate::{AccountId, PersonEntry};
+use crate::{AccountEntry, AccountId};
 
 /// A sorted set of account ids. The common case of a single id needs no allocation.
-pub(crate) enum Ids {
+pub(crate) enum AccountIds {
     One(AccountId),
     Many(Vec<AccountId>),
 }
 
-impl Ids {
+impl AccountIds {
     fn all(&self) -> &[AccountId] {
         match self {
             Self::One(id) => std::slice::from_ref(id),
@@ -51,17 +51,17 @@ impl Ids {
 }
 
 /// A multimap from keys to accounts.
-pub(crate) struct Holders<K>(HashMap<K, Ids>);
+pub(crate) struct AccountMap<K>(HashMap<K, AccountIds>);
 
-impl<K> Default for Holders<K> {
+impl<K> Default for AccountMap<K> {
     fn default() -> Self {
         Self(HashMap::new())
     }
 }
 
-impl<K: Hash + Eq> Holders<K> {
+impl<K: Hash + Eq> AccountMap<K> {
     pub(crate) fn add(&mut self, key: K, id: AccountId) {
-        self.0.entry(key).and_modify(|ids| ids.add(id)).or_insert(Ids::One(id));
+        self.0.entry(key).and_modify(|ids| ids.add(id)).or_insert(AccountIds::One(id));
     }
 
     pub(crate) fn remove(&mut self, key: &K, id: AccountId) {
@@ -71,86 +71,86 @@ impl<K: Hash + Eq> Holders<K> {
     }
 
     pub(crate) fn get(&self, key: &K) -> &[AccountId] {
-        self.0.get(key).map(Ids::all).unwrap_or_default()
+        self.0.get(key).map(AccountIds::all).unwrap_or_default()
     }
 }
 
 /// A multimap from names to accounts. A name is represented by two 64-bit hashes with secret
 /// per-process keys, so two names cannot collide in both, by chance or by design.
 #[derive(Default)]
-pub(crate) struct Names {
+pub(crate) struct HashedNameMap {
     seeds: [RandomState; 2],
-    holders: Holders<[u64; 2]>,
+    accounts: AccountMap<[u64; 2]>,
 }
 
-impl Names {
+impl HashedNameMap {
     fn key(&self, name: impl Hash) -> [u64; 2] {
         self.seeds.each_ref().map(|seed| seed.hash_one(&name))
     }
 
     pub(crate) fn add(&mut self, name: impl Hash, id: AccountId) {
-        self.holders.add(self.key(name), id);
+        self.accounts.add(self.key(name), id);
     }
 
     pub(crate) fn remove(&mut self, name: impl Hash, id: AccountId) {
-        self.holders.remove(&self.key(name), id);
+        self.accounts.remove(&self.key(name), id);
     }
 
     /// Returns the accounts that have this name.
     pub(crate) fn get(&self, name: impl Hash) -> &[AccountId] {
-        self.holders.get(&self.key(name))
+        self.accounts.get(&self.key(name))
     }
 }
 
 /// An entry that is ordered by name.
-pub(crate) struct ByName(pub(crate) PersonEntry);
+pub(crate) struct ByName(pub(crate) AccountEntry);
 
 /// The sort key of an entry, which allows range queries without constructing an entry.
-pub(crate) trait Named {
-    fn place(&self) -> (&str, AccountId);
+pub(crate) trait SortKey {
+    fn sort_key(&self) -> (&str, AccountId);
 }
 
-impl Named for ByName {
-    fn place(&self) -> (&str, AccountId) {
+impl SortKey for ByName {
+    fn sort_key(&self) -> (&str, AccountId) {
         self.0.name_and_id()
     }
 }
 
-impl Named for (&str, AccountId) {
-    fn place(&self) -> (&str, AccountId) {
+impl SortKey for (&str, AccountId) {
+    fn sort_key(&self) -> (&str, AccountId) {
         *self
     }
 }
 
-impl PartialEq for dyn Named + '_ {
+impl PartialEq for dyn SortKey + '_ {
     fn eq(&self, other: &Self) -> bool {
-        self.place() == other.place()
+        self.sort_key() == other.sort_key()
     }
 }
 
-impl Eq for dyn Named + '_ {}
+impl Eq for dyn SortKey + '_ {}
 
-impl PartialOrd for dyn Named + '_ {
+impl PartialOrd for dyn SortKey + '_ {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for dyn Named + '_ {
+impl Ord for dyn SortKey + '_ {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.place().cmp(&other.place())
+        self.sort_key().cmp(&other.sort_key())
     }
 }
 
-impl<'a> std::borrow::Borrow<dyn Named + 'a> for ByName {
-    fn borrow(&self) -> &(dyn Named + 'a) {
+impl<'a> std::borrow::Borrow<dyn SortKey + 'a> for ByName {
+    fn borrow(&self) -> &(dyn SortKey + 'a) {
         self
     }
 }
 
 impl PartialEq for ByName {
     fn eq(&self, other: &Self) -> bool {
-        self.place() == other.place()
+        self.sort_key() == other.sort_key()
     }
 }
 
@@ -164,7 +164,7 @@ impl PartialOrd for ByName {
 
 impl Ord for ByName {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.place().cmp(&other.place())
+        self.sort_key().cmp(&other.sort_key())
     }
 }
 
@@ -175,9 +175,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_has_whoever_took_it_and_did_not_give_it_up() {
+    fn name_maps_to_accounts_added_and_not_removed() {
         let [anna, ben, carla] = [3, 1, 2].map(|n| AccountId(Uuid::from_u128(n)));
-        let mut names = Names::default();
+        let mut names = HashedNameMap::default();
         for id in [anna, ben, anna, carla] {
             names.add("info", id);
         }
@@ -189,6 +189,6 @@ mod tests {
         assert_eq!((names.get("info"), names.get("anna")), (&[carla][..], &[anna][..]));
         names.remove("info", carla);
         names.remove("anna", anna);
-        assert!(names.get("info").is_empty() && names.holders.0.is_empty());
+        assert!(names.get("info").is_empty() && names.accounts.0.is_empty());
     }
 }

@@ -16,9 +16,9 @@ fn rank(pattern: &str) -> Rank {
 
 /// The wildcard aliases of one domain.
 #[derive(Default)]
-pub(super) struct Patterns(BTreeMap<Rank, Vec<AccountId>>);
+pub(super) struct WildcardAliases(BTreeMap<Rank, Vec<AccountId>>);
 
-impl Patterns {
+impl WildcardAliases {
     pub(super) fn add(&mut self, pattern: &str, alias: AccountId) {
         let aliases = self.0.entry(rank(pattern)).or_default();
         aliases.push(alias);
@@ -49,8 +49,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_specific_pattern_is_first_and_the_catch_all_last() {
-        let mut patterns = Patterns::default();
+    fn patterns_are_ordered_by_specificity() {
+        let mut patterns = WildcardAliases::default();
         for pattern in ["*", "info*", "i*", "info?", "????", "*fo*", "in*fo*"] {
             patterns.add(pattern, AccountId(uuid::Uuid::nil()));
         }

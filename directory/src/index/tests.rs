@@ -2,20 +2,20 @@ use proptest::prelude::*;
 
 use super::Index;
 use crate::{
-    Change, Kind, Person, State,
-    name::search_form as normal,
-    testing::{DOMAIN, Lab, NOW, OTHER, account, alias, domain, group, id, user},
+    AccountKind, AccountState, Change, Person,
+    name::search_form as normalise,
+    testing::{DOMAIN, NOW, OTHER, TestDirectory, account, alias, domain, group, id, user},
 };
 
 /// Creates the users Anna, Bob and Carl, a contact, and a variety of aliases, wildcards and groups.
-fn lab() -> Lab {
-    let mut lab = Lab::new();
-    let mut contact = account(13, "Pat Partner", Kind::Contact(Person::default()));
+fn fixture() -> TestDirectory {
+    let mut fixture = TestDirectory::new();
+    let mut contact = account(13, "Pat Partner", AccountKind::Contact(Person::default()));
     contact.addresses = vec!["pat@example.test".into(), "Pat@Remote.test".into()];
     let mut off = alias(39, "off", &["anna"]);
-    off.state = State::Disabled("test".into());
-    let mut elsewhere = alias(38, "sales", &["anna@example.test", "bob"]);
-    elsewhere.domain = OTHER;
+    off.state = AccountState::Disabled("test".into());
+    let mut other_domain_alias = alias(38, "sales", &["anna@example.test", "bob"]);
+    other_domain_alias.domain = OTHER;
     for account in [
         user(10, "anna", &["a.smith"]),
         user(11, "bob", &["bob@other.test"]),
@@ -34,17 +34,17 @@ fn lab() -> Lab {
         alias(35, "chain2", &["chain3@example.org", "team"]),
         alias(36, "chain3", &["a.smith"]),
         alias(37, "nowhere", &["nobody"]),
-        elsewhere,
+        other_domain_alias,
         off,
     ] {
-        lab.put(account);
+        fixture.put(account);
     }
-    lab
+    fixture
 }
 
 #[test]
-fn mail_goes_where_the_facts_of_12_3_say() {
-    let lab = lab();
+fn resolves_users_aliases_and_groups_per_section_12_3() {
+    let fixture = fixture();
     for (address, want) in [
         // Users: names, addresses, case, domain aliases and other domains.
         ("anna@example.test", &["anna"][..]),
@@ -79,13 +79,13 @@ fn mail_goes_where_the_facts_of_12_3_say() {
         // A user and a group with the same address both receive the mail.
         ("carl@example.test", &["bob", "carl"]),
     ] {
-        assert_eq!(lab.targets(address), want, "{address}");
+        assert_eq!(fixture.targets(address), want, "{address}");
     }
 }
 
 #[test]
-fn loops_end_in_the_last_mailbox_on_the_way() {
-    let mut lab = Lab::new();
+fn alias_loop_delivers_to_last_mailbox_on_path() {
+    let mut fixture = TestDirectory::new();
     for account in [
         user(10, "anna", &[]),
         user(11, "bob", &[]),
@@ -103,7 +103,7 @@ fn loops_end_in_the_last_mailbox_on_the_way() {
         alias(40, "w*", &["wx", "bob"]),
         alias(41, "self", &["self"]),
     ] {
-        lab.put(account);
+        fixture.put(account);
     }
     for (address, want) in [
         ("anna@example.test", &["anna", "bob"][..]), // The alias adds a copy.
@@ -114,9 +114,9 @@ fn loops_end_in_the_last_mailbox_on_the_way() {
         ("wx@example.test", &["bob"]),
         ("self@example.test", &[]),
     ] {
-        assert_eq!(lab.targets(address), want, "{address}");
+        assert_eq!(fixture.targets(address), want, "{address}");
     }
-    let resolution = lab.live.index.read().resolve("d@example.test", NOW);
+    let resolution = fixture.shared.index.read().resolve("d@example.test", NOW);
     let steps: Vec<_> =
         resolution.steps.iter().map(|s| (s.address.as_str(), s.found.as_str())).collect();
     assert_eq!(
@@ -131,9 +131,9 @@ fn loops_end_in_the_last_mailbox_on_the_way() {
 }
 
 #[test]
-fn the_catch_all_takes_what_nobody_else_takes() {
-    let mut lab = lab();
-    lab.put(alias(50, "*", &["carl@example.test"]));
+fn catch_all_receives_unmatched_addresses() {
+    let mut fixture = fixture();
+    fixture.put(alias(50, "*", &["carl@example.test"]));
     for (address, want) in [
         ("whoever@example.test", &["bob", "carl"][..]), // `carl` is both a user and a group.
         ("anna@example.test", &["anna"]),
@@ -143,15 +143,18 @@ fn the_catch_all_takes_what_nobody_else_takes() {
         ("nowhere@example.test", &["bob", "carl"]),
         ("whoever@other.test", &[]),
     ] {
-        assert_eq!(lab.targets(address), want, "{address}");
+        assert_eq!(fixture.targets(address), want, "{address}");
     }
-    assert!(lab.live.index.read().login("whoever").is_none(), "no sign-on by wildcard");
+    assert!(
+        fixture.shared.index.read().user_by_login("whoever").is_none(),
+        "no sign-on by wildcard"
+    );
 }
 
 #[test]
-fn sending_as_needs_an_own_address() {
-    let lab = lab();
-    let index = lab.live.index.read();
+fn send_as_requires_own_address() {
+    let fixture = fixture();
+    let index = fixture.shared.index.read();
     for (address, want) in [
         ("anna@example.test", true),
         ("A.Smith@example.org", true),
@@ -167,19 +170,19 @@ fn sending_as_needs_an_own_address() {
 }
 
 #[test]
-fn long_ways_and_many_targets_end_at_a_limit_that_is_told() {
-    let mut lab = Lab::new();
-    lab.put(user(9, "end", &[]));
+fn depth_and_target_limits_are_reported() {
+    let mut fixture = TestDirectory::new();
+    fixture.put(user(9, "end", &[]));
     for n in 0..40u128 {
         let target = if n == 39 { "end".into() } else { format!("x{}", n + 1) };
-        lab.put(alias(100 + n, &format!("x{n}"), &[&target]));
-        lab.put(group(200 + n, &format!("g{n}"), &[&format!("g{n}")], &[201 + n]));
+        fixture.put(alias(100 + n, &format!("x{n}"), &[&target]));
+        fixture.put(group(200 + n, &format!("g{n}"), &[&format!("g{n}")], &[201 + n]));
     }
     for (address, limited) in [("x0", true), ("x10", false), ("g0", true), ("x39", false)] {
-        let found = lab.live.index.read().resolve(&format!("{address}@example.test"), NOW);
+        let found = fixture.shared.index.read().resolve(&format!("{address}@example.test"), NOW);
         assert_eq!(found.limit.is_some(), limited, "{address}: {found:?}");
     }
-    assert_eq!(lab.targets("x10@example.test"), ["end"]);
+    assert_eq!(fixture.targets("x10@example.test"), ["end"]);
 
     let mut index = Index::default();
     index.set_domains(vec![domain(DOMAIN, "example.test", &[])]);
@@ -195,19 +198,19 @@ fn long_ways_and_many_targets_end_at_a_limit_that_is_told() {
 
 #[test]
 fn postmaster_without_an_alias_reaches_the_administrators() {
-    let mut lab = Lab::new();
-    lab.put(crate::testing::admin(10, "root"));
-    assert_eq!(lab.targets("postmaster@example.test"), ["root"]);
-    assert_eq!(lab.targets("Postmaster@other.test"), ["root"]);
-    lab.put(user(11, "bob", &[]));
-    lab.put(alias(12, "postmaster", &["bob"]));
-    assert_eq!(lab.targets("postmaster@example.test"), ["bob"]);
+    let mut fixture = TestDirectory::new();
+    fixture.put(crate::testing::admin(10, "root"));
+    assert_eq!(fixture.targets("postmaster@example.test"), ["root"]);
+    assert_eq!(fixture.targets("Postmaster@other.test"), ["root"]);
+    fixture.put(user(11, "bob", &[]));
+    fixture.put(alias(12, "postmaster", &["bob"]));
+    assert_eq!(fixture.targets("postmaster@example.test"), ["bob"]);
 }
 
 #[test]
-fn a_resolution_says_what_it_found() {
-    let lab = lab();
-    let index = lab.live.index.read();
+fn resolution_records_its_steps() {
+    let fixture = fixture();
+    let index = fixture.shared.index.read();
     for (address, want) in [
         ("anna@example.test", "user anna"),
         ("infos@example.test", "alias info* → bob"),
@@ -224,17 +227,17 @@ fn a_resolution_says_what_it_found() {
 }
 
 #[test]
-fn people_are_found_by_part_of_name_mail_and_phone() {
-    let mut lab = Lab::new();
+fn search_matches_substrings_of_name_address_and_phone() {
+    let mut fixture = TestDirectory::new();
     let mut anna = user(10, "anna", &["a.smith"]);
     anna.display_name = "Ánna   Müller-Smith".into();
-    if let Kind::User(user) = &mut anna.kind {
+    if let AccountKind::User(user) = &mut anna.kind {
         user.person.phone = "+49 (30) 123-4567".into();
         user.person.mobile = "0170 99".into();
         user.person.surname = "Müller".into();
     }
-    lab.put(anna);
-    lab.put(user(11, "bob", &[]));
+    fixture.put(anna);
+    fixture.put(user(11, "bob", &[]));
     for (text, want) in [
         ("ánna müller", true),
         ("ÁNNA  MÜLLER", true),
@@ -247,19 +250,19 @@ fn people_are_found_by_part_of_name_mail_and_phone() {
         ("smith\nanna", true), // Any whitespace is treated as a space, and a match never spans fields.
         ("nobody", false),
     ] {
-        let index = lab.live.index.read();
-        let found = index.containing(&[text.into()]).iter().any(|e| e.id() == id(10));
+        let index = fixture.shared.index.read();
+        let found = index.search(&[text.into()]).iter().any(|e| e.id() == id(10));
         assert_eq!(found, want && text != "smith\nanna", "{text:?}");
     }
-    lab.ok(Change::RemoveAccount(id(10)));
-    assert!(lab.live.index.read().containing(&["smith".into()]).is_empty());
+    fixture.ok(Change::RemoveAccount(id(10)));
+    assert!(fixture.shared.index.read().search(&["smith".into()]).is_empty());
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
     /// Compares the trigram index with a full scan while accounts are added, changed and removed.
     #[test]
-    fn search_finds_what_a_scan_finds(
+    fn indexed_search_matches_full_scan(
         changes in prop::collection::vec((0u128..40, prop::option::of("[a-cA-C ü]{0,60}")), 1..300),
         needle in "[a-cü ]{1,6}",
     ) {
@@ -276,14 +279,14 @@ proptest! {
             }
         }
         let any = [needle.clone(), "u7@".to_owned()];
-        let mut found: Vec<_> = index.containing(&any).iter().map(|e| e.id()).collect();
+        let mut found: Vec<_> = index.search(&any).iter().map(|e| e.id()).collect();
         found.sort();
-        let wanted: Vec<String> = any.iter().map(|n| normal(n)).collect();
+        let wanted: Vec<String> = any.iter().map(|n| normalise(n)).collect();
         let mut scan: Vec<_> = index
             .entries
             .values()
             .filter(|e| {
-                let text = super::arena::text(&e.view(), "example.test");
+                let text = super::trigram::text(&e.view(), "example.test");
                 wanted.iter().any(|needle| needle.is_empty() || text.contains(needle))
             })
             .map(|e| e.id())
@@ -294,7 +297,7 @@ proptest! {
 }
 
 #[test]
-fn a_bounded_search_says_whether_it_found_all() {
+fn limited_search_reports_completeness() {
     let mut index = Index::default();
     index.set_domains(vec![domain(DOMAIN, "example.test", &[])]);
     for n in 0..50 {
@@ -311,7 +314,7 @@ fn a_bounded_search_says_whether_it_found_all() {
         (&["nobody"], 1, 0, true),
     ] {
         let any: Vec<String> = any.iter().map(|t| (*t).to_owned()).collect();
-        let (entries, complete) = index.some_containing(&any, limit);
+        let (entries, complete) = index.search_with_limit(&any, limit);
         assert_eq!((entries.len(), complete), (found, all), "{any:?} {limit}");
     }
 }

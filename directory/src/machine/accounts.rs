@@ -4,86 +4,102 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::params;
 
 use super::{
-    check,
-    domains::qualified,
-    facts, rows,
-    step::{Res, Step, Stop},
+    context::{CommandContext, CommandError, CommandResult},
+    domains::qualified_name,
+    metadata, rows, validate,
 };
 use crate::{
-    Account, AccountId, ChangeRefusal, Kind, Origin, PasswordVerifier, Rights, State, audit,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
+    PasswordVerifier, Rights, audit,
     claim::{
-        Claim, NAMES_LEVEL, Space, claims, given_places, implied_place, is_mapped, mail_key,
-        mail_places, name_place,
+        Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, assigned_addresses, claims, implicit_address,
+        is_mapped, local_addresses, mail_key, name_address,
     },
     name,
 };
 
 /// The cluster level from which alias names may contain special characters. Below it they are
 /// refused, also when a log is replayed.
-pub(crate) const SIGNS_LEVEL: u32 = 7;
+pub(crate) const MIN_LEVEL_SPECIAL_CHARS: u32 = 7;
 
 /// Returns whether the account is an alias whose name is refused below [`MIN_LEVEL_SPECIAL_CHARS`].
-pub(crate) fn has_signs(account: &Account) -> bool {
-    matches!(account.kind, Kind::Alias(_)) && name::has_signs(&name::fold(&account.name))
+pub(crate) fn is_alias_with_special_chars(account: &Account) -> bool {
+    matches!(account.kind, AccountKind::Alias(_))
+        && name::has_special_chars(&name::fold(&account.name))
 }
 
-fn not_found() -> ChangeRefusal {
-    ChangeRefusal::NotFound("account".into())
+fn not_found() -> ChangeRefusedError {
+    ChangeRefusedError::NotFound("account".into())
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Returns the account, or refuses the change if it does not exist.
-    pub(super) fn existing(&self, id: AccountId) -> Res<Account> {
+    pub(super) fn require_account(&self, id: AccountId) -> CommandResult<Account> {
         rows::account(self.db, id)?.ok_or_else(|| not_found().into())
     }
 
     /// Applies [`crate::Change::PutAccount`].
-    pub(super) fn put_account(&mut self, mut account: Account, site: Option<&str>) -> Res<()> {
+    pub(super) fn put_account(
+        &mut self,
+        mut account: Account,
+        site: Option<&str>,
+    ) -> CommandResult<()> {
         if rows::domain(self.db, account.domain)?.is_none() {
-            return Err(ChangeRefusal::NotFound("domain".into()).into());
+            return Err(ChangeRefusedError::NotFound("domain".into()).into());
         }
-        if has_signs(&account) && facts::level(self.db)? < SIGNS_LEVEL {
-            return Err(ChangeRefusal::BadName(account.name).into());
+        if is_alias_with_special_chars(&account)
+            && metadata::level(self.db)? < MIN_LEVEL_SPECIAL_CHARS
+        {
+            return Err(ChangeRefusedError::BadName(account.name).into());
         }
-        check::check(&mut account, self.db)?;
+        validate::validate_account(&mut account, self.db)?;
         let before = rows::account(self.db, account.id)?;
         self.check_origin(&account)?;
         if let Some(before) = &before {
-            self.carry_over(before, &mut account)?;
+            self.inherit_fields(before, &mut account)?;
             if is_mapped(&account) {
-                self.note_kept(before, &account)?;
+                self.record_extra_addresses(before, &account)?;
             }
         } else {
-            self.place(&mut account, site)?;
+            self.assign_store(&mut account, site)?;
         }
-        self.leave_names(before.as_ref(), &account)?;
-        self.write(before.as_ref(), account)
+        self.check_implicit_addresses(before.as_ref(), &account)?;
+        self.write_account(before.as_ref(), account)
     }
 
     /// Refuses a new address that is the implicit address of a mapped user. A source may assign
     /// such an address to another account, but a local edit may not.
-    fn leave_names(&self, before: Option<&Account>, account: &Account) -> Res<()> {
+    fn check_implicit_addresses(
+        &self,
+        before: Option<&Account>,
+        account: &Account,
+    ) -> CommandResult<()> {
         // A local group shares an address with the user of that name.
-        let beside = matches!(account.kind, Kind::Group(_)) && !is_mapped(account);
-        if beside || facts::level(self.db)? < NAMES_LEVEL {
+        let is_local_group = matches!(account.kind, AccountKind::Group(_)) && !is_mapped(account);
+        if is_local_group || metadata::level(self.db)? < MIN_LEVEL_NAME_CLAIMS {
             return Ok(());
         }
-        let had = before.map(|before| given_places(before, self.db)).unwrap_or_default();
-        for place in given_places(account, self.db) {
-            let claim = Claim { space: Space::UserName, key: mail_key(place.0, &place.1) };
-            let owner = if had.contains(&place) { None } else { rows::claimant(self.db, &claim)? };
+        let previous = before.map(|before| assigned_addresses(before, self.db)).unwrap_or_default();
+        for address in assigned_addresses(account, self.db) {
+            let claim = Claim { space: ClaimSpace::UserName, key: mail_key(address.0, &address.1) };
+            let owner =
+                if previous.contains(&address) { None } else { rows::claimant(self.db, &claim)? };
             if let Some(owner) = owner.filter(|owner| *owner != account.id) {
-                return Err(self.taken(account, &claim, owner)?.into());
+                return Err(self.conflict_error(account, &claim, owner)?.into());
             }
         }
         Ok(())
     }
 
     /// Applies [`crate::Change::IfUnchanged`].
-    pub(super) fn unchanged(&self, account: AccountId, changed: Timestamp) -> Res<()> {
+    pub(super) fn check_unchanged(
+        &self,
+        account: AccountId,
+        changed: Timestamp,
+    ) -> CommandResult<()> {
         match rows::account(self.db, account)? {
             Some(present) if present.changed == changed => Ok(()),
-            _ => Err(ChangeRefusal::ChangedMeanwhile.into()),
+            _ => Err(ChangeRefusedError::ConcurrentModification.into()),
         }
     }
 
@@ -93,24 +109,24 @@ impl Step<'_> {
         group: AccountId,
         add: &[AccountId],
         remove: &[AccountId],
-    ) -> Res<()> {
-        let before = self.existing(group)?;
+    ) -> CommandResult<()> {
+        let before = self.require_account(group)?;
         let mut account = before.clone();
-        let Kind::Group(info) = &mut account.kind else {
-            return Err(ChangeRefusal::NotFound("group".into()).into());
+        let AccountKind::Group(info) = &mut account.kind else {
+            return Err(ChangeRefusedError::NotFound("group".into()).into());
         };
         info.edit(add, remove);
-        check::check_rest(&mut account, self.db)?;
-        self.write(Some(&before), account)
+        validate::validate_fields(&mut account, self.db)?;
+        self.write_account(Some(&before), account)
     }
 
     /// Refuses the account if another account is already mapped from the same source key.
-    fn check_origin(&self, account: &Account) -> Res<()> {
-        let Origin::Mapped { source, key, .. } = &account.origin else { return Ok(()) };
+    fn check_origin(&self, account: &Account) -> CommandResult<()> {
+        let AccountOrigin::Mapped { source, key, .. } = &account.origin else { return Ok(()) };
         match rows::mapped(self.db, *source, key)? {
             Some(other) if other != account.id => {
                 let text = "another account is mapped from this entry of the source already";
-                Err(ChangeRefusal::Invalid(text.into()).into())
+                Err(ChangeRefusedError::Invalid(text.into()).into())
             }
             _ => Ok(()),
         }
@@ -118,15 +134,20 @@ impl Step<'_> {
 
     /// Copies the fields that an updated account inherits from its previous version: the password,
     /// the creation time, the store and, for a renamed user, the old address.
-    pub(super) fn carry_over(&self, before: &Account, account: &mut Account) -> Res<()> {
+    pub(super) fn inherit_fields(
+        &self,
+        before: &Account,
+        account: &mut Account,
+    ) -> CommandResult<()> {
         if std::mem::discriminant(&before.kind) != std::mem::discriminant(&account.kind) {
             let text = "what an account is (user, group, contact, alias) cannot be changed";
-            return Err(ChangeRefusal::Invalid(text.into()).into());
+            return Err(ChangeRefusedError::Invalid(text.into()).into());
         }
         account.created = before.created;
         let moved = before.domain != account.domain;
-        if let (Kind::User(old), Kind::User(new)) = (&before.kind, &mut account.kind) {
-            if new.password.is_none() && account.origin == Origin::Local {
+        if let (AccountKind::User(old), AccountKind::User(new)) = (&before.kind, &mut account.kind)
+        {
+            if new.password.is_none() && account.origin == AccountOrigin::Local {
                 new.password.clone_from(&old.password);
             }
             // Only a mailbox move changes the store.
@@ -141,10 +162,10 @@ impl Step<'_> {
 
     /// Keeps the old address of a renamed user as a secondary address. If it was the primary
     /// address, the new name replaces it.
-    fn keep_old_address(&self, before: &Account, account: &mut Account) -> Res<()> {
+    fn keep_old_address(&self, before: &Account, account: &mut Account) -> CommandResult<()> {
         let old = match before.domain == account.domain {
             true => before.name.clone(),
-            false => qualified(self.db, before)?,
+            false => qualified_name(self.db, before)?,
         };
         if account.addresses.first().is_none_or(|first| *first == old) {
             account.addresses.insert(0, account.name.clone());
@@ -159,22 +180,30 @@ impl Step<'_> {
 
     /// Records the addresses that an administrator added to a mapped account, so that the next sync
     /// preserves them.
-    fn note_kept(&self, before: &Account, account: &Account) -> Res<()> {
-        let kept = rows::kept(self.db, account.id)?;
-        let stays = |a: &&String| kept.contains(a) || !before.addresses.contains(a);
-        let kept: Vec<String> = account.addresses.iter().filter(stays).cloned().collect();
-        Ok(rows::put_kept(self.db, account.id, &kept)?)
+    fn record_extra_addresses(&self, before: &Account, account: &Account) -> CommandResult<()> {
+        let extra = rows::extra_addresses(self.db, account.id)?;
+        let is_extra = |a: &&String| extra.contains(a) || !before.addresses.contains(a);
+        let extra: Vec<String> = account.addresses.iter().filter(is_extra).cloned().collect();
+        Ok(rows::put_extra_addresses(self.db, account.id, &extra)?)
     }
 
     /// Writes a normalised account with its claims and its audit entry. Refuses names and addresses
     /// that belong to another account.
-    pub(super) fn write(&mut self, before: Option<&Account>, mut account: Account) -> Res<()> {
-        self.claim(&account)?;
+    pub(super) fn write_account(
+        &mut self,
+        before: Option<&Account>,
+        mut account: Account,
+    ) -> CommandResult<()> {
+        self.update_claims(&account)?;
         self.put_photo(&mut account)?;
-        self.put(before, account)
+        self.save_account(before, account)
     }
 
-    fn put(&mut self, before: Option<&Account>, mut account: Account) -> Res<()> {
+    fn save_account(
+        &mut self,
+        before: Option<&Account>,
+        mut account: Account,
+    ) -> CommandResult<()> {
         if let Some(before) = before {
             account.changed = before.changed;
             if *before == account {
@@ -187,23 +216,26 @@ impl Step<'_> {
         // A delegate who sends on behalf of a person was not granted full mailbox access, and vice
         // versa, so a conversion drops all delegates.
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
-            self.drop_documents(|space| space == crate::Space::Deputy, account.id.0.as_bytes())?;
+            self.drop_documents(
+                |space| space == crate::DocumentSpace::Delegate,
+                account.id.0.as_bytes(),
+            )?;
         }
         rows::put_account(self.db, &account)?;
-        let whom = format!("{} {}", audit::kind(&account), qualified(self.db, &account)?);
+        let label =
+            format!("{} {}", audit::kind_name(&account), qualified_name(self.db, &account)?);
         match before {
-            None => self.say(format!("made {whom}")),
-            Some(before) => {
-                self.say(format!("changed {whom}: {}", audit::differences(before, &account)))
-            }
+            None => self.audit(format!("made {label}")),
+            Some(before) => self
+                .audit(format!("changed {label}: {}", audit::describe_changes(before, &account))),
         }
         self.effect.accounts.insert(account.id);
         Ok(())
     }
 
-    fn put_photo(&mut self, account: &mut Account) -> Res<()> {
+    fn put_photo(&mut self, account: &mut Account) -> CommandResult<()> {
         let id = account.id.0;
-        let Some(person) = check::person_mut(account) else { return Ok(()) };
+        let Some(person) = validate::person_mut(account) else { return Ok(()) };
         match person.photo.take() {
             None => {}
             Some(jpeg) if jpeg.is_empty() => {
@@ -220,17 +252,17 @@ impl Step<'_> {
     }
 
     /// Replaces the account's stored claims with its current ones.
-    fn claim(&mut self, account: &Account) -> Res<()> {
-        let wanted = claims(account, self.db, facts::level(self.db)?);
+    fn update_claims(&mut self, account: &Account) -> CommandResult<()> {
+        let wanted = claims(account, self.db, metadata::level(self.db)?);
         let present = claims_of(self, account.id)?;
-        for gone in present.difference(&wanted) {
+        for stale in present.difference(&wanted) {
             let sql = "delete from claim where space = ? and key = ?";
-            self.db.prepare_cached(sql)?.execute(params![gone.space as u8, gone.key])?;
-            self.effect.freed = true;
+            self.db.prepare_cached(sql)?.execute(params![stale.space as u8, stale.key])?;
+            self.effect.claims_released = true;
         }
         for new in wanted.difference(&present) {
             if let Some(owner) = rows::claimant(self.db, new)? {
-                return Err(self.taken(account, new, owner)?.into());
+                return Err(self.conflict_error(account, new, owner)?.into());
             }
             let sql = "insert into claim (space, key, account) values (?, ?, ?)";
             self.db.prepare_cached(sql)?.execute(params![
@@ -243,27 +275,30 @@ impl Step<'_> {
     }
 
     /// Builds the error for a claim that belongs to `owner`.
-    pub(super) fn taken(
+    pub(super) fn conflict_error(
         &self,
         account: &Account,
         claim: &Claim,
         owner: AccountId,
-    ) -> Res<ChangeRefusal> {
+    ) -> CommandResult<ChangeRefusedError> {
         let owner = match rows::account(self.db, owner)? {
-            Some(owner) => qualified(self.db, &owner)?,
+            Some(owner) => qualified_name(self.db, &owner)?,
             None => "another account".into(),
         };
-        Ok(ChangeRefusal::AddressTaken { address: self.claim_in_words(account, claim)?, owner })
+        Ok(ChangeRefusedError::AddressTaken {
+            address: self.describe_claim(account, claim)?,
+            owner,
+        })
     }
 
     /// Formats a claim as the name or address that users know.
-    fn claim_in_words(&self, account: &Account, claim: &Claim) -> Res<String> {
+    fn describe_claim(&self, account: &Account, claim: &Claim) -> CommandResult<String> {
         match claim.space {
-            Space::Login | Space::Principal => return Ok(claim.key.clone()),
-            Space::GroupName => return Ok(account.name.clone()),
-            Space::Mail | Space::GroupMail | Space::UserName => {}
+            ClaimSpace::Login | ClaimSpace::Principal => return Ok(claim.key.clone()),
+            ClaimSpace::GroupName => return Ok(account.name.clone()),
+            ClaimSpace::Mail | ClaimSpace::GroupMail | ClaimSpace::UserName => {}
         }
-        for (domain, local) in mail_places(account, self.db) {
+        for (domain, local) in local_addresses(account, self.db) {
             if mail_key(domain, &local) == claim.key {
                 let host = rows::domain(self.db, domain)?.map(|d| d.name).unwrap_or_default();
                 return Ok(format!("{local}@{host}"));
@@ -273,26 +308,27 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::RemoveAccount`].
-    pub(super) fn remove_account(&mut self, id: AccountId) -> Res<()> {
-        let account = self.existing(id)?;
-        let whom = format!("{} {}", audit::kind(&account), qualified(self.db, &account)?);
+    pub(super) fn remove_account(&mut self, id: AccountId) -> CommandResult<()> {
+        let account = self.require_account(id)?;
+        let label =
+            format!("{} {}", audit::kind_name(&account), qualified_name(self.db, &account)?);
         let sql = "select grp from member where member = ?";
-        for group in rows::ids(self.db, sql, [id.0.as_bytes()])? {
+        for group in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
             self.drop_member(group, id)?;
         }
-        self.end_moves_of(id)?;
-        self.keep_mailbox(&account)?;
+        self.fail_open_move(id)?;
+        self.retain_mailbox(&account)?;
         rows::remove_account(self.db, id)?;
-        self.drop_documents(crate::Space::is_of_accounts, id.0.as_bytes())?;
+        self.drop_documents(crate::DocumentSpace::is_keyed_by_account, id.0.as_bytes())?;
         self.effect.accounts.insert(id);
-        self.effect.freed = true;
-        self.say(format!("removed {whom}"));
+        self.effect.claims_released = true;
+        self.audit(format!("removed {label}"));
         Ok(())
     }
 
-    fn drop_member(&mut self, group: AccountId, member: AccountId) -> Res<()> {
+    fn drop_member(&mut self, group: AccountId, member: AccountId) -> CommandResult<()> {
         let Some(mut account) = rows::account(self.db, group)? else { return Ok(()) };
-        if let Kind::Group(group) = &mut account.kind {
+        if let AccountKind::Group(group) = &mut account.kind {
             group.members.retain(|m| *m != member);
         }
         rows::put_account(self.db, &account)?;
@@ -301,59 +337,64 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::SetPassword`].
-    pub(super) fn set_password(&mut self, id: AccountId, verifier: PasswordVerifier) -> Res<()> {
-        let mut account = self.existing(id)?;
-        let local = account.origin == Origin::Local;
+    pub(super) fn set_password(
+        &mut self,
+        id: AccountId,
+        verifier: PasswordVerifier,
+    ) -> CommandResult<()> {
+        let mut account = self.require_account(id)?;
+        let local = account.origin == AccountOrigin::Local;
         match &mut account.kind {
-            Kind::User(user) if local => user.password = Some(verifier),
+            AccountKind::User(user) if local => user.password = Some(verifier),
             _ => {
                 let text = "only local users have a password here";
-                return Err(ChangeRefusal::Invalid(text.into()).into());
+                return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
         }
         account.changed = self.at;
         rows::put_account(self.db, &account)?;
         self.effect.accounts.insert(id);
-        let whom = qualified(self.db, &account)?;
-        self.say(format!("set the password of user {whom}"));
+        let label = qualified_name(self.db, &account)?;
+        self.audit(format!("set the password of user {label}"));
         Ok(())
     }
 
     /// Applies [`crate::Change::SetState`].
-    pub(super) fn set_state(&mut self, id: AccountId, state: State) -> Res<()> {
-        check::check_state(&state)?;
-        let before = self.existing(id)?;
+    pub(super) fn set_state(&mut self, id: AccountId, state: AccountState) -> CommandResult<()> {
+        validate::validate_state(&state)?;
+        let before = self.require_account(id)?;
         let mut account = before.clone();
         account.state = state;
-        self.write(Some(&before), account)
+        self.write_account(Some(&before), account)
     }
 
     /// Applies [`crate::Change::SetPublished`]. Claims are not checked, because other accounts may
     /// own addresses of this account that predate the current domains.
-    pub(super) fn set_published(&mut self, id: AccountId, published: bool) -> Res<()> {
-        let before = self.existing(id)?;
-        self.put(Some(&before), Account { published, ..before.clone() })
+    pub(super) fn set_published(&mut self, id: AccountId, published: bool) -> CommandResult<()> {
+        let before = self.require_account(id)?;
+        self.save_account(Some(&before), Account { published, ..before.clone() })
     }
 
     /// Migrates the claims so that user names are claimed separately from addresses. It must never
     /// be refused, so it checks no other claims, which may predate the current domains.
-    pub(super) fn claim_names(&mut self) -> Res<()> {
-        for id in rows::ids(self.db, "select id from account where kind = 1 order by id", [])? {
+    pub(super) fn migrate_name_claims(&mut self) -> CommandResult<()> {
+        for id in rows::query_ids(self.db, "select id from account where kind = 1 order by id", [])?
+        {
             let Some(account) = rows::account(self.db, id)? else { continue };
-            let Some((domain, local)) = name_place(&account) else { continue };
+            let Some((domain, local)) = name_address(&account) else { continue };
             let key = mail_key(domain, &local);
-            if implied_place(&account, &given_places(&account, self.db)).is_some() {
+            if implicit_address(&account, &assigned_addresses(&account, self.db)).is_some() {
                 let sql = "delete from claim where space = ? and key = ? and account = ?";
                 self.db.prepare_cached(sql)?.execute(params![
-                    Space::Mail as u8,
+                    ClaimSpace::Mail as u8,
                     key,
                     id.0.as_bytes()
                 ])?;
-                self.effect.freed = true;
+                self.effect.claims_released = true;
             }
             let sql = "insert or ignore into claim (space, key, account) values (?, ?, ?)";
             self.db.prepare_cached(sql)?.execute(params![
-                Space::UserName as u8,
+                ClaimSpace::UserName as u8,
                 key,
                 id.0.as_bytes()
             ])?;
@@ -362,37 +403,44 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::SetRights`].
-    pub(super) fn set_rights(&mut self, id: AccountId, rights: Rights) -> Res<()> {
-        let before = self.existing(id)?;
+    pub(super) fn set_rights(&mut self, id: AccountId, rights: Rights) -> CommandResult<()> {
+        let before = self.require_account(id)?;
         let mut account = before.clone();
         match &mut account.kind {
-            Kind::User(user) => user.rights = rights,
-            Kind::Group(group) => group.rights = rights,
-            Kind::Contact(_) | Kind::Alias(_) | Kind::Resource(_) => {
+            AccountKind::User(user) => user.rights = rights,
+            AccountKind::Group(group) => group.rights = rights,
+            AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {
                 let text = "only users and groups have rights";
-                return Err(ChangeRefusal::Invalid(text.into()).into());
+                return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
         }
-        self.write(Some(&before), account)
+        self.write_account(Some(&before), account)
     }
 }
 
 /// Reads the stored claims of an account.
-fn claims_of(step: &Step<'_>, id: AccountId) -> Res<std::collections::BTreeSet<Claim>> {
+fn claims_of(
+    context: &CommandContext<'_>,
+    id: AccountId,
+) -> CommandResult<std::collections::BTreeSet<Claim>> {
     let sql = "select space, key from claim where account = ?";
-    let mut statement = step.db.prepare_cached(sql)?;
+    let mut statement = context.db.prepare_cached(sql)?;
     let mut found = statement.query([id.0.as_bytes()])?;
     let mut claims = std::collections::BTreeSet::new();
     while let Some(row) = found.next()? {
         let number: u8 = row.get(0)?;
         let space = match number {
-            1 => Space::Mail,
-            2 => Space::GroupMail,
-            3 => Space::GroupName,
-            4 => Space::Login,
-            5 => Space::Principal,
-            6 => Space::UserName,
-            _ => return Err(Stop::Broken(MachineError::Corrupt(format!("claim space {number}")))),
+            1 => ClaimSpace::Mail,
+            2 => ClaimSpace::GroupMail,
+            3 => ClaimSpace::GroupName,
+            4 => ClaimSpace::Login,
+            5 => ClaimSpace::Principal,
+            6 => ClaimSpace::UserName,
+            _ => {
+                return Err(CommandError::Fatal(MachineError::Corrupt(format!(
+                    "claim space {number}"
+                ))));
+            }
         };
         claims.insert(Claim { space, key: row.get(1)? });
     }

@@ -3,80 +3,82 @@
 use rusqlite::params;
 
 use super::{
+    context::{CommandContext, CommandResult},
     rows,
-    step::{Res, Step},
 };
-use crate::{AccountId, ChangeRefusal, SettingChange, SourceId, SourceSpec, name, settings};
+use crate::{AccountId, ChangeRefusedError, SettingChange, SourceId, SourceSpec, name, settings};
 
 /// The maximum size of a secret, in bytes.
-const MAX_SECRET: usize = 1 << 20;
+const MAX_SECRET_SIZE: usize = 1 << 20;
 /// The maximum encoded size of a source definition, including its certificates, in bytes.
-const MAX_SOURCE: usize = 1 << 20;
+const MAX_SOURCE_SIZE: usize = 1 << 20;
 
-fn invalid(text: impl Into<String>) -> ChangeRefusal {
-    ChangeRefusal::Invalid(text.into())
+fn invalid(text: impl Into<String>) -> ChangeRefusedError {
+    ChangeRefusedError::Invalid(text.into())
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Applies [`crate::Change::Set`].
-    pub(super) fn set(&mut self, change: SettingChange) -> Res<()> {
+    pub(super) fn set_setting(&mut self, change: SettingChange) -> CommandResult<()> {
         let Some(spec) = settings::spec(&change.name) else {
-            return Err(ChangeRefusal::NotFound(format!("setting {}", change.name)).into());
+            return Err(ChangeRefusedError::NotFound(format!("setting {}", change.name)).into());
         };
         self.effect.configuration = true;
         match change.value {
             None => {
                 self.db.execute("delete from setting where name = ?", [&change.name])?;
-                self.say(format!("set {} back to its default {}", change.name, spec.default));
+                self.audit(format!("set {} back to its default {}", change.name, spec.default));
             }
             Some(value) => {
-                let value = spec.check(&value).map_err(ChangeRefusal::Invalid)?;
+                let value = spec.validate(&value).map_err(ChangeRefusedError::Invalid)?;
                 let sql = "insert or replace into setting (name, value) values (?, ?)";
                 self.db.execute(sql, params![change.name, value])?;
-                self.say(format!("set {} to {value}", change.name));
+                self.audit(format!("set {} to {value}", change.name));
             }
         }
         Ok(())
     }
 
     /// Applies [`crate::Change::PutSource`].
-    pub(super) fn put_source(&mut self, mut source: SourceSpec) -> Res<()> {
+    pub(super) fn put_source(&mut self, mut source: SourceSpec) -> CommandResult<()> {
         if rows::domain(self.db, source.domain)?.is_none() {
-            return Err(ChangeRefusal::NotFound("domain".into()).into());
+            return Err(ChangeRefusedError::NotFound("domain".into()).into());
         }
         source.name = source.name.trim().to_owned();
         let printable = !source.name.chars().any(char::is_control);
         if source.name.is_empty() || source.name.len() > 200 || !printable {
-            return Err(ChangeRefusal::BadName(source.name).into());
+            return Err(ChangeRefusedError::BadName(source.name).into());
         }
         source.directory_domain = name::domain(&source.directory_domain)
-            .ok_or_else(|| ChangeRefusal::BadName(source.directory_domain.clone()))?;
+            .ok_or_else(|| ChangeRefusedError::BadName(source.directory_domain.clone()))?;
         if source.removal_threshold_percent > 100 {
             return Err(invalid("the removal threshold is more than 100 percent").into());
         }
-        if super::schema::encode(&source)?.len() > MAX_SOURCE {
-            return Err(invalid(format!("the source is larger than {MAX_SOURCE} bytes")).into());
+        if super::schema::encode(&source)?.len() > MAX_SOURCE_SIZE {
+            return Err(
+                invalid(format!("the source is larger than {MAX_SOURCE_SIZE} bytes")).into()
+            );
         }
         let before = rows::source(self.db, source.id)?;
         let verb = if before.is_some() { "changed" } else { "made" };
-        self.say(format!("{verb} source {}", source.name));
+        self.audit(format!("{verb} source {}", source.name));
         self.effect.configuration = true;
         Ok(rows::put(self.db, "source", source.id.0.as_bytes(), &source)?)
     }
 
     /// Applies [`crate::Change::RemoveSource`].
-    pub(super) fn remove_source(&mut self, id: SourceId) -> Res<()> {
+    pub(super) fn remove_source(&mut self, id: SourceId) -> CommandResult<()> {
         let Some(source) = rows::source(self.db, id)? else {
-            return Err(ChangeRefusal::NotFound("source".into()).into());
+            return Err(ChangeRefusedError::NotFound("source".into()).into());
         };
         let sql = "select id from account where source = ? order by id";
-        for account in rows::ids(self.db, sql, [id.0.as_bytes()])? {
+        for account in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
             self.disable_mapped(id, account, "the source was removed".into())?;
         }
         self.db.execute("delete from source where id = ?", [id.0.as_bytes()])?;
-        self.drop_documents(crate::Space::is_of_sources, id.0.as_bytes())?;
+        self.drop_documents(crate::DocumentSpace::is_keyed_by_source, id.0.as_bytes())?;
         self.effect.configuration = true;
-        self.say(format!("removed source {}", source.name));
+        self.audit(format!("removed source {}", source.name));
         Ok(())
     }
 
@@ -86,7 +88,7 @@ impl Step<'_> {
         id: SourceId,
         watermark: Option<Vec<u8>>,
         problem: String,
-    ) -> Res<()> {
+    ) -> CommandResult<()> {
         self.sync(crate::SyncBatch {
             source: id,
             upserts: Vec::new(),
@@ -97,14 +99,14 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::PutSecret`].
-    pub(super) fn put_secret(&mut self, name: String, ciphertext: &[u8]) -> Res<()> {
-        if name.is_empty() || name.len() > 200 || ciphertext.len() > MAX_SECRET {
+    pub(super) fn put_secret(&mut self, name: String, ciphertext: &[u8]) -> CommandResult<()> {
+        if name.is_empty() || name.len() > 200 || ciphertext.len() > MAX_SECRET_SIZE {
             return Err(invalid("a secret has a name of 1 to 200 bytes and at most 1 MiB").into());
         }
         let sql = "insert or replace into secret (name, ciphertext) values (?, ?)";
         self.db.execute(sql, params![name, ciphertext])?;
         self.effect.configuration = true;
-        self.say(format!("replaced the secret {name}"));
+        self.audit(format!("replaced the secret {name}"));
         Ok(())
     }
 }

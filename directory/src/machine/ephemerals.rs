@@ -6,10 +6,10 @@ use rusqlite::{OptionalExtension, params};
 use posthouse_cluster::Timestamp;
 
 use super::{
-    facts,
-    step::{Res, Step},
+    context::{CommandContext, CommandResult},
+    metadata,
 };
-use crate::ChangeRefusal;
+use crate::ChangeRefusedError;
 
 /// The maximum number of entries in one namespace. When it is full, the entry that expires first is
 /// evicted.
@@ -17,21 +17,21 @@ pub(crate) const MAX_PER_SPACE: i64 = 200_000;
 /// The maximum number of namespaces.
 const MAX_SPACES: i64 = 64;
 /// The maximum length of a namespace name, in bytes.
-const MAX_SPACE: usize = 64;
+const MAX_SPACE_NAME_LEN: usize = 64;
 /// The maximum length of a key, in bytes.
-const MAX_KEY: usize = 512;
+const MAX_KEY_LEN: usize = 512;
 /// The maximum length of a value, in bytes.
-const MAX_VALUE: usize = 64 * 1024;
+const MAX_VALUE_LEN: usize = 64 * 1024;
 /// The maximum number of expired entries that one [`crate::Change::PurgeExpired`] removes.
-pub(super) const MAX_FORGOTTEN: usize = 4_096;
+pub(super) const PURGE_BATCH_SIZE: usize = 4_096;
 /// The maximum number of expired entries that each write removes below
 /// [`MIN_LEVEL_EXPLICIT_PURGE`].
-const MAX_FORGOTTEN_V1: usize = 256;
+const PURGE_BATCH_SIZE_V1: usize = 256;
 /// The cluster level from which writing an entry does not purge others, because the proposer's
 /// clock may be wrong.
-const FORGETTING: u32 = 6;
+const MIN_LEVEL_EXPLICIT_PURGE: u32 = 6;
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Applies [`crate::Change::PutEphemeral`].
     pub(super) fn put_ephemeral(
         &mut self,
@@ -40,23 +40,27 @@ impl Step<'_> {
         value: Option<Vec<u8>>,
         expires: u64,
         only_new: bool,
-    ) -> Res<()> {
-        if facts::level(self.db)? < FORGETTING {
-            self.forget_expired(self.at, MAX_FORGOTTEN_V1)?;
+    ) -> CommandResult<()> {
+        if metadata::level(self.db)? < MIN_LEVEL_EXPLICIT_PURGE {
+            self.purge_expired(self.at, PURGE_BATCH_SIZE_V1)?;
         }
         let size = value.as_ref().map_or(0, Vec::len);
-        if space.is_empty() || space.len() > MAX_SPACE || key.len() > MAX_KEY || size > MAX_VALUE {
-            return Err(ChangeRefusal::Invalid("the ephemeral is too large".into()).into());
+        if space.is_empty()
+            || space.len() > MAX_SPACE_NAME_LEN
+            || key.len() > MAX_KEY_LEN
+            || size > MAX_VALUE_LEN
+        {
+            return Err(ChangeRefusedError::Invalid("the ephemeral is too large".into()).into());
         }
-        let present = self.is_present(&space, &key)?;
+        let present = self.has_ephemeral(&space, &key)?;
         if present && only_new && !self.is_expired(&space, &key)? {
-            return Err(ChangeRefusal::Exists.into());
+            return Err(ChangeRefusedError::Exists.into());
         }
         if present {
-            self.forget(&space, &key)?;
+            self.delete_ephemeral(&space, &key)?;
         }
         let Some(value) = value else { return Ok(()) };
-        self.make_room(&space)?;
+        self.evict_if_full(&space)?;
         let expires = i64::try_from(expires).unwrap_or(i64::MAX);
         self.db
             .prepare_cached(
@@ -73,32 +77,33 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn is_present(&self, space: &str, key: &[u8]) -> Res<bool> {
+    fn has_ephemeral(&self, space: &str, key: &[u8]) -> CommandResult<bool> {
         let sql = "select 1 from ephemeral where space = ? and key = ?";
         let found =
             self.db.prepare_cached(sql)?.query_row(params![space, key], |_| Ok(())).optional();
         Ok(found?.is_some())
     }
 
-    fn is_expired(&self, space: &str, key: &[u8]) -> Res<bool> {
+    fn is_expired(&self, space: &str, key: &[u8]) -> CommandResult<bool> {
         let sql = "select expires from ephemeral where space = ? and key = ?";
         let expires: i64 =
             self.db.prepare_cached(sql)?.query_row(params![space, key], |row| row.get(0))?;
-        Ok(facts::level(self.db)? >= FORGETTING && u64::try_from(expires).unwrap_or(0) <= self.at.0)
+        Ok(metadata::level(self.db)? >= MIN_LEVEL_EXPLICIT_PURGE
+            && u64::try_from(expires).unwrap_or(0) <= self.at.0)
     }
 
-    fn forget(&mut self, space: &str, key: &[u8]) -> Res<()> {
+    fn delete_ephemeral(&mut self, space: &str, key: &[u8]) -> CommandResult<()> {
         let sql = "delete from ephemeral where space = ? and key = ?";
-        let gone = self.db.prepare_cached(sql)?.execute(params![space, key])?;
+        let deleted = self.db.prepare_cached(sql)?.execute(params![space, key])?;
         self.db
             .prepare_cached("update ephemeral_count set number = number - ? where space = ?")?
-            .execute(params![gone as i64, space])?;
+            .execute(params![deleted as i64, space])?;
         self.effect.ephemerals.insert((space.to_owned(), key.to_vec()));
         Ok(())
     }
 
     /// Removes at most `limit` entries that had expired by `before`, in order of expiry.
-    pub(super) fn forget_expired(&mut self, before: Timestamp, limit: usize) -> Res<()> {
+    pub(super) fn purge_expired(&mut self, before: Timestamp, limit: usize) -> CommandResult<()> {
         let before = i64::try_from(before.0).unwrap_or(i64::MAX);
         let sql = "select space, key from ephemeral where expires <= ?
                    order by expires, space, key limit ?";
@@ -109,12 +114,12 @@ impl Step<'_> {
             rows.collect::<rusqlite::Result<_>>()?
         };
         for (space, key) in expired {
-            self.forget(&space, &key)?;
+            self.delete_ephemeral(&space, &key)?;
         }
         Ok(())
     }
 
-    fn make_room(&mut self, space: &str) -> Res<()> {
+    fn evict_if_full(&mut self, space: &str) -> CommandResult<()> {
         let sql = "select number from ephemeral_count where space = ?";
         let number: Option<i64> =
             self.db.prepare_cached(sql)?.query_row([space], |row| row.get(0)).optional()?;
@@ -122,7 +127,7 @@ impl Step<'_> {
             let sql = "select count(*) from ephemeral_count";
             let spaces: i64 = self.db.query_row(sql, [], |row| row.get(0))?;
             if spaces >= MAX_SPACES {
-                return Err(ChangeRefusal::Invalid("too many spaces".into()).into());
+                return Err(ChangeRefusedError::Invalid("too many spaces".into()).into());
             }
         }
         if number.unwrap_or(0) < MAX_PER_SPACE {
@@ -130,6 +135,6 @@ impl Step<'_> {
         }
         let sql = "select key from ephemeral where space = ? order by expires, key limit 1";
         let first: Vec<u8> = self.db.query_row(sql, [space], |row| row.get(0))?;
-        self.forget(space, &first)
+        self.delete_ephemeral(space, &first)
     }
 }

@@ -3,53 +3,54 @@
 use rusqlite::params;
 
 use super::{
-    facts::{self, Fact},
+    context::{CommandContext, CommandResult},
+    metadata::{self, MetadataKey},
     nodes, rows,
-    step::{Res, Step},
 };
 use crate::{
-    ChangeRefusal, Invite, InviteId, InviteUse, JoinInfo, Joined, NodeInfo, NodeState, StoreId,
-    StoreInfo, key, name,
+    ChangeRefusedError, Invite, InviteId, InviteUse, JoinInfo, JoinedNode, MembershipState,
+    NodeInfo, StoreId, StoreInfo, key, name,
 };
 
 /// The maximum number of stored invitations. Beyond it, used, revoked and expired invitations are
 /// evicted, oldest first.
 const MAX_INVITES: usize = 1_000;
 /// The maximum length of a verifier, in bytes.
-const MAX_VERIFIER: usize = 256;
+const MAX_VERIFIER_LEN: usize = 256;
 
-fn invalid(text: impl Into<String>) -> ChangeRefusal {
-    ChangeRefusal::Invalid(text.into())
+fn invalid(text: impl Into<String>) -> ChangeRefusedError {
+    ChangeRefusedError::Invalid(text.into())
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Applies [`crate::Change::PutInvite`].
-    pub(super) fn put_invite(&mut self, mut invite: Invite) -> Res<()> {
+    pub(super) fn put_invite(&mut self, mut invite: Invite) -> CommandResult<()> {
         if rows::invite(self.db, &invite.id)?.is_some() {
-            return Err(ChangeRefusal::Exists.into());
+            return Err(ChangeRefusedError::Exists.into());
         }
-        if invite.verifier.is_empty() || invite.verifier.len() > MAX_VERIFIER {
+        if invite.verifier.is_empty() || invite.verifier.len() > MAX_VERIFIER_LEN {
             return Err(invalid("the verifier of an invitation has 1 to 256 bytes").into());
         }
         if let Some(host) = &invite.host {
-            let normal = name::domain(host).ok_or_else(|| ChangeRefusal::BadName(host.clone()))?;
+            let normal =
+                name::domain(host).ok_or_else(|| ChangeRefusedError::BadName(host.clone()))?;
             invite.host = Some(normal);
         }
         (invite.created, invite.used, invite.revoked) = (self.at, None, false);
-        self.make_room_for_invite()?;
-        self.say(match &invite.host {
+        self.evict_old_invites()?;
+        self.audit(match &invite.host {
             Some(host) => format!("invited {host} to join the cluster"),
             None => "invited a node to join the cluster".to_owned(),
         });
         self.write_invite(&invite)
     }
 
-    fn write_invite(&mut self, invite: &Invite) -> Res<()> {
+    fn write_invite(&mut self, invite: &Invite) -> CommandResult<()> {
         self.effect.configuration = true;
         Ok(rows::put(self.db, "invite", invite.id.as_slice(), invite)?)
     }
 
-    fn make_room_for_invite(&mut self) -> Res<()> {
+    fn evict_old_invites(&mut self) -> CommandResult<()> {
         let sql = "select count(*) from invite";
         let number: i64 = self.db.prepare_cached(sql)?.query_row([], |row| row.get(0))?;
         if number.unsigned_abs() < MAX_INVITES as u64 {
@@ -69,31 +70,31 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::RevokeInvite`].
-    pub(super) fn revoke_invite(&mut self, id: &InviteId) -> Res<()> {
-        let mut invite = rows::invite(self.db, id)?.ok_or(ChangeRefusal::InviteUnknown)?;
+    pub(super) fn revoke_invite(&mut self, id: &InviteId) -> CommandResult<()> {
+        let mut invite = rows::invite(self.db, id)?.ok_or(ChangeRefusedError::InviteUnknown)?;
         if let Some(used) = &invite.used {
-            return Err(ChangeRefusal::InviteUsed(used.node).into());
+            return Err(ChangeRefusedError::InviteUsed(used.node).into());
         }
         if !invite.revoked {
             invite.revoked = true;
-            self.say("took an invitation back");
+            self.audit("took an invitation back");
             self.write_invite(&invite)?;
         }
         Ok(())
     }
 
     /// Applies [`crate::Change::Join`].
-    pub(super) fn join(&mut self, join: JoinInfo) -> Res<()> {
+    pub(super) fn join(&mut self, join: JoinInfo) -> CommandResult<()> {
         let mut invite =
-            rows::invite(self.db, &join.invite)?.ok_or(ChangeRefusal::InviteUnknown)?;
+            rows::invite(self.db, &join.invite)?.ok_or(ChangeRefusedError::InviteUnknown)?;
         if let Some(used) = &invite.used {
-            return self.join_again(used, &join);
+            return self.repeat_join(used, &join);
         }
         if invite.revoked {
-            return Err(ChangeRefusal::InviteRevoked.into());
+            return Err(ChangeRefusedError::InviteRevoked.into());
         }
         if invite.expires <= self.at {
-            return Err(ChangeRefusal::InviteExpired.into());
+            return Err(ChangeRefusedError::InviteExpired.into());
         }
         let mut node = NodeInfo {
             id: 0,
@@ -101,60 +102,61 @@ impl Step<'_> {
             site: join.site,
             links: join.links,
             key: join.key,
-            state: NodeState::Active,
+            state: MembershipState::Active,
             version: join.version,
             level: join.level,
             joined: self.at,
             removed: None,
         };
-        nodes::check_node(&mut node)?;
+        nodes::validate_node(&mut node)?;
         if node.key.is_empty() || node.links.is_empty() || node.site.is_empty() {
             return Err(invalid("a node that joins has a key, a site and an address").into());
         }
         if invite.host.as_ref().is_some_and(|host| *host != node.host) {
-            return Err(ChangeRefusal::InviteHost(invite.host.unwrap_or_default()).into());
+            return Err(ChangeRefusedError::InviteHost(invite.host.unwrap_or_default()).into());
         }
-        let agreed = facts::level(self.db)?;
+        let agreed = metadata::level(self.db)?;
         if node.level < agreed {
-            let why = format!("its program knows only level {}; install a newer one", node.level);
-            return Err(ChangeRefusal::BadLevel { level: agreed, why }.into());
+            let reason =
+                format!("its program knows only level {}; install a newer one", node.level);
+            return Err(ChangeRefusedError::BadLevel { level: agreed, reason }.into());
         }
         self.check_identity(&node)?;
-        node.id = facts::next(self.db, Fact::LastNode, "node")?;
-        let store = StoreId(facts::next(self.db, Fact::LastStore, "store")?);
+        node.id = metadata::allocate_id(self.db, MetadataKey::LastNode, "node")?;
+        let store = StoreId(metadata::allocate_id(self.db, MetadataKey::LastStore, "store")?);
         self.write_node(&node)?;
-        let wanted = u8::try_from(self.integer(key::CLUSTER_REPLICAS)?).unwrap_or(u8::MAX);
+        let wanted = u8::try_from(self.integer_setting(key::CLUSTER_REPLICAS)?).unwrap_or(u8::MAX);
         self.write_store(&StoreInfo {
             id: store,
             home: node.id,
             replicas: vec![node.id],
-            wanted: wanted.clamp(1, StoreInfo::MAX_WANTED),
+            wanted: wanted.clamp(1, StoreInfo::MAX_REPLICAS),
             retired: false,
         })?;
         let key = node.key.clone();
         invite.used = Some(InviteUse { node: node.id, store, key, at: self.at });
         self.write_invite(&invite)?;
-        self.say(format!(
+        self.audit(format!(
             "{} joined as node {} at site {}, home of store {}",
             node.host, node.id, node.site, store.0
         ));
-        self.effect.joined = Some(Joined { node: node.id, store });
+        self.effect.joined = Some(JoinedNode { node: node.id, store });
         Ok(())
     }
 
     /// Handles a retry by the node that already used the invitation but did not receive the
     /// response.
-    fn join_again(&mut self, used: &InviteUse, join: &JoinInfo) -> Res<()> {
+    fn repeat_join(&mut self, used: &InviteUse, join: &JoinInfo) -> CommandResult<()> {
         if used.key != join.key {
-            return Err(ChangeRefusal::InviteUsed(used.node).into());
+            return Err(ChangeRefusedError::InviteUsed(used.node).into());
         }
-        self.member(used.node)?;
-        self.effect.joined = Some(Joined { node: used.node, store: used.store });
+        self.require_member(used.node)?;
+        self.effect.joined = Some(JoinedNode { node: used.node, store: used.store });
         Ok(())
     }
 
     /// Returns the value of an integer setting as of the commands applied so far.
-    fn integer(&self, key: &str) -> Res<u64> {
+    fn integer_setting(&self, key: &str) -> CommandResult<u64> {
         use rusqlite::OptionalExtension;
         let sql = "select value from setting where name = ?";
         let set: Option<String> =

@@ -3,17 +3,17 @@
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OptionalExtension, params};
 
-use super::{facts, rows, step::Effect, step::Stop, sync};
+use super::{context::CommandEffect, context::CommandError, metadata, rows, sync};
 use crate::{
-    Account, Update,
-    index::{Configuration, Index},
-    live::Live,
+    Account, DirectoryUpdate,
+    index::{DirectoryConfig, Index},
+    shared_index::SharedIndex,
 };
 
 type Result<T> = std::result::Result<T, MachineError>;
 
 /// Builds the complete index.
-pub(super) fn index(db: &Connection) -> Result<Index> {
+pub(super) fn build_index(db: &Connection) -> Result<Index> {
     let mut index = Index::default();
     index.set_domains(rows::all(db, "domain")?);
     // Documents are loaded first, because accounts are also indexed by their source attributes.
@@ -21,7 +21,7 @@ pub(super) fn index(db: &Connection) -> Result<Index> {
     let mut found = statement.query([])?;
     while let Some(row) = found.next()? {
         let name: String = row.get(0)?;
-        let space = crate::Space::from_key(&name).ok_or_else(|| {
+        let space = crate::DocumentSpace::from_key(&name).ok_or_else(|| {
             MachineError::Corrupt(format!("documents of the unknown space {name}"))
         })?;
         index.put_document(space, row.get(1)?, Some(row.get(2)?));
@@ -32,8 +32,8 @@ pub(super) fn index(db: &Connection) -> Result<Index> {
         let data = row.get_ref(0)?.as_blob().unwrap_or_default();
         index.put_account(super::schema::decode::<Account>("account", data)?);
     }
-    index.kept = rows::all_kept(db)?;
-    index.set_configuration(configuration(db)?);
+    index.extra_addresses = rows::all_extra_addresses(db)?;
+    index.set_configuration(load_config(db)?);
     index.moves =
         rows::all::<crate::MailboxMove>(db, "move")?.into_iter().map(|m| (m.id, m)).collect();
     let mut statement = db.prepare("select space, key, value, expires from ephemeral")?;
@@ -46,7 +46,7 @@ pub(super) fn index(db: &Connection) -> Result<Index> {
     Ok(index)
 }
 
-fn configuration(db: &Connection) -> Result<Configuration> {
+fn load_config(db: &Connection) -> Result<DirectoryConfig> {
     let texts = |sql: &str| -> Result<Vec<(String, String)>> {
         let mut statement = db.prepare(sql)?;
         let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?;
@@ -58,11 +58,11 @@ fn configuration(db: &Connection) -> Result<Configuration> {
     while let Some(row) = found.next()? {
         secrets.push((row.get(0)?, row.get::<_, Vec<u8>>(1)?));
     }
-    let degraded = sync::degraded(db).map_err(|stop| match stop {
-        Stop::Broken(error) => error,
-        Stop::Refused(refusal) => MachineError::Corrupt(refusal.to_string()),
+    let degraded = sync::load_degraded(db).map_err(|error| match error {
+        CommandError::Fatal(error) => error,
+        CommandError::Refused(refusal) => MachineError::Corrupt(refusal.to_string()),
     })?;
-    Ok(Configuration {
+    Ok(DirectoryConfig {
         settings: texts("select name, value from setting")?.into_iter().collect(),
         secrets: secrets.into_iter().map(|(name, text)| (name, text.into())).collect(),
         sources: rows::all::<crate::SourceSpec>(db, "source")?
@@ -72,47 +72,55 @@ fn configuration(db: &Connection) -> Result<Configuration> {
         nodes: rows::all(db, "node")?,
         stores: rows::all(db, "store")?,
         invites: rows::all(db, "invite")?,
-        level: facts::level(db)?,
-        cluster: facts::get(db, facts::Fact::ClusterId)?,
+        level: metadata::level(db)?,
+        cluster: metadata::get(db, metadata::MetadataKey::ClusterId)?,
         collisions: degraded.into_iter().map(|d| d.collision).collect(),
     })
 }
 
 /// Updates the index with the effects of the applied commands, then notifies the subscribers.
-pub(super) fn follow(db: &Connection, live: &Live, effect: &Effect) -> Result<()> {
+pub(super) fn update_index(
+    db: &Connection,
+    shared: &SharedIndex,
+    effect: &CommandEffect,
+) -> Result<()> {
     if effect.domains {
         // Domain names affect every entry. Domain changes are rare, so the index is simply rebuilt.
-        let fresh = index(db)?;
-        *live.index.write() = fresh;
+        let fresh = build_index(db)?;
+        *shared.index.write() = fresh;
     } else {
-        follow_parts(db, live, effect)?;
+        update_incrementally(db, shared, effect)?;
     }
     for id in &effect.accounts {
-        live.tell(Update::Account(*id));
+        shared.notify(DirectoryUpdate::Account(*id));
     }
     if effect.domains || effect.configuration {
-        live.tell(Update::Configuration);
+        shared.notify(DirectoryUpdate::Configuration);
     }
     if !effect.moves.is_empty() {
-        live.tell(Update::Moves);
+        shared.notify(DirectoryUpdate::Moves);
     }
     let spaces: std::collections::BTreeSet<&String> =
         effect.ephemerals.iter().map(|(space, _)| space).collect();
     for space in spaces {
-        live.tell(Update::Ephemeral(space.clone()));
+        shared.notify(DirectoryUpdate::Ephemeral(space.clone()));
     }
     let spaces: std::collections::BTreeSet<_> =
         effect.documents.iter().map(|(space, _)| *space).collect();
     for space in spaces {
-        live.tell(Update::Document(space));
+        shared.notify(DirectoryUpdate::Document(space));
     }
     Ok(())
 }
 
-fn follow_parts(db: &Connection, live: &Live, effect: &Effect) -> Result<()> {
+fn update_incrementally(
+    db: &Connection,
+    shared: &SharedIndex,
+    effect: &CommandEffect,
+) -> Result<()> {
     let mut accounts = Vec::with_capacity(effect.accounts.len());
     for id in &effect.accounts {
-        accounts.push((*id, rows::account(db, *id)?, rows::kept(db, *id)?));
+        accounts.push((*id, rows::account(db, *id)?, rows::extra_addresses(db, *id)?));
     }
     let mut ephemerals = Vec::with_capacity(effect.ephemerals.len());
     for (space, key) in &effect.ephemerals {
@@ -132,16 +140,16 @@ fn follow_parts(db: &Connection, live: &Live, effect: &Effect) -> Result<()> {
             .optional()?;
         documents.push((*space, key.clone(), text));
     }
-    let configuration = effect.configuration.then(|| configuration(db)).transpose()?;
+    let configuration = effect.configuration.then(|| load_config(db)).transpose()?;
     let mut moves = Vec::with_capacity(effect.moves.len());
     for id in &effect.moves {
         moves.push((*id, rows::mailbox_move(db, *id)?));
     }
-    let mut index = live.index.write();
-    for (id, account, kept) in accounts {
-        match kept.is_empty() {
-            true => drop(index.kept.remove(&id)),
-            false => drop(index.kept.insert(id, kept)),
+    let mut index = shared.index.write();
+    for (id, account, extra) in accounts {
+        match extra.is_empty() {
+            true => drop(index.extra_addresses.remove(&id)),
+            false => drop(index.extra_addresses.insert(id, extra)),
         }
         match account {
             Some(account) => index.put_account(account),

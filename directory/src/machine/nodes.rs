@@ -1,90 +1,93 @@
 //! Applies changes to nodes and to the cluster level.
 
 use super::{
-    facts::{self, Fact},
-    mailboxes, rows,
-    step::{Res, Step},
+    context::{CommandContext, CommandResult},
+    mailboxes,
+    metadata::{self, MetadataKey},
+    rows,
 };
 use crate::{
-    ChangeRefusal, Kind, NodeInfo, NodeInfoV1, NodeState, StoreId, StoreInfo, claim::NAMES_LEVEL,
-    name,
+    AccountKind, ChangeRefusedError, MembershipState, NodeInfo, NodeInfoV1, StoreId, StoreInfo,
+    claim::MIN_LEVEL_NAME_CLAIMS, name,
 };
 
 /// The maximum number of addresses of a node port.
 const MAX_LINKS: usize = 16;
 /// The maximum length of a node address or version, in bytes.
-const MAX_TEXT: usize = 255;
+const MAX_TEXT_LEN: usize = 255;
 /// The maximum length of a site name, in bytes.
-const MAX_SITE: usize = 64;
+const MAX_SITE_LEN: usize = 64;
 /// The length of a public key hash, in bytes.
-const KEY: usize = 32;
+const KEY_HASH_LEN: usize = 32;
 
-fn invalid(text: impl Into<String>) -> ChangeRefusal {
-    ChangeRefusal::Invalid(text.into())
+fn invalid(text: impl Into<String>) -> ChangeRefusedError {
+    ChangeRefusedError::Invalid(text.into())
 }
 
-fn plain(text: &str, most: usize) -> bool {
-    text.len() <= most && !text.chars().any(char::is_control)
+fn is_printable(text: &str, max_len: usize) -> bool {
+    text.len() <= max_len && !text.chars().any(char::is_control)
 }
 
 /// Validates and normalises the externally supplied fields of a node.
-pub(super) fn check_node(node: &mut NodeInfo) -> Result<(), ChangeRefusal> {
+pub(super) fn validate_node(node: &mut NodeInfo) -> Result<(), ChangeRefusedError> {
     node.host =
-        name::domain(&node.host).ok_or_else(|| ChangeRefusal::BadName(node.host.clone()))?;
-    node.site = site(&node.site)?;
-    if node.links.len() > MAX_LINKS || !node.links.iter().all(|link| is_link(link)) {
+        name::domain(&node.host).ok_or_else(|| ChangeRefusedError::BadName(node.host.clone()))?;
+    node.site = normalise_site(&node.site)?;
+    if node.links.len() > MAX_LINKS || !node.links.iter().all(|link| is_valid_link(link)) {
         let text = "the addresses of a node are at most 16 of the form host:port";
         return Err(invalid(text));
     }
-    if !node.key.is_empty() && node.key.len() != KEY {
+    if !node.key.is_empty() && node.key.len() != KEY_HASH_LEN {
         return Err(invalid("the hash of a public key has 32 bytes"));
     }
-    if !plain(&node.version, MAX_TEXT) {
+    if !is_printable(&node.version, MAX_TEXT_LEN) {
         return Err(invalid("the version is too long or has control characters"));
     }
     i64::try_from(node.id).map(drop).map_err(|_| invalid("the number is too large"))
 }
 
-fn site(text: &str) -> Result<String, ChangeRefusal> {
+fn normalise_site(text: &str) -> Result<String, ChangeRefusedError> {
     let site = text.trim();
-    match plain(site, MAX_SITE) {
+    match is_printable(site, MAX_SITE_LEN) {
         true => Ok(site.to_owned()),
-        false => Err(ChangeRefusal::BadName(text.chars().take(MAX_SITE).collect())),
+        false => Err(ChangeRefusedError::BadName(text.chars().take(MAX_SITE_LEN).collect())),
     }
 }
 
-fn is_link(link: &str) -> bool {
+fn is_valid_link(link: &str) -> bool {
     let Some((host, port)) = link.rsplit_once(':') else { return false };
-    !host.is_empty() && plain(link, MAX_TEXT) && port.parse::<u16>().is_ok_and(|port| port > 0)
+    !host.is_empty()
+        && is_printable(link, MAX_TEXT_LEN)
+        && port.parse::<u16>().is_ok_and(|port| port > 0)
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Returns the node, or refuses the change if the node does not exist or was removed.
-    pub(super) fn member(&self, id: u64) -> Res<NodeInfo> {
+    pub(super) fn require_member(&self, id: u64) -> CommandResult<NodeInfo> {
         match rows::node(self.db, id)? {
             Some(node) if node.is_member() => Ok(node),
-            Some(_) => Err(ChangeRefusal::NodeRemoved(id).into()),
-            None => Err(ChangeRefusal::NotFound(format!("node {id}")).into()),
+            Some(_) => Err(ChangeRefusedError::NodeRemoved(id).into()),
+            None => Err(ChangeRefusedError::NotFound(format!("node {id}")).into()),
         }
     }
 
     /// Returns all nodes that have not been removed.
-    pub(super) fn members(&self) -> Res<Vec<NodeInfo>> {
+    pub(super) fn members(&self) -> CommandResult<Vec<NodeInfo>> {
         let mut nodes: Vec<NodeInfo> = rows::all(self.db, "node")?;
         nodes.retain(NodeInfo::is_member);
         Ok(nodes)
     }
 
     /// Writes a node without validation or an audit entry.
-    pub(super) fn write_node(&mut self, node: &NodeInfo) -> Res<()> {
-        facts::given(self.db, Fact::LastNode, node.id)?;
+    pub(super) fn write_node(&mut self, node: &NodeInfo) -> CommandResult<()> {
+        metadata::record_id(self.db, MetadataKey::LastNode, node.id)?;
         self.effect.configuration = true;
         let id = i64::try_from(node.id).map_err(|_| invalid("the number is too large"))?;
         Ok(rows::put(self.db, "node", id, node)?)
     }
 
     /// Applies [`crate::Change::PutNodeV1`].
-    pub(super) fn put_node_v1(&mut self, old: NodeInfoV1) -> Res<()> {
+    pub(super) fn put_node_v1(&mut self, old: NodeInfoV1) -> CommandResult<()> {
         let node = match rows::node(self.db, old.id)? {
             Some(before) => NodeInfo { host: old.host, site: old.site, ..before },
             None => NodeInfo::from(old),
@@ -93,13 +96,13 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::PutNode`].
-    pub(super) fn put_node(&mut self, mut node: NodeInfo) -> Res<()> {
-        check_node(&mut node)?;
+    pub(super) fn put_node(&mut self, mut node: NodeInfo) -> CommandResult<()> {
+        validate_node(&mut node)?;
         let before = rows::node(self.db, node.id)?;
         if before.as_ref().is_some_and(|before| !before.is_member()) {
-            return Err(ChangeRefusal::NodeRemoved(node.id).into());
+            return Err(ChangeRefusedError::NodeRemoved(node.id).into());
         }
-        if node.state == NodeState::Removed {
+        if node.state == MembershipState::Removed {
             return Err(invalid("a node is removed by its own command").into());
         }
         self.check_identity(&node)?;
@@ -109,12 +112,12 @@ impl Step<'_> {
         if before.as_ref() == Some(&node) {
             return Ok(());
         }
-        self.say(format!("node {} is {} at site {}", node.id, node.host, node.site));
+        self.audit(format!("node {} is {} at site {}", node.id, node.host, node.site));
         self.write_node(&node)
     }
 
     /// Refuses a host name or key that belongs to another node.
-    pub(super) fn check_identity(&self, node: &NodeInfo) -> Res<()> {
+    pub(super) fn check_identity(&self, node: &NodeInfo) -> CommandResult<()> {
         for other in rows::all::<NodeInfo>(self.db, "node")? {
             if other.id == node.id {
                 continue;
@@ -122,11 +125,11 @@ impl Step<'_> {
             // The key is checked first, because a member that rejoins to obtain a certificate also
             // matches its own host name.
             if !node.key.is_empty() && other.key == node.key {
-                return Err(ChangeRefusal::KeyTaken(other.id).into());
+                return Err(ChangeRefusedError::KeyTaken(other.id).into());
             }
             if other.is_member() && other.host == node.host {
                 let host = node.host.clone();
-                return Err(ChangeRefusal::HostTaken { host, node: other.id }.into());
+                return Err(ChangeRefusedError::HostTaken { host, node: other.id }.into());
             }
         }
         Ok(())
@@ -140,40 +143,40 @@ impl Step<'_> {
         key: Option<Vec<u8>>,
         version: String,
         level: u32,
-    ) -> Res<()> {
-        let before = self.member(id)?;
-        let agreed = facts::level(self.db)?;
+    ) -> CommandResult<()> {
+        let before = self.require_member(id)?;
+        let agreed = metadata::level(self.db)?;
         if level < agreed {
-            let why = format!("node {id} knows only level {level}, level {agreed} is agreed");
-            return Err(ChangeRefusal::BadLevel { level, why }.into());
+            let reason = format!("node {id} knows only level {level}, level {agreed} is agreed");
+            return Err(ChangeRefusedError::BadLevel { level, reason }.into());
         }
         let mut node = NodeInfo { links, version, level, ..before.clone() };
         node.key = key.unwrap_or(node.key);
-        check_node(&mut node)?;
+        validate_node(&mut node)?;
         self.check_identity(&node)?;
         if node == before {
             return Ok(());
         }
-        self.say(format!(
+        self.audit(format!(
             "node {id} runs version {} (level {level}) and is reached at {}",
             node.version,
             node.links.join(", ")
         ));
         if node.key != before.key && !before.key.is_empty() {
-            self.say(format!("node {id} has a new key"));
+            self.audit(format!("node {id} has a new key"));
         }
         self.write_node(&node)
     }
 
     /// Applies [`crate::Change::SetSite`].
-    pub(super) fn set_site(&mut self, id: u64, to: &str) -> Res<()> {
-        let mut node = self.member(id)?;
-        let to = site(to)?;
+    pub(super) fn set_site(&mut self, id: u64, to: &str) -> CommandResult<()> {
+        let mut node = self.require_member(id)?;
+        let to = normalise_site(to)?;
         if to.is_empty() {
-            return Err(ChangeRefusal::BadName(to).into());
+            return Err(ChangeRefusedError::BadName(to).into());
         }
         if node.site != to {
-            self.say(format!("node {id} moves from site {} to site {to}", node.site));
+            self.audit(format!("node {id} moves from site {} to site {to}", node.site));
             node.site = to;
             self.write_node(&node)?;
         }
@@ -181,37 +184,37 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::SetNodeState`].
-    pub(super) fn set_node_state(&mut self, id: u64, state: NodeState) -> Res<()> {
-        let mut node = self.member(id)?;
+    pub(super) fn set_node_state(&mut self, id: u64, state: MembershipState) -> CommandResult<()> {
+        let mut node = self.require_member(id)?;
         if node.state == state {
             return Ok(());
         }
-        let word = match state {
-            NodeState::Active => "active",
-            NodeState::Draining => "being emptied",
-            NodeState::Removed => {
+        let state_name = match state {
+            MembershipState::Active => "active",
+            MembershipState::Draining => "being emptied",
+            MembershipState::Removed => {
                 return Err(invalid("a node is removed by its own command").into());
             }
         };
         let others = self.members()?;
-        let active = |other: &NodeInfo| other.id != id && other.state == NodeState::Active;
-        if state == NodeState::Draining && !others.iter().any(active) {
-            return Err(ChangeRefusal::LastNode.into());
+        let active = |other: &NodeInfo| other.id != id && other.state == MembershipState::Active;
+        if state == MembershipState::Draining && !others.iter().any(active) {
+            return Err(ChangeRefusedError::LastNode.into());
         }
         node.state = state;
-        self.say(format!("node {id} is {word}"));
+        self.audit(format!("node {id} is {state_name}"));
         self.write_node(&node)
     }
 
     /// Applies [`crate::Change::SetLevel`].
-    pub(super) fn set_level(&mut self, level: u32) -> Res<()> {
-        let agreed = facts::level(self.db)?;
+    pub(super) fn set_level(&mut self, level: u32) -> CommandResult<()> {
+        let agreed = metadata::level(self.db)?;
         if level == agreed {
             return Ok(());
         }
         if level < agreed {
-            let why = format!("level {agreed} is agreed already, and levels only rise");
-            return Err(ChangeRefusal::BadLevel { level, why }.into());
+            let reason = format!("level {agreed} is agreed already, and levels only rise");
+            return Err(ChangeRefusedError::BadLevel { level, reason }.into());
         }
         let mut members = self.members()?;
         if let [only] = members.as_mut_slice() {
@@ -226,29 +229,31 @@ impl Step<'_> {
             .map(|node| format!("node {} ({}) knows level {}", node.id, node.host, node.level))
             .collect();
         if !behind.is_empty() {
-            return Err(ChangeRefusal::BadLevel { level, why: behind.join(", ") }.into());
+            return Err(ChangeRefusedError::BadLevel { level, reason: behind.join(", ") }.into());
         }
-        if facts::get(self.db, Fact::ClusterId)?.is_none() {
-            facts::put(self.db, Fact::ClusterId, self.proposal)?;
+        if metadata::get(self.db, MetadataKey::ClusterId)?.is_none() {
+            metadata::put(self.db, MetadataKey::ClusterId, self.proposal)?;
         }
-        facts::put(self.db, Fact::Level, u128::from(level))?;
-        if agreed < NAMES_LEVEL && level >= NAMES_LEVEL {
-            self.claim_names()?;
+        metadata::put(self.db, MetadataKey::Level, u128::from(level))?;
+        if agreed < MIN_LEVEL_NAME_CLAIMS && level >= MIN_LEVEL_NAME_CLAIMS {
+            self.migrate_name_claims()?;
         }
         self.effect.configuration = true;
-        self.say(format!("the cluster agrees on level {level}"));
+        self.audit(format!("the cluster agrees on level {level}"));
         Ok(())
     }
 
     /// Applies [`crate::Change::RemoveNode`].
-    pub(super) fn remove_node(&mut self, id: u64, force: bool) -> Res<()> {
-        let mut node = match self.member(id) {
-            Err(super::step::Stop::Refused(ChangeRefusal::NodeRemoved(_))) => return Ok(()),
+    pub(super) fn remove_node(&mut self, id: u64, force: bool) -> CommandResult<()> {
+        let mut node = match self.require_member(id) {
+            Err(super::context::CommandError::Refused(ChangeRefusedError::NodeRemoved(_))) => {
+                return Ok(());
+            }
             other => other?,
         };
         let members = self.members()?;
-        if !members.iter().any(|n| n.id != id && n.state == NodeState::Active) {
-            return Err(ChangeRefusal::LastNode.into());
+        if !members.iter().any(|n| n.id != id && n.state == MembershipState::Active) {
+            return Err(ChangeRefusedError::LastNode.into());
         }
         let mut lost = Vec::new();
         for mut store in rows::all::<StoreInfo>(self.db, "store")? {
@@ -257,7 +262,7 @@ impl Step<'_> {
             }
             store.replicas.retain(|replica| *replica != id);
             let active = |replica: &&u64| {
-                members.iter().any(|n| n.id == **replica && n.state == NodeState::Active)
+                members.iter().any(|n| n.id == **replica && n.state == MembershipState::Active)
             };
             if store.home == id {
                 let home = store.replicas.iter().find(active).or(store.replicas.first());
@@ -265,8 +270,8 @@ impl Step<'_> {
             }
             if store.replicas.is_empty() {
                 store.retired = true;
-                let kept = self.kept_in(store.id)?.len() as u64;
-                lost.push((store.id, mailboxes::number(self.db, store.id)? + kept));
+                let retained = self.retained_in(store.id)?.len() as u64;
+                lost.push((store.id, mailboxes::mailbox_count(self.db, store.id)? + retained));
             }
             self.write_store(&store)?;
         }
@@ -276,35 +281,35 @@ impl Step<'_> {
                 .iter()
                 .map(|(store, number)| format!("store {} with {number} mailboxes", store.0))
                 .collect();
-            return Err(ChangeRefusal::WouldLose(format!(
+            return Err(ChangeRefusedError::WouldLoseMailboxes(format!(
                 "node {id} ({}) has the only replica of {}: they would be lost",
                 node.host,
                 stores.join(", ")
             ))
             .into());
         }
-        node.state = NodeState::Removed;
+        node.state = MembershipState::Removed;
         node.removed = Some(self.at);
         self.write_node(&node)?;
-        self.say(format!("removed node {id} ({}) for ever", node.host));
+        self.audit(format!("removed node {id} ({}) for ever", node.host));
         for (store, number) in lost {
-            self.say(format!("store {} was lost with {number} mailboxes", store.0));
-            self.begin_anew(store)?;
+            self.audit(format!("store {} was lost with {number} mailboxes", store.0));
+            self.reassign_lost_mailboxes(store)?;
         }
         Ok(())
     }
 
     /// Reassigns the mailboxes of a lost store. Each goes to the store in which a move left a copy,
     /// or starts empty in the least loaded store.
-    fn begin_anew(&mut self, lost: StoreId) -> Res<()> {
-        let heirs = self.heirs(lost)?;
-        self.lose_kept(lost, &heirs)?;
+    fn reassign_lost_mailboxes(&mut self, lost: StoreId) -> CommandResult<()> {
+        let fallbacks = self.fallback_stores(lost)?;
+        self.reassign_retained(lost, &fallbacks)?;
         let sql = "select account from mailbox where store = ? order by account";
-        for id in rows::ids(self.db, sql, [mailboxes::column(lost)?])? {
+        for id in rows::query_ids(self.db, sql, [mailboxes::store_key(lost)?])? {
             let Some(mut account) = rows::account(self.db, id)? else { continue };
-            let Kind::User(user) = &mut account.kind else { continue };
-            user.store = match heirs.get(&id) {
-                Some(heir) => Some(*heir),
+            let AccountKind::User(user) = &mut account.kind else { continue };
+            user.store = match fallbacks.get(&id) {
+                Some(fallback) => Some(*fallback),
                 None => self.least_loaded(None)?,
             };
             account.changed = self.at;

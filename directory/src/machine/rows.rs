@@ -8,33 +8,33 @@ use uuid::Uuid;
 
 use super::schema::{Row, decode, encode};
 use crate::{
-    Account, AccountId, Domain, DomainId, Kind, Origin, Rights, SourceId,
-    claim::{Claim, DomainNames},
+    Account, AccountId, AccountKind, AccountOrigin, Domain, DomainId, Rights, SourceId,
+    claim::{Claim, DomainLookup},
 };
 
 type Result<T> = std::result::Result<T, MachineError>;
 
 /// Returns the value of the `kind` column.
-fn kind_number(kind: &Kind) -> u8 {
+fn kind_number(kind: &AccountKind) -> u8 {
     match kind {
-        Kind::User(_) => 1,
-        Kind::Contact(_) => 2,
-        Kind::Group(_) => 3,
-        Kind::Alias(_) => 4,
-        Kind::Resource(_) => 5,
+        AccountKind::User(_) => 1,
+        AccountKind::Contact(_) => 2,
+        AccountKind::Group(_) => 3,
+        AccountKind::Alias(_) => 4,
+        AccountKind::Resource(_) => 5,
     }
 }
 
 /// Returns the rights that a user has directly or that a group grants.
 pub(crate) fn own_rights(account: &Account) -> Rights {
     match &account.kind {
-        Kind::User(user) => user.rights,
-        Kind::Group(group) => group.rights,
-        Kind::Contact(_) | Kind::Alias(_) | Kind::Resource(_) => Rights::None,
+        AccountKind::User(user) => user.rights,
+        AccountKind::Group(group) => group.rights,
+        AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => Rights::None,
     }
 }
 
-fn object<T: Row>(
+fn read_object<T: Row>(
     db: &Connection,
     table: &str,
     sql: &str,
@@ -69,46 +69,46 @@ pub(crate) fn put<T: Row>(
 }
 
 pub(crate) fn domain(db: &Connection, id: DomainId) -> Result<Option<Domain>> {
-    object(db, "domain", "select data from domain where id = ?", id.0.as_bytes())
+    read_object(db, "domain", "select data from domain where id = ?", id.0.as_bytes())
 }
 
 pub(crate) fn account(db: &Connection, id: AccountId) -> Result<Option<Account>> {
-    object(db, "account", "select data from account where id = ?", id.0.as_bytes())
+    read_object(db, "account", "select data from account where id = ?", id.0.as_bytes())
 }
 
 pub(crate) fn source(db: &Connection, id: SourceId) -> Result<Option<crate::SourceSpec>> {
-    object(db, "source", "select data from source where id = ?", id.0.as_bytes())
+    read_object(db, "source", "select data from source where id = ?", id.0.as_bytes())
 }
 
 pub(crate) fn node(db: &Connection, id: u64) -> Result<Option<crate::NodeInfo>> {
     let Ok(id) = i64::try_from(id) else { return Ok(None) };
-    object(db, "node", "select data from node where id = ?", id)
+    read_object(db, "node", "select data from node where id = ?", id)
 }
 
 pub(crate) fn store(db: &Connection, id: crate::StoreId) -> Result<Option<crate::StoreInfo>> {
     let Ok(id) = i64::try_from(id.0) else { return Ok(None) };
-    object(db, "store", "select data from store where id = ?", id)
+    read_object(db, "store", "select data from store where id = ?", id)
 }
 
 pub(crate) fn invite(db: &Connection, id: &crate::InviteId) -> Result<Option<crate::Invite>> {
-    object(db, "invite", "select data from invite where id = ?", id.as_slice())
+    read_object(db, "invite", "select data from invite where id = ?", id.as_slice())
 }
 
 pub(crate) fn mailbox_move(db: &Connection, id: u128) -> Result<Option<crate::MailboxMove>> {
-    object(db, "move", "select data from move where id = ?", id.to_be_bytes().as_slice())
+    read_object(db, "move", "select data from move where id = ?", id.to_be_bytes().as_slice())
 }
 
-pub(crate) fn any(db: &Connection, table: &str) -> Result<bool> {
+pub(crate) fn has_rows(db: &Connection, table: &str) -> Result<bool> {
     let sql = format!("select exists (select 1 from {table})");
     Ok(db.prepare_cached(&sql)?.query_row([], |row| row.get(0))?)
 }
 
-fn id(data: &[u8]) -> Result<Uuid> {
+fn decode_id(data: &[u8]) -> Result<Uuid> {
     Uuid::from_slice(data).map_err(|e| MachineError::Corrupt(format!("id column: {e}")))
 }
 
 /// Returns the account ids in the first column of a query.
-pub(crate) fn ids(
+pub(crate) fn query_ids(
     db: &Connection,
     sql: &str,
     params: impl rusqlite::Params,
@@ -117,7 +117,7 @@ pub(crate) fn ids(
     let mut rows = statement.query(params)?;
     let mut found = Vec::new();
     while let Some(row) = rows.next()? {
-        found.push(AccountId(id(row.get_ref(0)?.as_blob().unwrap_or_default())?));
+        found.push(AccountId(decode_id(row.get_ref(0)?.as_blob().unwrap_or_default())?));
     }
     Ok(found)
 }
@@ -125,20 +125,22 @@ pub(crate) fn ids(
 /// Finds a mapped account by its key in the source.
 pub(crate) fn mapped(db: &Connection, source: SourceId, key: &[u8]) -> Result<Option<AccountId>> {
     let sql = "select id from account where source = ? and source_key = ?";
-    Ok(ids(db, sql, params![source.0.as_bytes(), key])?.into_iter().next())
+    Ok(query_ids(db, sql, params![source.0.as_bytes(), key])?.into_iter().next())
 }
 
 /// Returns the account that holds a claim.
 pub(crate) fn claimant(db: &Connection, claim: &Claim) -> Result<Option<AccountId>> {
     let sql = "select account from claim where space = ? and key = ?";
-    Ok(ids(db, sql, params![claim.space as u8, claim.key])?.into_iter().next())
+    Ok(query_ids(db, sql, params![claim.space as u8, claim.key])?.into_iter().next())
 }
 
 /// Writes the account's row and its membership rows. The caller must update the claims.
 pub(crate) fn put_account(db: &Connection, account: &Account) -> Result<()> {
     let (source, key) = match &account.origin {
-        Origin::Local => (None, None),
-        Origin::Mapped { source, key, .. } => (Some(*source.0.as_bytes()), Some(key.as_slice())),
+        AccountOrigin::Local => (None, None),
+        AccountOrigin::Mapped { source, key, .. } => {
+            (Some(*source.0.as_bytes()), Some(key.as_slice()))
+        }
     };
     db.prepare_cached(
         "insert or replace into account (id, domain, kind, rights, source, source_key, data)
@@ -153,19 +155,19 @@ pub(crate) fn put_account(db: &Connection, account: &Account) -> Result<()> {
         key,
         encode(account)?
     ])?;
-    if let Kind::Group(group) = &account.kind {
+    if let AccountKind::Group(group) = &account.kind {
         put_members(db, account.id, &group.members)?;
     }
-    super::mailboxes::note(db, account)
+    super::mailboxes::record(db, account)
 }
 
 fn put_members(db: &Connection, group: AccountId, members: &[AccountId]) -> Result<()> {
-    let present = ids(db, "select member from member where grp = ?", [group.0.as_bytes()])?;
+    let present = query_ids(db, "select member from member where grp = ?", [group.0.as_bytes()])?;
     let present: std::collections::BTreeSet<_> = present.into_iter().collect();
     let wanted: std::collections::BTreeSet<_> = members.iter().copied().collect();
-    for gone in present.difference(&wanted) {
+    for removed in present.difference(&wanted) {
         db.prepare_cached("delete from member where member = ? and grp = ?")?
-            .execute(params![gone.0.as_bytes(), group.0.as_bytes()])?;
+            .execute(params![removed.0.as_bytes(), group.0.as_bytes()])?;
     }
     for new in wanted.difference(&present) {
         db.prepare_cached("insert into member (member, grp) values (?, ?)")?
@@ -176,7 +178,7 @@ fn put_members(db: &Connection, group: AccountId, members: &[AccountId]) -> Resu
 
 /// Removes all rows of an account, including its claims and memberships.
 pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> {
-    super::mailboxes::forget(db, account)?;
+    super::mailboxes::remove(db, account)?;
     for sql in [
         "delete from account where id = ?",
         "delete from claim where account = ?",
@@ -192,7 +194,7 @@ pub(crate) fn remove_account(db: &Connection, account: AccountId) -> Result<()> 
 }
 
 /// Returns the addresses of a mapped account that do not come from its source.
-pub(crate) fn kept(db: &Connection, account: AccountId) -> Result<Vec<String>> {
+pub(crate) fn extra_addresses(db: &Connection, account: AccountId) -> Result<Vec<String>> {
     let mut statement =
         db.prepare_cached("select address from kept where account = ? order by address")?;
     let rows = statement.query_map([account.0.as_bytes()], |row| row.get(0))?;
@@ -200,20 +202,24 @@ pub(crate) fn kept(db: &Connection, account: AccountId) -> Result<Vec<String>> {
 }
 
 /// Returns the extra addresses of all accounts that have any.
-pub(crate) fn all_kept(db: &Connection) -> Result<HashMap<AccountId, Vec<String>>> {
+pub(crate) fn all_extra_addresses(db: &Connection) -> Result<HashMap<AccountId, Vec<String>>> {
     let mut statement =
         db.prepare("select account, address from kept order by account, address")?;
     let mut rows = statement.query([])?;
-    let mut kept: HashMap<_, Vec<_>> = HashMap::new();
+    let mut extra: HashMap<_, Vec<_>> = HashMap::new();
     while let Some(row) = rows.next()? {
-        let account = AccountId(id(row.get_ref(0)?.as_blob().unwrap_or_default())?);
-        kept.entry(account).or_default().push(row.get(1)?);
+        let account = AccountId(decode_id(row.get_ref(0)?.as_blob().unwrap_or_default())?);
+        extra.entry(account).or_default().push(row.get(1)?);
     }
-    Ok(kept)
+    Ok(extra)
 }
 
 /// Replaces the [`extra_addresses`] of an account.
-pub(crate) fn put_kept(db: &Connection, account: AccountId, addresses: &[String]) -> Result<()> {
+pub(crate) fn put_extra_addresses(
+    db: &Connection,
+    account: AccountId,
+    addresses: &[String],
+) -> Result<()> {
     db.prepare_cached("delete from kept where account = ?")?.execute([account.0.as_bytes()])?;
     for address in addresses {
         db.prepare_cached("insert or ignore into kept (account, address) values (?, ?)")?
@@ -222,8 +228,8 @@ pub(crate) fn put_kept(db: &Connection, account: AccountId, addresses: &[String]
     Ok(())
 }
 
-impl DomainNames for Connection {
-    fn domain_named(&self, name: &str) -> Option<DomainId> {
+impl DomainLookup for Connection {
+    fn domain_by_name(&self, name: &str) -> Option<DomainId> {
         // A database error is ignored here, because it recurs and is reported at the command's next
         // statement.
         let sql = "select domain from domain_name where name = ?";

@@ -13,7 +13,7 @@ pub(crate) trait Row: Serialize + DeserializeOwned {
     const VERSION: u8 = 1;
 
     /// Decodes an older format. Returns `None` if the version is unknown.
-    fn older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
         let _ = (version, data);
         None
     }
@@ -29,7 +29,7 @@ impl Row for crate::SourceSpec {}
 impl Row for crate::NodeInfo {
     const VERSION: u8 = 2;
 
-    fn older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
         (version == 1).then(|| postcard::from_bytes::<crate::NodeInfoV1>(data).map(Self::from))
     }
 }
@@ -37,14 +37,14 @@ impl Row for crate::NodeInfo {
 impl Row for crate::StoreInfo {
     const VERSION: u8 = 2;
 
-    fn older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
+    fn decode_older(version: u8, data: &[u8]) -> Option<postcard::Result<Self>> {
         (version == 1).then(|| postcard::from_bytes::<crate::StoreInfoV1>(data).map(Self::from))
     }
 }
 
 /// The schema migrations. Never change a released migration; add a new one.
 pub(crate) const MIGRATIONS: &[Migration] = &[
-    Migration::Changes("
+    Migration::Breaking("
     create table domain (id blob primary key, data blob not null) without rowid;
     create table domain_name (name text primary key, domain blob not null) without rowid;
     create table account (
@@ -74,7 +74,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     create table audit (sequence integer primary key, data blob not null);
     create table done (sequence integer primary key, id blob not null unique, answer blob not null);
 "),
-    Migration::Changes("
+    Migration::Breaking("
     create table fact (name text primary key, value blob not null) without rowid;
     create table invite (id blob primary key, data blob not null) without rowid;
     create table move (
@@ -86,10 +86,10 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     create table mailbox (account blob primary key, store integer not null) without rowid;
     create table mailbox_count (store integer primary key, number integer not null);
 "),
-    Migration::Changes("
+    Migration::Breaking("
     create table document (space text, key blob, value text not null, primary key (space, key)) without rowid;
 "),
-    Migration::Changes("
+    Migration::Breaking("
     create table document_count (space text primary key, number integer not null) without rowid;
     insert into document_count select space, count(*) from document group by space;
     create trigger document_made after insert on document begin
@@ -100,7 +100,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
         update document_count set number = number - 1 where space = old.space;
     end;
 "),
-    Migration::Adds("
+    Migration::Compatible("
     create table learnt (domain blob primary key, good integer not null, spam integer not null) without rowid;
     create table learnt_row (domain blob, row integer, counts blob not null, primary key (domain, row));
     create table learnt_message (
@@ -123,7 +123,7 @@ pub(crate) fn decode<T: Row>(table: &str, row: &[u8]) -> Result<T, MachineError>
     let Some((&version, data)) = row.split_first() else { return Err(corrupt("empty".into())) };
     let read = match version == T::VERSION {
         true => Some(postcard::from_bytes(data)),
-        false => T::older(version, data),
+        false => T::decode_older(version, data),
     };
     read.ok_or_else(|| corrupt(format!("version {version} is unknown")))?
         .map_err(|e| corrupt(e.to_string()))

@@ -1,42 +1,43 @@
 //! Applies changes to stores.
 
 use super::{
-    facts::{self, Fact},
-    mailboxes, rows,
-    step::{Res, Step},
+    context::{CommandContext, CommandResult},
+    mailboxes,
+    metadata::{self, MetadataKey},
+    rows,
 };
-use crate::{ChangeRefusal, StoreId, StoreInfo};
+use crate::{ChangeRefusedError, StoreId, StoreInfo};
 
-fn invalid(text: impl Into<String>) -> ChangeRefusal {
-    ChangeRefusal::Invalid(text.into())
+fn invalid(text: impl Into<String>) -> ChangeRefusedError {
+    ChangeRefusedError::Invalid(text.into())
 }
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Returns the store, or refuses the change if it does not exist.
-    pub(super) fn existing_store(&self, id: StoreId) -> Res<StoreInfo> {
+    pub(super) fn require_store(&self, id: StoreId) -> CommandResult<StoreInfo> {
         rows::store(self.db, id)?
-            .ok_or_else(|| ChangeRefusal::NotFound(format!("store {}", id.0)).into())
+            .ok_or_else(|| ChangeRefusedError::NotFound(format!("store {}", id.0)).into())
     }
 
     /// Returns the store, or refuses the change unless the store accepts mailboxes.
-    pub(super) fn usable_store(&self, id: StoreId) -> Res<StoreInfo> {
-        let store = self.existing_store(id)?;
-        if !store.takes() {
+    pub(super) fn require_usable_store(&self, id: StoreId) -> CommandResult<StoreInfo> {
+        let store = self.require_store(id)?;
+        if !store.accepts_mailboxes() {
             let text = format!("store {} is out of use and takes no mailboxes", id.0);
-            return Err(ChangeRefusal::StoreInUse(text).into());
+            return Err(ChangeRefusedError::StoreInUse(text).into());
         }
         Ok(store)
     }
 
     /// Writes a store without validation or an audit entry.
-    pub(super) fn write_store(&mut self, store: &StoreInfo) -> Res<()> {
-        facts::given(self.db, Fact::LastStore, store.id.0)?;
+    pub(super) fn write_store(&mut self, store: &StoreInfo) -> CommandResult<()> {
+        metadata::record_id(self.db, MetadataKey::LastStore, store.id.0)?;
         self.effect.configuration = true;
-        Ok(rows::put(self.db, "store", mailboxes::column(store.id)?, store)?)
+        Ok(rows::put(self.db, "store", mailboxes::store_key(store.id)?, store)?)
     }
 
     /// Applies [`crate::Change::PutStore`].
-    pub(super) fn put_store(&mut self, mut store: StoreInfo) -> Res<()> {
+    pub(super) fn put_store(&mut self, mut store: StoreInfo) -> CommandResult<()> {
         i64::try_from(store.id.0).map_err(|_| invalid("the number is too large"))?;
         if store.id.0 == 0 {
             return Err(invalid("stores are counted from 1").into());
@@ -46,8 +47,8 @@ impl Step<'_> {
         if !store.replicas.contains(&store.home) {
             return Err(invalid("the home of a store is one of its replicas").into());
         }
-        if !(1..=StoreInfo::MAX_WANTED).contains(&store.wanted) {
-            let text = format!("a store has 1 to {} replicas", StoreInfo::MAX_WANTED);
+        if !(1..=StoreInfo::MAX_REPLICAS).contains(&store.wanted) {
+            let text = format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS);
             return Err(invalid(text).into());
         }
         let before = rows::store(self.db, store.id)?;
@@ -59,20 +60,20 @@ impl Step<'_> {
             // In a new cluster, stores may be written before their nodes.
             match rows::node(self.db, *id)? {
                 Some(node) if !node.is_member() => {
-                    return Err(ChangeRefusal::NodeRemoved(*id).into());
+                    return Err(ChangeRefusedError::NodeRemoved(*id).into());
                 }
-                None if !present.contains(id) && rows::any(self.db, "node")? => {
-                    return Err(ChangeRefusal::NotFound(format!("node {id}")).into());
+                None if !present.contains(id) && rows::has_rows(self.db, "node")? => {
+                    return Err(ChangeRefusedError::NotFound(format!("node {id}")).into());
                 }
                 _ => {}
             }
         }
         let id = store.id.0;
         if before.is_some_and(|before| before.retired && !store.retired) {
-            self.say(format!("store {id} is in use again"));
+            self.audit(format!("store {id} is in use again"));
         }
         let replicas: Vec<String> = store.replicas.iter().map(u64::to_string).collect();
-        self.say(format!(
+        self.audit(format!(
             "store {id} has its home on node {}, replicas on {}, {} wanted",
             store.home,
             replicas.join(", "),
@@ -82,38 +83,38 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Change::RetireStore`].
-    pub(super) fn retire_store(&mut self, id: StoreId) -> Res<()> {
-        let mut store = self.existing_store(id)?;
+    pub(super) fn retire_store(&mut self, id: StoreId) -> CommandResult<()> {
+        let mut store = self.require_store(id)?;
         if store.retired {
             return Ok(());
         }
         let others = rows::all::<StoreInfo>(self.db, "store")?;
         if !others.iter().any(|other| other.id != id && !other.retired) {
             let text = format!("store {} is the only one that takes mailboxes", id.0);
-            return Err(ChangeRefusal::StoreInUse(text).into());
+            return Err(ChangeRefusedError::StoreInUse(text).into());
         }
         store.retired = true;
-        self.say(format!("store {} is taken out of use", id.0));
+        self.audit(format!("store {} is taken out of use", id.0));
         self.write_store(&store)
     }
 
     /// Applies [`crate::Change::RemoveStore`].
-    pub(super) fn remove_store(&mut self, id: StoreId) -> Res<()> {
-        let store = self.existing_store(id)?;
-        let mailboxes = mailboxes::number(self.db, id)? + self.kept_in(id)?.len() as u64;
+    pub(super) fn remove_store(&mut self, id: StoreId) -> CommandResult<()> {
+        let store = self.require_store(id)?;
+        let mailboxes = mailboxes::mailbox_count(self.db, id)? + self.retained_in(id)?.len() as u64;
         if !store.retired || mailboxes > 0 {
             let text = match store.retired {
                 true => format!("store {} still has {mailboxes} mailboxes", id.0),
                 false => format!("store {} is in use; retire it first", id.0),
             };
-            return Err(ChangeRefusal::StoreInUse(text).into());
+            return Err(ChangeRefusedError::StoreInUse(text).into());
         }
-        facts::given(self.db, Fact::LastStore, id.0)?;
+        metadata::record_id(self.db, MetadataKey::LastStore, id.0)?;
         self.db
             .prepare_cached("delete from store where id = ?")?
-            .execute([mailboxes::column(id)?])?;
+            .execute([mailboxes::store_key(id)?])?;
         self.effect.configuration = true;
-        self.say(format!("removed the empty store {}", id.0));
+        self.audit(format!("removed the empty store {}", id.0));
         Ok(())
     }
 }

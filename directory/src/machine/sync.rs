@@ -6,40 +6,40 @@ use std::collections::BTreeMap;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    check,
-    domains::qualified,
-    facts, rows,
+    context::{CommandContext, CommandResult},
+    domains::qualified_name,
+    metadata, rows,
     schema::{Row, decode, encode},
-    step::{Res, Step},
+    validate,
 };
 use crate::{
-    Account, AccountId, ChangeRefusal, Collision, DomainId, Kind, Origin, SourceId, State,
-    SyncBatch,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError, Collision,
+    DomainId, SourceId, SyncBatch,
     claim::{
-        Claim, NAMES_LEVEL, Place, Space, claims, given_places, implied_place, is_mapped, mail_key,
-        place,
+        Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, ParsedAddress, assigned_addresses, claims,
+        implicit_address, is_mapped, mail_key, parse_address,
     },
     name,
 };
 
 /// The maximum number of degraded accounts that are retried after one command.
-const MAX_MENDED: usize = 1_000;
+const MAX_DEGRADED_RETRIES: usize = 1_000;
 /// The cluster level from which local decisions are preserved, even when source data that predates
 /// the decision is applied.
-const DECISIONS_STAY: u32 = 5;
+const MIN_LEVEL_LOCAL_OVERRIDES: u32 = 5;
 
-impl Step<'_> {
+impl CommandContext<'_> {
     /// Applies [`crate::Change::Sync`].
-    pub(super) fn sync(&mut self, batch: SyncBatch) -> Res<()> {
+    pub(super) fn sync(&mut self, batch: SyncBatch) -> CommandResult<()> {
         let Some(mut source) = rows::source(self.db, batch.source)? else {
-            return Err(ChangeRefusal::NotFound("source".into()).into());
+            return Err(ChangeRefusedError::NotFound("source".into()).into());
         };
         if batch.upserts.len() + batch.disables.len() > SyncBatch::MAX_ACCOUNTS {
             let text = format!("more than {} accounts in one batch", SyncBatch::MAX_ACCOUNTS);
-            return Err(ChangeRefusal::Invalid(text).into());
+            return Err(ChangeRefusedError::Invalid(text).into());
         }
         let mut upserts = batch.upserts;
-        self.settle_ids(batch.source, &mut upserts)?;
+        self.reconcile_ids(batch.source, &mut upserts)?;
         for account in upserts {
             self.upsert(account)?;
         }
@@ -54,7 +54,7 @@ impl Step<'_> {
             self.effect.configuration = true;
         }
         if source.problem != before.problem {
-            self.say(match source.problem.is_empty() {
+            self.audit(match source.problem.is_empty() {
                 true => format!("source {} works again", source.name),
                 false => format!("source {}: {}", source.name, source.problem),
             });
@@ -64,35 +64,35 @@ impl Step<'_> {
 
     /// Gives each upsert the id of the existing account with the same key, and rewrites group
     /// members accordingly.
-    fn settle_ids(&self, source: SourceId, upserts: &mut [Account]) -> Res<()> {
-        let mut moved: BTreeMap<AccountId, AccountId> = BTreeMap::new();
+    fn reconcile_ids(&self, source: SourceId, upserts: &mut [Account]) -> CommandResult<()> {
+        let mut remapped: BTreeMap<AccountId, AccountId> = BTreeMap::new();
         for account in &mut *upserts {
-            let Origin::Mapped { source: of, key, .. } = &account.origin else {
+            let AccountOrigin::Mapped { source: account_source, key, .. } = &account.origin else {
                 let text = "an account of a batch is not mapped";
-                return Err(ChangeRefusal::Invalid(text.into()).into());
+                return Err(ChangeRefusedError::Invalid(text.into()).into());
             };
-            if *of != source {
+            if *account_source != source {
                 let text = "an account of a batch is mapped from another source";
-                return Err(ChangeRefusal::Invalid(text.into()).into());
+                return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
             match rows::mapped(self.db, source, key)? {
                 Some(known) if known != account.id => {
-                    moved.insert(account.id, known);
+                    remapped.insert(account.id, known);
                     account.id = known;
                 }
                 Some(_) => {}
                 None if self.has_new_key(source, account.id)? => {}
                 None if rows::account(self.db, account.id)?.is_some() => {
                     let text = "an account of a batch has the id of another account";
-                    return Err(ChangeRefusal::Invalid(text.into()).into());
+                    return Err(ChangeRefusedError::Invalid(text.into()).into());
                 }
                 None => {}
             }
         }
         for account in upserts {
-            if let Kind::Group(group) = &mut account.kind {
+            if let AccountKind::Group(group) = &mut account.kind {
                 for member in &mut group.members {
-                    *member = *moved.get(member).unwrap_or(member);
+                    *member = *remapped.get(member).unwrap_or(member);
                 }
             }
         }
@@ -101,85 +101,90 @@ impl Step<'_> {
 
     /// Returns whether `id` is an existing account of this source whose key has changed, which
     /// happens when the bind account sees a different key attribute.
-    fn has_new_key(&self, source: SourceId, id: AccountId) -> Res<bool> {
+    fn has_new_key(&self, source: SourceId, id: AccountId) -> CommandResult<bool> {
         let known = rows::account(self.db, id)?;
-        let is_its = |account: &Account| matches!(account.origin, Origin::Mapped { source: of, .. } if of == source);
-        Ok(facts::level(self.db)? >= NAMES_LEVEL && known.as_ref().is_some_and(is_its))
+        let is_from_source = |account: &Account| matches!(account.origin, AccountOrigin::Mapped { source: account_source, .. } if account_source == source);
+        Ok(metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS
+            && known.as_ref().is_some_and(is_from_source))
     }
 
     /// Creates or updates one mapped account, and degrades it if necessary.
-    fn upsert(&mut self, wanted: Account) -> Res<()> {
-        if rows::domain(self.db, wanted.domain)?.is_none() {
-            return Err(ChangeRefusal::NotFound("domain".into()).into());
+    fn upsert(&mut self, incoming: Account) -> CommandResult<()> {
+        if rows::domain(self.db, incoming.domain)?.is_none() {
+            return Err(ChangeRefusedError::NotFound("domain".into()).into());
         }
         let mut problems = Vec::new();
-        let mut account = wanted.clone();
-        check::soften(&mut account, self.db, &mut problems);
+        let mut account = incoming.clone();
+        validate::sanitise(&mut account, self.db, &mut problems);
         let before = rows::account(self.db, account.id)?;
         if let Some(before) = &before
-            && facts::level(self.db)? >= DECISIONS_STAY
+            && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES
         {
             account.published = before.published;
             account.state =
-                settled(&before.state, account.state, &self.known_problems(account.id)?);
+                merge_state(&before.state, account.state, &self.known_problems(account.id)?);
         }
         if let Some(before) = &before
             && std::mem::discriminant(&before.kind) != std::mem::discriminant(&account.kind)
         {
             problems.push("it has become another kind of entry in the source".into());
-            return self.report(&wanted, problems);
+            return self.record_problems(&incoming, problems);
         }
         self.choose_name(&mut account, &mut problems)?;
-        check::check_rest(&mut account, self.db)?;
-        let given = given_places(&account, self.db);
+        validate::validate_fields(&mut account, self.db)?;
+        let assigned = assigned_addresses(&account, self.db);
         if let Some(before) = &before {
             // A new extra address can go to another account as soon as the source assigns it to
             // that account.
-            if self.merge(before, &mut account)? {
-                self.effect.freed = true;
+            if self.merge_local_data(before, &mut account)? {
+                self.effect.claims_released = true;
             }
         } else {
-            self.place(&mut account, None)?;
+            self.assign_store(&mut account, None)?;
         }
-        self.leave_out_taken(&mut account, &given, &mut problems)?;
-        self.write(before.as_ref(), account)?;
-        if facts::level(self.db)? >= NAMES_LEVEL {
-            self.tell_of_namesakes(&given, wanted.id)?;
+        self.drop_conflicts(&mut account, &assigned, &mut problems)?;
+        self.write_account(before.as_ref(), account)?;
+        if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
+            self.report_shadowed_users(&assigned, incoming.id)?;
         }
-        self.report(&wanted, problems)
+        self.record_problems(&incoming, problems)
     }
 
     /// Normalises the name from the source, or substitutes a placeholder if the name is invalid or
     /// taken.
-    fn choose_name(&self, account: &mut Account, problems: &mut Vec<String>) -> Res<()> {
-        let problem = match check::account_name(account) {
+    fn choose_name(&self, account: &mut Account, problems: &mut Vec<String>) -> CommandResult<()> {
+        let problem = match validate::normalised_name(account) {
             None => Some(format!("{:?} is not a valid name", account.name)),
             Some(normal) => {
                 account.name = normal;
-                self.name_owner(account)?
+                self.name_conflict(account)?
             }
         };
         let Some(problem) = problem else { return Ok(()) };
-        account.name = stand_in(account);
-        if account.state == State::Enabled {
-            account.state = State::Disabled(problem.clone());
+        account.name = placeholder_name(account);
+        if account.state == AccountState::Enabled {
+            account.state = AccountState::Disabled(problem.clone());
         }
         problems.push(problem);
         Ok(())
     }
 
     /// Returns an error text if another account has this account's name.
-    fn name_owner(&self, account: &Account) -> Res<Option<String>> {
+    fn name_conflict(&self, account: &Account) -> CommandResult<Option<String>> {
         let space = match account.kind {
-            Kind::User(_) if facts::level(self.db)? >= NAMES_LEVEL => Space::UserName,
-            Kind::User(_) => Space::Mail,
-            Kind::Group(_) => Space::GroupName,
-            Kind::Contact(_) | Kind::Alias(_) | Kind::Resource(_) => return Ok(None),
+            AccountKind::User(_) if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS => {
+                ClaimSpace::UserName
+            }
+            AccountKind::User(_) => ClaimSpace::Mail,
+            AccountKind::Group(_) => ClaimSpace::GroupName,
+            AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {
+                return Ok(None);
+            }
         };
         let claim = Claim { space, key: mail_key(account.domain, &account.name) };
         match rows::claimant(self.db, &claim)? {
             Some(owner) if owner != account.id => {
-                Ok(Some(self.taken(account, &claim, owner)?.to_string()))
+                Ok(Some(self.conflict_error(account, &claim, owner)?.to_string()))
             }
             _ => Ok(None),
         }
@@ -187,44 +192,44 @@ impl Step<'_> {
 
     /// Preserves the data that the source does not provide, and keeps former addresses working.
     /// Returns whether the account gained extra addresses.
-    fn merge(&mut self, before: &Account, account: &mut Account) -> Res<bool> {
-        let known = rows::kept(self.db, account.id)?;
-        let mut kept = known.clone();
-        let by_name = facts::level(self.db)? >= NAMES_LEVEL;
+    fn merge_local_data(&mut self, before: &Account, account: &mut Account) -> CommandResult<bool> {
+        let known = rows::extra_addresses(self.db, account.id)?;
+        let mut extra = known.clone();
+        let has_name_claims = metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS;
         if let Some(old) = renamed_from(before, account) {
-            let place = (old.domain, old.name.clone());
-            if !by_name || self.given_to(&place, account.id)?.is_none() {
-                kept.push(qualified(self.db, &old)?);
+            let address = (old.domain, old.name.clone());
+            if !has_name_claims || self.assigned_owner(&address, account.id)?.is_none() {
+                extra.push(qualified_name(self.db, &old)?);
             }
         }
         let first = before.addresses.first();
-        if matches!(account.kind, Kind::User(_))
+        if matches!(account.kind, AccountKind::User(_))
             && first != account.addresses.first()
             && let Some(old) = first
             && !account.addresses.contains(old)
         {
-            kept.push(old.clone());
+            extra.push(old.clone());
         }
-        kept.sort_unstable();
-        kept.dedup();
-        kept.truncate(check::MAX_ADDRESSES);
+        extra.sort_unstable();
+        extra.dedup();
+        extra.truncate(validate::MAX_ADDRESSES);
         // A photo update carries the locally stored account, whose addresses do not reveal whether
         // they came from the source. Extra addresses are therefore pruned only if the addresses
         // changed.
-        if by_name && account.addresses != before.addresses {
+        if has_name_claims && account.addresses != before.addresses {
             let own = account.domain;
-            let given: Vec<_> =
-                account.addresses.iter().filter_map(|a| self.key_of(a, own)).collect();
-            kept.retain(|address| {
-                self.key_of(address, own).is_none_or(|key| !given.contains(&key))
+            let assigned: Vec<_> =
+                account.addresses.iter().filter_map(|a| self.address_key(a, own)).collect();
+            extra.retain(|address| {
+                self.address_key(address, own).is_none_or(|key| !assigned.contains(&key))
             });
         }
-        if kept != known {
+        if extra != known {
             self.effect.accounts.insert(account.id);
         }
-        rows::put_kept(self.db, account.id, &kept)?;
-        let more = by_name && kept.iter().any(|address| !known.contains(address));
-        for address in kept {
+        rows::put_extra_addresses(self.db, account.id, &extra)?;
+        let gained = has_name_claims && extra.iter().any(|address| !known.contains(address));
+        for address in extra {
             if !account.addresses.contains(&address) {
                 account.addresses.push(address);
             }
@@ -232,68 +237,79 @@ impl Step<'_> {
         account.created = before.created;
         account.description.clone_from(&before.description);
         match (&before.kind, &mut account.kind) {
-            (Kind::User(old), Kind::User(new)) => {
+            (AccountKind::User(old), AccountKind::User(new)) => {
                 new.rights = old.rights;
                 new.quota_bytes = old.quota_bytes;
                 new.quota_items = old.quota_items;
                 new.store = old.store;
             }
-            (Kind::Group(old), Kind::Group(new)) => new.rights = old.rights,
-            (Kind::Resource(old), Kind::Resource(new)) => new.managers.clone_from(&old.managers),
+            (AccountKind::Group(old), AccountKind::Group(new)) => new.rights = old.rights,
+            (AccountKind::Resource(old), AccountKind::Resource(new)) => {
+                new.managers.clone_from(&old.managers)
+            }
             _ => {}
         }
-        Ok(more)
+        Ok(gained)
     }
 
     /// Removes the addresses and names that belong to other accounts. `assigned` lists the
     /// addresses that the source assigns to the account, which take precedence over other accounts'
     /// extra addresses.
-    fn leave_out_taken(
+    fn drop_conflicts(
         &mut self,
         account: &mut Account,
-        given: &[(DomainId, String)],
+        assigned: &[(DomainId, String)],
         problems: &mut Vec<String>,
-    ) -> Res<()> {
-        let level = facts::level(self.db)?;
-        let by_name = level >= NAMES_LEVEL;
+    ) -> CommandResult<()> {
+        let level = metadata::level(self.db)?;
+        let has_name_claims = level >= MIN_LEVEL_NAME_CLAIMS;
         // A user with a placeholder name is disabled and must not take over another account's mail.
-        let is_real =
-            !matches!(account.kind, Kind::User(_)) || name::local(&account.name).is_some();
+        let has_valid_name =
+            !matches!(account.kind, AccountKind::User(_)) || name::local(&account.name).is_some();
         for claim in claims(account, self.db, level) {
             let Some(owner) = rows::claimant(self.db, &claim)?.filter(|o| *o != account.id) else {
                 continue;
             };
-            let is_given =
-                given.iter().any(|(domain, local)| mail_key(*domain, local) == claim.key);
-            if by_name && is_real && is_given && self.take_back(owner, &claim, account)? {
+            let is_assigned =
+                assigned.iter().any(|(domain, local)| mail_key(*domain, local) == claim.key);
+            if has_name_claims
+                && has_valid_name
+                && is_assigned
+                && self.reclaim_address(owner, &claim, account)?
+            {
                 continue;
             }
-            problems.push(self.taken(account, &claim, owner)?.to_string());
+            problems.push(self.conflict_error(account, &claim, owner)?.to_string());
             let domain = account.domain;
             match (&claim.space, &mut account.kind) {
-                (Space::Login, Kind::User(user)) => user.login_names.retain(|n| *n != claim.key),
-                (Space::Principal, Kind::User(user)) => user.principals.retain(|p| *p != claim.key),
+                (ClaimSpace::Login, AccountKind::User(user)) => {
+                    user.login_names.retain(|n| *n != claim.key)
+                }
+                (ClaimSpace::Principal, AccountKind::User(user)) => {
+                    user.principals.retain(|p| *p != claim.key)
+                }
                 _ => account
                     .addresses
-                    .retain(|a| self.key_of(a, domain).as_ref() != Some(&claim.key)),
+                    .retain(|a| self.address_key(a, domain).as_ref() != Some(&claim.key)),
             }
         }
         // A user whose name is another account's address, and who has no other address, receives no
         // mail. The administrator needs to know this.
-        if by_name
+        if has_name_claims
             && account.addresses.is_empty()
-            && let Some(place) = implied_place(account, &given_places(account, self.db))
-            && let Some(owner) = self.given_to(&place, account.id)?
+            && let Some(address) = implicit_address(account, &assigned_addresses(account, self.db))
+            && let Some(owner) = self.assigned_owner(&address, account.id)?
         {
-            let key = mail_key(place.0, &place.1);
-            let mail = Claim { space: Space::Mail, key: key.clone() };
+            let key = mail_key(address.0, &address.1);
+            let mail = Claim { space: ClaimSpace::Mail, key: key.clone() };
             // An active user takes precedence over a leaver. If both are leavers, the address stays
             // with its current owner.
-            let needs_more =
-                is_real && account.state.is_in_use() && !self.existing(owner)?.state.is_in_use();
-            if !needs_more || !self.take_back(owner, &mail, account)? {
-                let claim = Claim { space: Space::UserName, key };
-                problems.push(self.taken(account, &claim, owner)?.to_string());
+            let has_priority = has_valid_name
+                && account.state.is_in_use()
+                && !self.require_account(owner)?.state.is_in_use();
+            if !has_priority || !self.reclaim_address(owner, &mail, account)? {
+                let claim = Claim { space: ClaimSpace::UserName, key };
+                problems.push(self.conflict_error(account, &claim, owner)?.to_string());
             }
         }
         Ok(())
@@ -301,16 +317,16 @@ impl Step<'_> {
 
     /// Returns the account to which an address is assigned, which denies the address to the user of
     /// that name. A local group does not count, because it shares the address with the user.
-    fn given_to(
+    fn assigned_owner(
         &self,
         (domain, local): &(DomainId, String),
-        but: AccountId,
-    ) -> Res<Option<AccountId>> {
-        for space in [Space::Mail, Space::GroupMail] {
+        except: AccountId,
+    ) -> CommandResult<Option<AccountId>> {
+        for space in [ClaimSpace::Mail, ClaimSpace::GroupMail] {
             let claim = Claim { space, key: mail_key(*domain, local) };
-            let owner = rows::claimant(self.db, &claim)?.filter(|owner| *owner != but);
+            let owner = rows::claimant(self.db, &claim)?.filter(|owner| *owner != except);
             if let Some(owner) = owner
-                && (space == Space::Mail || is_mapped(&self.existing(owner)?))
+                && (space == ClaimSpace::Mail || is_mapped(&self.require_account(owner)?))
             {
                 return Ok(Some(owner));
             }
@@ -320,100 +336,113 @@ impl Step<'_> {
 
     /// Reports the mapped users whose name matches one of `assigned` and who have no other address,
     /// because they now receive no mail.
-    fn tell_of_namesakes(&mut self, given: &[(DomainId, String)], but: AccountId) -> Res<()> {
-        for place in given {
-            let claim = Claim { space: Space::UserName, key: mail_key(place.0, &place.1) };
-            let Some(id) = rows::claimant(self.db, &claim)?.filter(|id| *id != but) else {
+    fn report_shadowed_users(
+        &mut self,
+        assigned: &[(DomainId, String)],
+        except: AccountId,
+    ) -> CommandResult<()> {
+        for address in assigned {
+            let claim = Claim { space: ClaimSpace::UserName, key: mail_key(address.0, &address.1) };
+            let Some(id) = rows::claimant(self.db, &claim)?.filter(|id| *id != except) else {
                 continue;
             };
-            let called = self.existing(id)?;
-            let has_nothing = called.addresses.is_empty() && called.state.is_in_use();
-            if !is_mapped(&called) || !has_nothing || !self.known_problems(id)?.is_empty() {
+            let shadowed = self.require_account(id)?;
+            let has_no_address = shadowed.addresses.is_empty() && shadowed.state.is_in_use();
+            if !is_mapped(&shadowed) || !has_no_address || !self.known_problems(id)?.is_empty() {
                 continue;
             }
-            if let Some(owner) = self.given_to(place, id)? {
-                let problem = self.taken(&called, &claim, owner)?.to_string();
-                self.report(&called, vec![problem])?;
+            if let Some(owner) = self.assigned_owner(address, id)? {
+                let problem = self.conflict_error(&shadowed, &claim, owner)?.to_string();
+                self.record_problems(&shadowed, vec![problem])?;
             }
         }
         Ok(())
     }
 
     /// Returns the claim key of an address in a local domain.
-    fn key_of(&self, address: &str, domain: DomainId) -> Option<String> {
-        match place(address, domain, self.db)? {
-            Place::Ours(domain, local) => Some(mail_key(domain, &local)),
-            Place::Elsewhere(_) => None,
+    fn address_key(&self, address: &str, domain: DomainId) -> Option<String> {
+        match parse_address(address, domain, self.db)? {
+            ParsedAddress::Local(domain, local) => Some(mail_key(domain, &local)),
+            ParsedAddress::External(_) => None,
         }
     }
 
     /// Takes an address away from a mapped account that has it only as an extra address, or that
     /// its source has disabled or removed. Returns false if the owner is not mapped, or is active
     /// and has the address from its source.
-    fn take_back(&mut self, owner: AccountId, claim: &Claim, taker: &Account) -> Res<bool> {
-        let before = self.existing(owner)?;
+    fn reclaim_address(
+        &mut self,
+        owner: AccountId,
+        claim: &Claim,
+        claimant: &Account,
+    ) -> CommandResult<bool> {
+        let before = self.require_account(owner)?;
         // The source may still list the addresses of a leaver.
-        if before.state.is_in_use() && !taker.state.is_in_use() {
+        if before.state.is_in_use() && !claimant.state.is_in_use() {
             return Ok(false);
         }
-        let is_it = |address: &String| {
-            let mail = matches!(claim.space, Space::Mail | Space::GroupMail);
-            mail && self.key_of(address, before.domain).as_ref() == Some(&claim.key)
+        let is_claimed = |address: &String| {
+            let mail = matches!(claim.space, ClaimSpace::Mail | ClaimSpace::GroupMail);
+            mail && self.address_key(address, before.domain).as_ref() == Some(&claim.key)
         };
-        let mut kept = rows::kept(self.db, owner)?;
-        let known = kept.len();
-        kept.retain(|address| !is_it(address));
+        let mut extra = rows::extra_addresses(self.db, owner)?;
+        let known = extra.len();
+        extra.retain(|address| !is_claimed(address));
         // If the source lists the address for both accounts, the one that is still in use gets it.
         let has_left = is_mapped(&before)
             && !before.state.is_in_use()
-            && !before.state.is_decided_here(&self.known_problems(owner)?)
-            && taker.state.is_in_use();
-        if kept.len() == known && !(has_left && before.addresses.iter().any(is_it)) {
+            && !before.state.is_disabled_locally(&self.known_problems(owner)?)
+            && claimant.state.is_in_use();
+        if extra.len() == known && !(has_left && before.addresses.iter().any(is_claimed)) {
             return Ok(false);
         }
         let mut account = before.clone();
-        account.addresses.retain(|address| !is_it(address));
-        rows::put_kept(self.db, owner, &kept)?;
+        account.addresses.retain(|address| !is_claimed(address));
+        rows::put_extra_addresses(self.db, owner, &extra)?;
         // Conflicts over claims that predate the current domains must not block the write.
-        self.leave_out_taken(&mut account, &[], &mut Vec::new())?;
-        self.write(Some(&before), account)?;
+        self.drop_conflicts(&mut account, &[], &mut Vec::new())?;
+        self.write_account(Some(&before), account)?;
         Ok(true)
     }
 
     /// Records that an account is degraded, or clears the record if `problems` is empty.
-    fn report(&mut self, wanted: &Account, problems: Vec<String>) -> Res<()> {
-        let id = wanted.id;
+    fn record_problems(&mut self, incoming: &Account, problems: Vec<String>) -> CommandResult<()> {
+        let id = incoming.id;
         let known = self.known_problems(id)?;
         if problems.is_empty() {
             if !known.is_empty() {
                 let sql = "delete from degraded where account = ?";
                 self.db.prepare_cached(sql)?.execute([id.0.as_bytes()])?;
                 self.effect.configuration = true;
-                self.say(format!(
+                self.audit(format!(
                     "mapped account {} has all that its source says again",
-                    wanted.name
+                    incoming.name
                 ));
             }
             return Ok(());
         }
-        let collision = Collision { account: id, name: wanted.name.clone(), problems };
+        let collision = Collision { account: id, name: incoming.name.clone(), problems };
         if known != collision.problems {
             self.effect.configuration = true;
-            self.say(format!("mapped account {}: {}", wanted.name, collision.problems.join("; ")));
+            self.audit(format!(
+                "mapped account {}: {}",
+                incoming.name,
+                collision.problems.join("; ")
+            ));
         }
         self.effect.collisions.push(collision.clone());
-        let mut wanted = wanted.clone();
-        if let Some(person) = check::person_mut(&mut wanted) {
+        let mut incoming = incoming.clone();
+        if let Some(person) = validate::person_mut(&mut incoming) {
             person.photo = None;
         }
-        let row = encode(&Degraded { collision, wanted })?;
+        let row = encode(&DegradedAccount { collision, incoming })?;
         self.db
             .prepare_cached("insert or replace into degraded (account, data) values (?, ?)")?
             .execute(params![id.0.as_bytes(), row])?;
         Ok(())
     }
 
-    fn known_problems(&self, id: AccountId) -> Res<Vec<String>> {
+    fn known_problems(&self, id: AccountId) -> CommandResult<Vec<String>> {
         let sql = "select data from degraded where account = ?";
         let row: Option<Vec<u8>> = self
             .db
@@ -421,7 +450,7 @@ impl Step<'_> {
             .query_row([id.0.as_bytes()], |row| row.get(0))
             .optional()?;
         let Some(row) = row else { return Ok(Vec::new()) };
-        Ok(decode::<Degraded>("degraded", &row)?.collision.problems)
+        Ok(decode::<DegradedAccount>("degraded", &row)?.collision.problems)
     }
 
     /// Disables an account that has been removed from its source. The account itself is kept.
@@ -430,34 +459,35 @@ impl Step<'_> {
         source: SourceId,
         id: AccountId,
         cause: String,
-    ) -> Res<()> {
+    ) -> CommandResult<()> {
         let Some(before) = rows::account(self.db, id)? else { return Ok(()) };
-        if !matches!(before.origin, Origin::Mapped { source: of, .. } if of == source) {
+        if !matches!(before.origin, AccountOrigin::Mapped { source: account_source, .. } if account_source == source)
+        {
             return Ok(());
         }
-        let decided = before.state.is_decided_here(&self.known_problems(id)?)
-            && facts::level(self.db)? >= DECISIONS_STAY;
+        let is_local_decision = before.state.is_disabled_locally(&self.known_problems(id)?)
+            && metadata::level(self.db)? >= MIN_LEVEL_LOCAL_OVERRIDES;
         self.db.execute("delete from degraded where account = ?", [id.0.as_bytes()])?;
-        if decided {
+        if is_local_decision {
             return Ok(());
         }
         let mut account = before.clone();
-        check::check_state(&State::Disabled(cause.clone()))?;
-        account.state = State::Disabled(cause);
+        validate::validate_state(&AccountState::Disabled(cause.clone()))?;
+        account.state = AccountState::Disabled(cause);
         // The source may have assigned the account's addresses to another account.
-        if facts::level(self.db)? >= NAMES_LEVEL {
-            self.effect.freed = true;
+        if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
+            self.effect.claims_released = true;
             // Conflicts over claims that predate the current domains must not prevent disabling the
             // account.
-            self.leave_out_taken(&mut account, &[], &mut Vec::new())?;
+            self.drop_conflicts(&mut account, &[], &mut Vec::new())?;
         }
-        self.write(Some(&before), account)
+        self.write_account(Some(&before), account)
     }
 
     /// Retries the degraded accounts after names or addresses have become free.
-    pub(super) fn mend(&mut self) -> Res<()> {
-        for degraded in degraded(self.db)?.into_iter().take(MAX_MENDED) {
-            self.upsert(degraded.wanted)?;
+    pub(super) fn retry_degraded(&mut self) -> CommandResult<()> {
+        for degraded in load_degraded(self.db)?.into_iter().take(MAX_DEGRADED_RETRIES) {
+            self.upsert(degraded.incoming)?;
         }
         Ok(())
     }
@@ -465,15 +495,15 @@ impl Step<'_> {
 
 /// A row of the `degraded` table.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(crate) struct Degraded {
+pub(crate) struct DegradedAccount {
     pub(crate) collision: Collision,
     /// The account as the source defines it.
-    wanted: Account,
+    incoming: Account,
 }
 
-impl Row for Degraded {}
+impl Row for DegradedAccount {}
 
-pub(crate) fn degraded(db: &rusqlite::Connection) -> Res<Vec<Degraded>> {
+pub(crate) fn load_degraded(db: &rusqlite::Connection) -> CommandResult<Vec<DegradedAccount>> {
     let mut statement = db.prepare_cached("select data from degraded order by account")?;
     let mut found = statement.query([])?;
     let mut all = Vec::new();
@@ -485,18 +515,18 @@ pub(crate) fn degraded(db: &rusqlite::Connection) -> Res<Vec<Degraded>> {
 
 /// Returns the state of an account after a sync. The source data may predate a local decision to
 /// disable or re-enable the user, in which case the local state is kept.
-fn settled(before: &State, wanted: State, problems: &[String]) -> State {
-    let without_problem = |state: State| match state {
-        State::Disabled(cause) if problems.contains(&cause) => State::Enabled,
+fn merge_state(before: &AccountState, incoming: AccountState, problems: &[String]) -> AccountState {
+    let without_problem = |state: AccountState| match state {
+        AccountState::Disabled(cause) if problems.contains(&cause) => AccountState::Enabled,
         state => state,
     };
-    let (before, wanted) = (without_problem(before.clone()), without_problem(wanted));
-    let decided = before.is_decided_here(&[]) || wanted.is_decided_here(&[]);
-    if decided { before } else { wanted }
+    let (before, incoming) = (without_problem(before.clone()), without_problem(incoming));
+    let is_local_decision = before.is_disabled_locally(&[]) || incoming.is_disabled_locally(&[]);
+    if is_local_decision { before } else { incoming }
 }
 
 /// Returns a placeholder name that no account can claim, because `~` is not allowed in names.
-fn stand_in(account: &Account) -> String {
+fn placeholder_name(account: &Account) -> String {
     let tail = account.id.0.simple().to_string().split_off(24);
     let mut name: String = name::fold(&account.name)
         .chars()
@@ -511,5 +541,5 @@ fn stand_in(account: &Account) -> String {
 fn renamed_from(before: &Account, account: &Account) -> Option<Account> {
     let differs = before.name != account.name || before.domain != account.domain;
     let real = name::local(&before.name).is_some();
-    (differs && real && matches!(account.kind, Kind::User(_))).then(|| before.clone())
+    (differs && real && matches!(account.kind, AccountKind::User(_))).then(|| before.clone())
 }

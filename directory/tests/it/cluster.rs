@@ -11,60 +11,60 @@ use parking_lot::Mutex;
 use posthouse_cluster::{
     Environment, LEVEL, Node, NodeId, NodeOptions,
     env::BoxFuture,
-    network::{Handler, LinkError, Network, PeerState, Service},
+    network::{LinkError, Network, PeerState, RequestHandler, Service},
 };
 use posthouse_directory::{
-    Actor, Change, ChangeError, ChangeRefusal, Directory, DirectoryOptions, Domain, DomainId,
-    NodeInfo, fresh_id,
+    Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryOptions, Domain, DomainId,
+    NodeInfo, new_id,
 };
 use tempfile::TempDir;
 
-type Handlers = BTreeMap<(NodeId, Service), Arc<dyn Handler>>;
+type Handlers = BTreeMap<(NodeId, Service), Arc<dyn RequestHandler>>;
 
 /// The in-process network, with the set of isolated nodes.
 #[derive(Clone, Default)]
-struct Lines {
+struct TestNetwork {
     handlers: Arc<Mutex<Handlers>>,
-    off: Arc<Mutex<BTreeSet<NodeId>>>,
+    isolated: Arc<Mutex<BTreeSet<NodeId>>>,
 }
 
-struct End {
+struct Endpoint {
     me: NodeId,
-    lines: Lines,
+    net: TestNetwork,
 }
 
-impl Network for End {
-    fn ask(
+impl Network for Endpoint {
+    fn request(
         &self,
         to: NodeId,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>> {
-        let (me, lines) = (self.me, self.lines.clone());
+        let (me, net) = (self.me, self.net.clone());
         Box::pin(async move {
-            let is_cut = || {
-                let off = lines.off.lock();
+            let is_partitioned = || {
+                let off = net.isolated.lock();
                 off.contains(&me) || off.contains(&to)
             };
-            let handler = lines.handlers.lock().get(&(to, service)).cloned();
-            let (false, Some(handler)) = (is_cut(), handler) else {
+            let handler = net.handlers.lock().get(&(to, service)).cloned();
+            let (false, Some(handler)) = (is_partitioned(), handler) else {
                 return Err(LinkError::Unreachable(to, "cut".into()));
             };
-            let answer = tokio::time::timeout(patience, handler.handle(me, question)).await;
-            match (answer, is_cut()) {
-                (Ok(answer), false) => answer.map_err(|why| LinkError::Refused(to, why)),
+            let response = tokio::time::timeout(timeout, handler.handle(me, request)).await;
+            match (response, is_partitioned()) {
+                (Ok(response), false) => response.map_err(|reason| LinkError::Refused(to, reason)),
                 _ => Err(LinkError::Lost(to, "cut".into())),
             }
         })
     }
 
-    fn serve(&self, service: Service, handler: Arc<dyn Handler>) {
-        self.lines.handlers.lock().insert((self.me, service), handler);
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>) {
+        self.net.handlers.lock().insert((self.me, service), handler);
     }
 
     fn peers(&self) -> Vec<PeerState> {
-        let off = self.lines.off.lock();
+        let off = self.net.isolated.lock();
         let state = |id: u64| PeerState {
             node: NodeId(id),
             reachable: !off.contains(&NodeId(id)) && !off.contains(&self.me),
@@ -78,19 +78,19 @@ impl Network for End {
 }
 
 struct Cluster {
-    lines: Lines,
+    net: TestNetwork,
     nodes: Vec<(Node, Directory, TempDir)>,
 }
 
 impl Cluster {
-    async fn of_three() -> Self {
-        let lines = Lines::default();
+    async fn with_three_nodes() -> Self {
+        let net = TestNetwork::default();
         let mut nodes = Vec::new();
         for id in (1..=3).map(NodeId) {
             let folder = tempfile::tempdir().unwrap();
-            let network = Arc::new(End { me: id, lines: lines.clone() });
+            let network = Arc::new(Endpoint { me: id, net: net.clone() });
             let log = folder.path().join("log");
-            let options = NodeOptions { network, ..NodeOptions::alone(id, log) };
+            let options = NodeOptions { network, ..NodeOptions::standalone(id, log) };
             let node = Node::open(Environment::real(), options).await.unwrap();
             let options = DirectoryOptions {
                 folder: folder.path().join("directory"),
@@ -99,7 +99,7 @@ impl Cluster {
             let directory = Directory::open(&node, options).await.unwrap();
             nodes.push((node, directory, folder));
         }
-        let cluster = Self { lines, nodes };
+        let cluster = Self { net, nodes };
         cluster
             .directory(1)
             .change(actor(), Change::PutDomain(domain("example.test")))
@@ -124,7 +124,7 @@ fn actor() -> Actor {
 
 fn domain(name: &str) -> Domain {
     Domain {
-        id: DomainId(fresh_id()),
+        id: DomainId(new_id()),
         name: name.into(),
         aliases: Vec::new(),
         primary: name == "example.test",
@@ -132,55 +132,55 @@ fn domain(name: &str) -> Domain {
     }
 }
 
-async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
-    while !is_so() {
+    while !condition() {
         assert!(Instant::now() < deadline, "never: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn any_node_changes_and_without_a_majority_a_node_only_reads_and_says_so() {
-    let cluster = Cluster::of_three().await;
+async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
+    let cluster = Cluster::with_three_nodes().await;
     for (node, name) in [(1, "one.test"), (2, "two.test"), (3, "three.test")] {
         let directory = cluster.directory(node);
         directory.change(actor(), Change::PutDomain(domain(name))).await.unwrap();
-        assert!(directory.domain_named(name).is_some(), "node {node} reads what it wrote");
+        assert!(directory.domain_by_name(name).is_some(), "node {node} reads what it wrote");
         // The quorum is a lease that lapses whenever heartbeats are delayed.
-        until("the node is writable", || directory.read_only_reason().is_none()).await;
+        wait_until("the node is writable", || directory.read_only_reason().is_none()).await;
     }
 
-    cluster.lines.off.lock().insert(NodeId(3));
-    until("node 3 notices", || !cluster.directory(3).has_quorum()).await;
+    cluster.net.isolated.lock().insert(NodeId(3));
+    wait_until("node 3 notices", || !cluster.directory(3).has_quorum()).await;
     let alone = cluster.directory(3);
-    let began = Instant::now();
+    let start = Instant::now();
     let refused = alone.change(actor(), Change::PutDomain(domain("lost.test"))).await;
     let text = match refused {
-        Err(error @ ChangeError::NoMajority(_)) => error.to_string(),
+        Err(error @ ChangeError::NoQuorum(_)) => error.to_string(),
         other => panic!("{other:?}"),
     };
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
     assert!(text.contains("read-only") && text.contains("nodes 1, 2 do not answer"), "{text}");
     let reason = alone.read_only_reason().unwrap();
     assert!(text.contains(&reason) && reason.starts_with("this node"), "{reason}");
-    assert!(alone.domain_named("two.test").is_some(), "reading goes on");
+    assert!(alone.domain_by_name("two.test").is_some(), "reading goes on");
 
     // The other nodes continue, and the isolated node catches up automatically after it reconnects.
-    until("a leader", || cluster.directory(2).has_quorum()).await;
+    wait_until("a leader", || cluster.directory(2).has_quorum()).await;
     cluster.directory(2).change(actor(), Change::PutDomain(domain("four.test"))).await.unwrap();
-    cluster.lines.off.lock().clear();
-    until("node 3 is back", || alone.domain_named("four.test").is_some()).await;
+    cluster.net.isolated.lock().clear();
+    wait_until("node 3 is back", || alone.domain_by_name("four.test").is_some()).await;
     alone.change(actor(), Change::PutDomain(domain("five.test"))).await.unwrap();
-    assert!(alone.domain_named("lost.test").is_none(), "what was refused was not done");
+    assert!(alone.domain_by_name("lost.test").is_none(), "what was refused was not done");
     for (node, ..) in &cluster.nodes {
         node.shutdown().await.unwrap();
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_on_its_own_raises_the_level_and_several_agree_on_it() {
-    let cluster = Cluster::of_three().await;
+async fn single_node_raises_level_and_several_nodes_must_agree() {
+    let cluster = Cluster::with_three_nodes().await;
     let directory = cluster.directory(1);
     assert_eq!((directory.level(), directory.cluster_id()), (1, None));
     let node = |id: u64, level| {
@@ -188,14 +188,14 @@ async fn a_node_on_its_own_raises_the_level_and_several_agree_on_it() {
         Change::PutNode(NodeInfo { id, host, site: "a".into(), level, ..NodeInfo::default() })
     };
     directory.change(actor(), node(1, LEVEL)).await.unwrap();
-    assert_eq!((directory.level(), directory.level_to_agree_on()), (LEVEL, None));
+    assert_eq!((directory.level(), directory.pending_level()), (LEVEL, None));
     assert!(directory.cluster_id().is_some());
     assert_eq!(directory.cluster_name(), "example.test");
     let newer = LEVEL + 1;
     directory.change(actor(), node(2, newer)).await.unwrap();
     let refused = directory.change(actor(), Change::SetLevel(newer)).await;
     assert!(
-        matches!(&refused, Err(ChangeError::Refused(ChangeRefusal::BadLevel { level, .. })) if *level == newer),
+        matches!(&refused, Err(ChangeError::Refused(ChangeRefusedError::BadLevel { level, .. })) if *level == newer),
         "{refused:?}"
     );
     for (node, ..) in &cluster.nodes {

@@ -9,15 +9,15 @@ use std::{
     process::Command,
 };
 
-const WEB: &str = "../../web";
+const WEB_DIR: &str = "../../web";
 /// The page of the guide that the web UI displays.
 const GUIDE: &str = "../../../docs/guide/troubleshooting-sign-on.md";
 /// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
-const NODE: (u32, u32) = (20, 19);
+const MIN_NODE_VERSION: (u32, u32) = (20, 19);
 
 fn main() -> Result<()> {
     println!("cargo::rustc-check-cfg=cfg(pages, values(\"checkout\", \"made\", \"missing\"))");
-    let built = Path::new(WEB).join("dist");
+    let built = Path::new(WEB_DIR).join("dist");
     // An `index.html` without assets is a placeholder left by an earlier build without Node.js.
     if built.join("index.html").exists() && built.join("assets").exists() {
         println!("cargo::rerun-if-changed={}", built.display());
@@ -25,19 +25,19 @@ fn main() -> Result<()> {
         return Ok(());
     }
     // Watch the whole directory, because a build in the checkout writes its output there.
-    println!("cargo::rerun-if-changed={WEB}");
+    println!("cargo::rerun-if-changed={WEB_DIR}");
     println!("cargo::rerun-if-changed={GUIDE}");
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let pages = out.join("pages");
-    let outcome = match make(&out.join("source"), &pages) {
+    let outcome = match build_web_ui(&out.join("source"), &pages) {
         Ok(()) => "made",
-        Err(why) => {
+        Err(reason) => {
             // A different `PATH` may provide a usable Node.js.
             println!("cargo::rerun-if-env-changed=PATH");
-            println!("cargo::warning=Posthouse is built without its web pages: {why}.");
+            println!("cargo::warning=Posthouse is built without its web pages: {reason}.");
             println!(
                 "cargo::warning=Everything else works. For the pages install Node.js {}.{} or later with npm, and build again.",
-                NODE.0, NODE.1
+                MIN_NODE_VERSION.0, MIN_NODE_VERSION.1
             );
             let _ = fs::remove_dir_all(&pages);
             fs::create_dir_all(&pages)?;
@@ -55,15 +55,15 @@ fn main() -> Result<()> {
 
 /// Builds the web UI from a copy of its sources, because a build script must not write to the
 /// source tree.
-fn make(source: &Path, pages: &Path) -> Result<()> {
-    find_node()?;
+fn build_web_ui(source: &Path, pages: &Path) -> Result<()> {
+    check_node_version()?;
     let _ = fs::remove_dir_all(source);
     let web = source.join("node/web");
-    copy(Path::new(WEB), &web)?;
+    copy_sources(Path::new(WEB_DIR), &web)?;
     let guide = source.join("docs/guide");
     fs::create_dir_all(&guide)?;
     fs::copy(GUIDE, guide.join(Path::new(GUIDE).file_name().unwrap_or_default()))?;
-    let npm = |words: &[&str]| run(Command::new("npm").args(words).current_dir(&web));
+    let npm = |args: &[&str]| run(Command::new("npm").args(args).current_dir(&web));
     npm(&["ci", "--include=dev", "--no-audit", "--no-fund"])?;
     npm(&["run", "build"])?;
     let _ = fs::remove_dir_all(pages);
@@ -71,11 +71,11 @@ fn make(source: &Path, pages: &Path) -> Result<()> {
     fs::remove_dir_all(source)
 }
 
-fn find_node() -> Result<()> {
+fn check_node_version() -> Result<()> {
     let version = run(Command::new("node").arg("--version"))?;
     let mut numbers = version.trim().trim_start_matches('v').split('.').map(str::parse::<u32>);
     match (numbers.next(), numbers.next()) {
-        (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= NODE => Ok(()),
+        (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= MIN_NODE_VERSION => Ok(()),
         _ => Err(Error::other(format!("Node.js {} is too old", version.trim()))),
     }
 }
@@ -90,15 +90,15 @@ fn run(command: &mut Command) -> Result<String> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let args: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
     let lines: Vec<_> =
-        told.lines().map(str::trim).filter(|line| !line.is_empty()).take(8).collect();
-    Err(Error::other(format!("{name} {} failed ({})", words.join(" "), lines.join("; "))))
+        printed.lines().map(str::trim).filter(|line| !line.is_empty()).take(8).collect();
+    Err(Error::other(format!("{name} {} failed ({})", args.join(" "), lines.join("; "))))
 }
 
 /// Copies a directory recursively, except for `node_modules` and `dist`.
-fn copy(from: &Path, to: &Path) -> Result<()> {
+fn copy_sources(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
@@ -107,7 +107,7 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
             continue;
         }
         match entry.file_type()?.is_dir() {
-            true => copy(&entry.path(), &target)?,
+            true => copy_sources(&entry.path(), &target)?,
             false => drop(fs::copy(entry.path(), target)?),
         }
     }

@@ -7,12 +7,12 @@ use posthouse_provisioning::Password;
 use serde_json::{Value, json};
 
 use super::{
-    Session,
-    imports::{self, ExportArguments, ImportArguments},
+    CliSession,
     leavers::{self, LeaverArguments},
     output::Column,
-    removal::{self, RemoveUser},
-    system::when,
+    system::format_timestamp,
+    user_import::{self, ExportArguments, ImportArguments},
+    user_removal::{self, RemoveUser},
 };
 
 const USERS: &[Column] = &[
@@ -58,7 +58,7 @@ pub(super) struct SetArguments {
 
 impl SetArguments {
     /// Splits the arguments into the names of the objects and the field assignments.
-    fn parts(&self) -> (Vec<String>, &[String]) {
+    fn names_and_fields(&self) -> (Vec<String>, &[String]) {
         let others = self.fields.iter().take_while(|text| !text.contains('=')).count();
         let (others, fields) = self.fields.split_at_checked(others).unwrap_or_default();
         (std::iter::once(&self.name).chain(others).cloned().collect(), fields)
@@ -342,17 +342,19 @@ pub(super) enum AliasCommand {
     },
 }
 
-pub(super) async fn domain(session: &Session, command: DomainCommand) -> Result<()> {
+pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Result<()> {
     match command {
         DomainCommand::List => session.print_list(&session.get("domains").await?, DOMAINS),
         DomainCommand::Add { name } => {
-            let made = session.post("domains", &json!({ "name": name })).await?;
-            session.done(&format!("The domain {name} was added."), &made)
+            let created = session.post("domains", &json!({ "name": name })).await?;
+            session.print_success(&format!("The domain {name} was added."), &created)
         }
         DomainCommand::Rename { name, to } => {
             session.edit("domains", &name, |domain| set(domain, "name", json!(to))).await?;
-            session
-                .done(&format!("{name} is now {to}; mail for {name} still arrives."), &Value::Null)
+            session.print_success(
+                &format!("{name} is now {to}; mail for {name} still arrives."),
+                &Value::Null,
+            )
         }
         DomainCommand::AddAlias { name, alias } => {
             session
@@ -362,7 +364,7 @@ pub(super) async fn domain(session: &Session, command: DomainCommand) -> Result<
                     Ok(())
                 })
                 .await?;
-            session.done(&format!("{alias} now stands for {name}."), &Value::Null)
+            session.print_success(&format!("{alias} now stands for {name}."), &Value::Null)
         }
         DomainCommand::LeaverMail { name, mail, outside } => {
             leavers::mail(session, "domains", &name, mail, outside).await
@@ -372,13 +374,13 @@ pub(super) async fn domain(session: &Session, command: DomainCommand) -> Result<
     }
 }
 
-pub(super) async fn user(session: &Session, command: UserCommand) -> Result<()> {
+pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<()> {
     match command {
         UserCommand::List { list, idle_days } => list_users(session, &list, idle_days).await,
         UserCommand::Show { name } => session.print_object(&session.find("users", &name).await?),
         UserCommand::Add(add) => add_user(session, add).await,
-        UserCommand::Import(arguments) => imports::import(session, arguments).await,
-        UserCommand::Export(arguments) => imports::export(session, arguments).await,
+        UserCommand::Import(arguments) => user_import::import(session, arguments).await,
+        UserCommand::Export(arguments) => user_import::export(session, arguments).await,
         UserCommand::Set(change) => session.set("users", &change).await,
         UserCommand::Password { name, password, must_change } => {
             let (password, generated) = read_password(&password)?;
@@ -399,7 +401,7 @@ pub(super) async fn user(session: &Session, command: UserCommand) -> Result<()> 
                 true => format!("{name} is not asked for a new password."),
                 false => format!("{name} chooses a new password at the next sign-on."),
             };
-            session.done(&text, &Value::Null)
+            session.print_success(&text, &Value::Null)
         }
         UserCommand::Photo { name, file, .. } => photo(session, &name, file.as_deref()).await,
         UserCommand::LeaverMail { name, mail } => {
@@ -415,47 +417,56 @@ pub(super) async fn user(session: &Session, command: UserCommand) -> Result<()> 
         UserCommand::Unlock { name } => {
             let id = session.id("users", &name).await?;
             session.post(&format!("users/{id}/unlock"), &json!({})).await?;
-            session.done(&format!("{name} is not locked out."), &Value::Null)
+            session.print_success(&format!("{name} is not locked out."), &Value::Null)
         }
-        UserCommand::Remove(remove) => removal::remove(session, remove).await,
+        UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
     }
 }
 
-async fn set_state(session: &Session, names: &[String], state: &Value, says: &str) -> Result<()> {
-    let one = async |name: &str| {
+async fn set_state(
+    session: &CliSession,
+    names: &[String],
+    state: &Value,
+    message: &str,
+) -> Result<()> {
+    let update = async |name: &str| {
         let id = session.id("users", name).await?;
         session.put(&format!("users/{id}/state"), state).await?;
-        Ok(format!("{name} {says}."))
+        Ok(format!("{name} {message}."))
     };
-    session.each(names, one).await
+    session.for_each_name(names, update).await
 }
 
-async fn list_users(session: &Session, list: &ListArguments, idle_days: Option<u32>) -> Result<()> {
+async fn list_users(
+    session: &CliSession,
+    list: &ListArguments,
+    idle_days: Option<u32>,
+) -> Result<()> {
     let idle = idle_days.map(|days| format!("&idle_days={days}")).unwrap_or_default();
-    let (search, limit) = (encode(&list.search), list.limit);
+    let (search, limit) = (percent_encode(&list.search), list.limit);
     let mut found = session.get(&format!("users?search={search}&limit={limit}{idle}")).await?;
     if !session.json {
         let users = found.get_mut("items").and_then(Value::as_array_mut);
         for user in users.into_iter().flatten().filter(|user| user["last_sign_on"].is_u64()) {
-            user["last_sign_on"] = json!(when(&user["last_sign_on"]));
+            user["last_sign_on"] = json!(format_timestamp(&user["last_sign_on"]));
         }
     }
     session.print_list(&found, USERS)
 }
 
-async fn photo(session: &Session, name: &str, file: Option<&std::path::Path>) -> Result<()> {
+async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>) -> Result<()> {
     let path = format!("users/{}/photo", session.id("users", name).await?);
     let Some(file) = file else {
         session.delete(&path).await?;
-        return session.done(&format!("The photo of {name} was removed."), &Value::Null);
+        return session.print_success(&format!("The photo of {name} was removed."), &Value::Null);
     };
     let photo =
         std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
     session.client.send(Method::PUT, &path, "application/octet-stream", photo).await?;
-    session.done(&format!("The photo of {name} was set."), &Value::Null)
+    session.print_success(&format!("The photo of {name} was set."), &Value::Null)
 }
 
-async fn add_user(session: &Session, add: AddUser) -> Result<()> {
+async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
     let (password, generated) = read_password(&add.password)?;
     let mut body = json!({
         "name": add.name, "display_name": add.display_name, "rights": add.rights, "password": password.expose(),
@@ -465,13 +476,13 @@ async fn add_user(session: &Session, add: AddUser) -> Result<()> {
         set(&mut body, "domain", json!(session.id("domains", domain).await?))?;
     }
     if let Some(template) = &add.template {
-        let id = imports::known_template(session, template).await?;
+        let id = user_import::require_template_id(session, template).await?;
         set(&mut body, "template", json!(id))?;
     }
-    let made = session.post("users", &body).await?;
+    let created = session.post("users", &body).await?;
     if session.json {
         let shown = generated.then(|| password.expose().to_owned());
-        return session.print_object(&json!({ "user": made, "password": shown }));
+        return session.print_object(&json!({ "user": created, "password": shown }));
     }
     report_password(
         session,
@@ -481,11 +492,11 @@ async fn add_user(session: &Session, add: AddUser) -> Result<()> {
 }
 
 pub(super) fn report_password(
-    session: &Session,
+    session: &CliSession,
     text: &str,
     password: Option<&Password>,
 ) -> Result<()> {
-    session.done(text, &json!({ "password": password.map(Password::expose) }))?;
+    session.print_success(text, &json!({ "password": password.map(Password::expose) }))?;
     match password {
         Some(password) if !session.json => {
             say!("Password (shown only now): {}", password.expose());
@@ -515,7 +526,7 @@ pub(super) fn read_password(source: &PasswordSource) -> Result<(Password, bool)>
     }
 }
 
-pub(super) async fn group(session: &Session, command: GroupCommand) -> Result<()> {
+pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result<()> {
     match command {
         GroupCommand::List(list) => session.list("groups", &list, GROUPS).await,
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
@@ -523,8 +534,8 @@ pub(super) async fn group(session: &Session, command: GroupCommand) -> Result<()
             let addresses: Vec<_> = address.into_iter().collect();
             let members = session.member_ids(&members).await?;
             let body = json!({ "name": name, "addresses": addresses, "members": members });
-            let made = session.post("groups", &body).await?;
-            session.done(&format!("The group {name} was added."), &made)
+            let created = session.post("groups", &body).await?;
+            session.print_success(&format!("The group {name} was added."), &created)
         }
         GroupCommand::Members { name, add, remove, .. }
             if !add.is_empty() || !remove.is_empty() =>
@@ -534,22 +545,22 @@ pub(super) async fn group(session: &Session, command: GroupCommand) -> Result<()
             let body = json!({ "add": add, "remove": session.member_ids(&remove).await? });
             let group = session.post(&format!("groups/{id}/members"), &body).await?;
             let count = group.get("member_count").and_then(Value::as_u64).unwrap_or_default();
-            session.done(&format!("{name} has {count} members."), &Value::Null)
+            session.print_success(&format!("{name} has {count} members."), &Value::Null)
         }
         GroupCommand::Members { name, members, .. } => {
             let members = session.member_ids(&members).await?;
             session.edit("groups", &name, |group| set(group, "members", json!(members))).await?;
-            session.done(&format!("{name} has {} members.", members.len()), &Value::Null)
+            session.print_success(&format!("{name} has {} members.", members.len()), &Value::Null)
         }
         GroupCommand::Set(change) => session.set("groups", &change).await,
         GroupCommand::Remove { name } => session.remove("groups", &name, "").await,
     }
 }
 
-pub(super) async fn alias(session: &Session, command: AliasCommand) -> Result<()> {
+pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result<()> {
     match command {
         AliasCommand::List(list) => {
-            let mut found = session.get(&list.path("aliases")).await?;
+            let mut found = session.get(&list.list_path("aliases")).await?;
             let aliases =
                 found["items"].as_array_mut().into_iter().flatten().filter(|_| !session.json);
             for dead in aliases.filter_map(|alias| alias["dead_targets"].as_array_mut()).flatten() {
@@ -559,9 +570,12 @@ pub(super) async fn alias(session: &Session, command: AliasCommand) -> Result<()
             session.print_list(&found, ALIASES)
         }
         AliasCommand::Add { name, targets } => {
-            let made =
+            let created =
                 session.post("aliases", &json!({ "name": name, "targets": targets })).await?;
-            session.done(&format!("Mail for {name} goes to {}.", targets.join(", ")), &made)
+            session.print_success(
+                &format!("Mail for {name} goes to {}.", targets.join(", ")),
+                &created,
+            )
         }
         AliasCommand::Set(change) => session.set("aliases", &change).await,
         AliasCommand::Remove { name } => session.remove("aliases", &name, "").await,
@@ -605,12 +619,12 @@ fn set(object: &mut Value, path: &str, value: Value) -> Result<()> {
 
 impl ListArguments {
     /// Returns the API path that lists objects of `kind` with this search text and limit.
-    pub(super) fn path(&self, kind: &str) -> String {
-        format!("{kind}?search={}&limit={}", encode(&self.search), self.limit)
+    pub(super) fn list_path(&self, kind: &str) -> String {
+        format!("{kind}?search={}&limit={}", percent_encode(&self.search), self.limit)
     }
 }
 
-impl Session {
+impl CliSession {
     pub(super) async fn get(&self, path: &str) -> Result<Value> {
         self.client.call(Method::GET, path, None).await
     }
@@ -633,27 +647,28 @@ impl Session {
         list: &ListArguments,
         columns: &[Column],
     ) -> Result<()> {
-        self.print_list(&self.get(&list.path(kind)).await?, columns)
+        self.print_list(&self.get(&list.list_path(kind)).await?, columns)
     }
 
     /// Looks up the id of an object by its name in the primary domain or by its address.
     pub(super) async fn id(&self, kind: &str, name: &str) -> Result<String> {
         let local = name.split_once('@').map_or(name, |(local, _)| local);
-        let found = self.get(&format!("{kind}?search={}&limit=1000", encode(local))).await?;
+        let found =
+            self.get(&format!("{kind}?search={}&limit=1000", percent_encode(local))).await?;
         let items = found.get("items").unwrap_or(&found).as_array().cloned().unwrap_or_default();
         let text = |item: &Value, key: &str| {
             item.get(key).and_then(Value::as_str).unwrap_or("").to_lowercase()
         };
         let wanted = name.to_lowercase();
-        let is_it = |item: &&Value| {
+        let is_match = |item: &&Value| {
             let (own, domain) = (text(item, "name"), text(item, "domain_name"));
             own == wanted || text(item, "mail") == wanted || format!("{own}@{domain}") == wanted
         };
         // An address may belong to someone other than the user of that name, so address matches
         // take precedence.
-        let has_it = |item: &&Value| wanted.contains('@') && text(item, "mail") == wanted;
-        let by_address: Vec<_> = items.iter().filter(has_it).collect();
-        let by_name = || items.iter().filter(is_it).collect();
+        let has_address = |item: &&Value| wanted.contains('@') && text(item, "mail") == wanted;
+        let by_address: Vec<_> = items.iter().filter(has_address).collect();
+        let by_name = || items.iter().filter(is_match).collect();
         let all = if by_address.is_empty() { by_name() } else { by_address };
         let mut matching = all.into_iter();
         let first =
@@ -681,49 +696,49 @@ impl Session {
         change: impl FnOnce(&mut Value) -> Result<()>,
     ) -> Result<Value> {
         let id = self.id(kind, name).await?;
-        let mut object = as_written(self.get(&format!("{kind}/{id}")).await?);
+        let mut object = to_writable(self.get(&format!("{kind}/{id}")).await?);
         change(&mut object)?;
         self.put(&format!("{kind}/{id}"), &object).await
     }
 
     /// Runs `action` for each name, continues after failures and reports each result. Returns an
     /// error if any action failed.
-    async fn each(
+    async fn for_each_name(
         &self,
         names: &[String],
-        one: impl AsyncFn(&str) -> Result<String>,
+        action: impl AsyncFn(&str) -> Result<String>,
     ) -> Result<()> {
         if let [name] = names {
-            return self.done(&one(name).await?, &Value::Null);
+            return self.print_success(&action(name).await?, &Value::Null);
         }
-        let (mut outcomes, mut left) = (Vec::new(), Vec::new());
+        let (mut outcomes, mut failed) = (Vec::new(), Vec::new());
         for name in names {
-            let outcome = one(name).await;
+            let outcome = action(name).await;
             let problem = outcome.as_ref().err().map(|error| format!("{error:#}"));
             match &outcome {
                 _ if self.json => {}
                 Ok(text) => say!("{text}"),
                 Err(error) => say!("{name}: NOT DONE: {error:#}"),
             }
-            left.extend(problem.is_some().then_some(name.as_str()));
+            failed.extend(problem.is_some().then_some(name.as_str()));
             outcomes.push(json!({ "name": name, "done": problem.is_none(), "problem": problem }));
         }
         if self.json {
             self.print_object(&json!(outcomes))?;
         }
-        if left.is_empty() {
+        if failed.is_empty() {
             return Ok(());
         }
-        bail!("not done for {} of {}: {}", left.len(), names.len(), left.join(", "))
+        bail!("not done for {} of {}: {}", failed.len(), names.len(), failed.join(", "))
     }
 
     /// Changes fields of the named objects.
     pub(super) async fn set(&self, kind: &str, change: &SetArguments) -> Result<()> {
-        let (names, fields) = change.parts();
+        let (names, fields) = change.names_and_fields();
         if fields.is_empty() {
             bail!("which fields? Give them as name=value");
         }
-        self.each(&names, async |name: &str| self.set_one(kind, name, fields).await).await
+        self.for_each_name(&names, async |name: &str| self.set_one(kind, name, fields).await).await
     }
 
     async fn set_one(&self, kind: &str, name: &str, fields: &[String]) -> Result<String> {
@@ -734,15 +749,15 @@ impl Session {
             wanted = object.clone();
             Ok(())
         });
-        let after = as_written(after.await?);
-        check_set(kind, name, fields, (&before, &wanted, &after))?;
+        let after = to_writable(after.await?);
+        verify_fields_changed(kind, name, fields, (&before, &wanted, &after))?;
         Ok(format!("{name} was changed."))
     }
 
     pub(super) async fn remove(&self, kind: &str, name: &str, query: &str) -> Result<()> {
         let id = self.id(kind, name).await?;
         self.delete(&format!("{kind}/{id}{query}")).await?;
-        self.done(&format!("{name} was removed."), &Value::Null)
+        self.print_success(&format!("{name} was removed."), &Value::Null)
     }
 
     pub(super) async fn member_ids(&self, names: &[String]) -> Result<Vec<String>> {
@@ -763,7 +778,7 @@ impl Session {
 
 /// Converts an object from the form that the API returns to the form that it accepts: group members
 /// are returned as objects but written as ids.
-fn as_written(mut object: Value) -> Value {
+fn to_writable(mut object: Value) -> Value {
     if let Some(Value::Array(members)) = object.get_mut("members") {
         members.iter_mut().for_each(|member| {
             if let Some(id) = member.get_mut("id") {
@@ -777,29 +792,30 @@ fn as_written(mut object: Value) -> Value {
 /// Fails if a field kept its old value although a different one was requested, because the server
 /// silently ignores read-only fields. The tuple holds the object before the change, as requested,
 /// and after the change.
-pub(super) fn check_set(
+pub(super) fn verify_fields_changed(
     kind: &str,
     name: &str,
     fields: &[String],
     (before, wanted, after): (&Value, &Value, &Value),
 ) -> Result<()> {
-    let mut left = Vec::new();
+    let mut unchanged = Vec::new();
     for field in fields {
         let (path, _) = parse_field(field)?;
         let [before, wanted, after] = [before, wanted, after]
             .map(|state| state.pointer(&format!("/{}", path.replace('.', "/"))));
-        if after.is_some() && after == before && !wanted.zip(before).is_some_and(same) {
-            left.push(path);
+        if after.is_some() && after == before && !wanted.zip(before).is_some_and(is_equivalent) {
+            unchanged.push(path);
         }
     }
-    if left.is_empty() {
+    if unchanged.is_empty() {
         return Ok(());
     }
-    let others = if left.len() < fields.len() { "; the others were changed" } else { "" };
-    let mut text = format!("not changed: {}{others}", left.join(", "));
-    let mut ways: Vec<_> = left.iter().map(|field| other_way(kind, field, name)).collect();
-    ways.dedup();
-    for way in ways {
+    let others = if unchanged.len() < fields.len() { "; the others were changed" } else { "" };
+    let mut text = format!("not changed: {}{others}", unchanged.join(", "));
+    let mut hints: Vec<_> =
+        unchanged.iter().map(|field| read_only_field_hint(kind, field, name)).collect();
+    hints.dedup();
+    for way in hints {
         text += &format!("\n{way}");
     }
     bail!("{text}")
@@ -807,19 +823,21 @@ pub(super) fn check_set(
 
 /// Returns whether the server treats two values as equal. It folds case and trims whitespace, and a
 /// limit of 0 means no limit.
-fn same((a, b): (&Value, &Value)) -> bool {
+fn is_equivalent((a, b): (&Value, &Value)) -> bool {
     match (a, b) {
         (Value::Number(limit), Value::Null) | (Value::Null, Value::Number(limit)) => {
             limit.as_u64() == Some(0)
         }
         (Value::String(a), Value::String(b)) => a.trim().to_lowercase() == b.trim().to_lowercase(),
-        (Value::Array(a), Value::Array(b)) => a.len() == b.len() && a.iter().zip(b).all(same),
+        (Value::Array(a), Value::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(is_equivalent)
+        }
         _ => a == b,
     }
 }
 
 /// Explains how to change a field that `set` cannot change.
-fn other_way(kind: &str, field: &str, name: &str) -> String {
+fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
     match (kind, field) {
         ("users", "enabled" | "disabled_because") => {
             format!("Use `posthouse user disable {name}` or `posthouse user enable {name}`.")
@@ -845,7 +863,7 @@ fn other_way(kind: &str, field: &str, name: &str) -> String {
 }
 
 /// Percent-encodes a query value (RFC 3986 §2.1).
-pub(super) fn encode(text: &str) -> String {
+pub(super) fn percent_encode(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {
         match byte {
@@ -863,7 +881,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_before_fields() {
+    fn set_arguments_split_into_names_and_fields() {
         let texts = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
         for (name, rest, names, fields) in [
             ("anna", &["a=1"][..], &["anna"][..], &["a=1"][..]),
@@ -877,13 +895,13 @@ mod tests {
             ("anna", &["ben"], &["anna", "ben"], &[]),
         ] {
             let arguments = SetArguments { name: name.to_owned(), fields: texts(rest) };
-            let (found, left) = arguments.parts();
+            let (found, left) = arguments.names_and_fields();
             assert_eq!((found, left), (texts(names), &texts(fields)[..]));
         }
     }
 
     #[test]
-    fn fields_are_set_by_path_and_json_values_are_taken_as_such() {
+    fn set_fields_follows_paths_and_parses_json_values() {
         let mut user = json!({ "person": { "phone": "" }, "published": true, "quota_bytes": null });
         let fields = ["person.phone=+49 30 1", "published=false", "quota_bytes=1000"];
         set_fields(&mut user, &fields.map(str::to_owned)).unwrap();
@@ -897,17 +915,17 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_the_node_passed_over_are_an_error_with_the_way_to_change_them() {
+    fn ignored_fields_are_reported_with_a_hint() {
         let before = json!({
             "enabled": true, "mail": "anna@a.test", "name": "anna", "addresses": ["a"], "quota_bytes": null,
             "person": { "phone": "1" }, "members": [{ "id": "7", "name": "x" }],
         });
         let checked = |fields: &[&str], after: &Value| {
             let fields: Vec<_> = fields.iter().map(|field| (*field).to_owned()).collect();
-            let (before, after) = (as_written(before.clone()), as_written(after.clone()));
+            let (before, after) = (to_writable(before.clone()), to_writable(after.clone()));
             let mut wanted = before.clone();
             set_fields(&mut wanted, &fields)?;
-            check_set("users", "anna", &fields, (&before, &wanted, &after))
+            verify_fields_changed("users", "anna", &fields, (&before, &wanted, &after))
         };
         let refused = checked(&["enabled=false"], &before).unwrap_err().to_string();
         assert!(refused.contains("posthouse user disable anna"), "{refused}");
@@ -926,6 +944,6 @@ mod tests {
 
     #[test]
     fn query_values_are_encoded() {
-        assert_eq!(encode("a&b=ü *"), "a%26b%3D%C3%BC%20%2A");
+        assert_eq!(percent_encode("a&b=ü *"), "a%26b%3D%C3%BC%20%2A");
     }
 }

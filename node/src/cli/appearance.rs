@@ -7,10 +7,10 @@ use clap::{Args, Subcommand};
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::Session;
+use super::CliSession;
 
 #[derive(Debug, Args)]
-pub(super) struct Whose {
+pub(super) struct AppearanceScope {
     /// Apply to this domain only. Fields that the domain does not set are inherited from the global
     /// settings.
     #[arg(long)]
@@ -18,7 +18,7 @@ pub(super) struct Whose {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Fields {
+pub(super) struct AppearanceFields {
     /// Name that is shown instead of the product name.
     #[arg(long)]
     name: Option<String>,
@@ -69,7 +69,7 @@ pub(super) struct Fields {
     unset: Vec<String>,
 }
 
-impl Fields {
+impl AppearanceFields {
     /// Applies the given options to `form` and leaves its other fields unchanged.
     fn apply(self, form: &mut Value) -> Result<()> {
         let Some(form) = form.as_object_mut() else { bail!("the node's answer is not understood") };
@@ -81,7 +81,8 @@ impl Fields {
             Ok(json!({ "label": label, "url": url }))
         };
         let links: Vec<Value> = self.links.iter().map(link).collect::<Result<_>>()?;
-        let times = |number: Option<u32>, unit: u64| json!(number.map(|one| u64::from(one) * unit));
+        let scaled =
+            |number: Option<u32>, unit: u64| json!(number.map(|one| u64::from(one) * unit));
         let given = [
             ("name", json!(self.name)),
             ("colour", json!(self.colour)),
@@ -94,10 +95,10 @@ impl Fields {
             ("forward_outside", json!(self.forward_outside)),
             ("remote_pictures", json!(self.remote_pictures)),
             ("offline", json!(self.offline)),
-            ("max_attachment_bytes", times(self.max_attachment_mb, 1 << 20)),
+            ("max_attachment_bytes", scaled(self.max_attachment_mb, 1 << 20)),
             ("signature", json!(self.signature)),
-            ("session_seconds", times(self.session_hours, 3_600)),
-            ("idle_seconds", times(self.idle_minutes, 60)),
+            ("session_seconds", scaled(self.session_hours, 3_600)),
+            ("idle_seconds", scaled(self.idle_minutes, 60)),
         ];
         for (field, value) in given {
             if !value.is_null() && value != json!([]) {
@@ -111,16 +112,16 @@ impl Fields {
 #[derive(Debug, Subcommand)]
 pub(super) enum AppearanceCommand {
     /// Show the current settings.
-    Show(Whose),
+    Show(AppearanceScope),
     /// Change settings.
     #[command(
         after_help = "Examples:\n  posthouse appearance set --name 'Example Mail' --colour '#0b6b3a' --link 'Help desk=tel:+49301234'\n  posthouse appearance set --domain example.com --forward-outside false --unset colour"
     )]
     Set {
         #[command(flatten)]
-        fields: Box<Fields>,
+        fields: Box<AppearanceFields>,
         #[command(flatten)]
-        whose: Whose,
+        whose: AppearanceScope,
     },
     /// Set or remove the logo.
     Logo {
@@ -131,11 +132,11 @@ pub(super) enum AppearanceCommand {
         #[arg(long)]
         remove: bool,
         #[command(flatten)]
-        whose: Whose,
+        whose: AppearanceScope,
     },
 }
 
-pub(super) async fn appearance(session: &Session, command: AppearanceCommand) -> Result<()> {
+pub(super) async fn appearance(session: &CliSession, command: AppearanceCommand) -> Result<()> {
     match command {
         AppearanceCommand::Show(whose) => {
             session.print_object(&session.get(&path(session, &whose).await?).await?)
@@ -144,7 +145,7 @@ pub(super) async fn appearance(session: &Session, command: AppearanceCommand) ->
             let path = path(session, &whose).await?;
             let mut form = session.get(&path).await?;
             fields.apply(&mut form)?;
-            session.done("The appearance was changed.", &session.put(&path, &form).await?)
+            session.print_success("The appearance was changed.", &session.put(&path, &form).await?)
         }
         AppearanceCommand::Logo { file, remove, whose } => {
             let read = |file: &PathBuf| {
@@ -155,17 +156,17 @@ pub(super) async fn appearance(session: &Session, command: AppearanceCommand) ->
                 bail!("the file is empty");
             }
             let path = format!("{}/logo", path(session, &whose).await?);
-            let answer = session
+            let response = session
                 .client
                 .send(Method::PUT, &path, "application/octet-stream", picture)
                 .await?;
             let text = if remove { "The logo was removed." } else { "The logo was set." };
-            session.done(text, &serde_json::from_slice(&answer)?)
+            session.print_success(text, &serde_json::from_slice(&response)?)
         }
     }
 }
 
-async fn path(session: &Session, whose: &Whose) -> Result<String> {
+async fn path(session: &CliSession, whose: &AppearanceScope) -> Result<String> {
     Ok(match &whose.domain {
         Some(domain) => format!("domains/{}/appearance", session.id("domains", domain).await?),
         None => "appearance".to_owned(),

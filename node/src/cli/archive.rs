@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_datadir::client::Client;
+use posthouse_datadir::client::AdminClient;
 use serde_json::{Value, json};
 use time::{Date, macros::format_description};
 
-use super::{Session, output::Column, utc};
+use super::{CliSession, format_utc, output::Column};
 
 const DIRECTIONS: [&str; 4] = ["in", "out", "internal", "relayed"];
-const DAY: u64 = 24 * 3600 * 1000;
+const MILLIS_PER_DAY: u64 = 24 * 3600 * 1000;
 
 const SCOPES: &[Column] = &[("DOMAIN", "domain"), ("ARCHIVED", "directions")];
 const RETENTION: &[Column] =
@@ -96,7 +96,7 @@ pub(super) enum ArchiveCommand {
         #[arg(long)]
         reason: String,
         #[command(flatten)]
-        days: Days,
+        days: DateRange,
     },
     /// Lift a hold.
     Lift {
@@ -137,22 +137,22 @@ pub(super) enum ArchiveCommand {
 
 /// A range of dates in UTC.
 #[derive(Debug, Args)]
-pub(super) struct Days {
+pub(super) struct DateRange {
     /// First day, such as 2026-01-31 (UTC).
-    #[arg(long, value_parser = midnight)]
+    #[arg(long, value_parser = parse_date)]
     since: Option<u64>,
     /// Last day, inclusive.
-    #[arg(long, value_parser = midnight)]
+    #[arg(long, value_parser = parse_date)]
     until: Option<u64>,
 }
 
-impl Days {
-    fn before(&self) -> Option<u64> {
-        self.until.map(|until| until + DAY)
+impl DateRange {
+    fn end_exclusive(&self) -> Option<u64> {
+        self.until.map(|until| until + MILLIS_PER_DAY)
     }
 }
 
-fn midnight(text: &str) -> Result<u64, String> {
+fn parse_date(text: &str) -> Result<u64, String> {
     let day = Date::parse(text, format_description!("[year]-[month]-[day]")).ok();
     let seconds =
         day.and_then(|day| u64::try_from(day.midnight().assume_utc().unix_timestamp()).ok());
@@ -161,12 +161,17 @@ fn midnight(text: &str) -> Result<u64, String> {
 
 /// Formats the timestamps in the `times` columns and substitutes `placeholders` for empty values,
 /// unless JSON output is requested.
-fn readable(session: &Session, mut list: Value, times: &[&str], open: &[(&str, &str)]) -> Value {
+fn format_for_display(
+    session: &CliSession,
+    mut list: Value,
+    times: &[&str],
+    placeholders: &[(&str, &str)],
+) -> Value {
     for row in list.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
         for key in times {
-            row[*key] = json!(row[*key].as_u64().map(utc));
+            row[*key] = json!(row[*key].as_u64().map(format_utc));
         }
-        for (key, word) in open {
+        for (key, word) in placeholders {
             if row[*key].is_null() || row[*key] == json!([]) {
                 row[*key] = json!(word);
             }
@@ -175,41 +180,46 @@ fn readable(session: &Session, mut list: Value, times: &[&str], open: &[(&str, &
     list
 }
 
-fn show_rules(session: &Session, rules: &Value) -> Result<()> {
+fn show_rules(session: &CliSession, rules: &Value) -> Result<()> {
     if session.json {
         return session.print_object(rules);
     }
-    let open = [("domain", "all"), ("directions", "nothing")];
+    let placeholders = [("domain", "all"), ("directions", "nothing")];
     match rules["scopes"] == json!([]) {
         true => say!("Nothing is archived."),
-        false => {
-            session.print_list(&readable(session, rules["scopes"].clone(), &[], &open), SCOPES)?
-        }
+        false => session.print_list(
+            &format_for_display(session, rules["scopes"].clone(), &[], &placeholders),
+            SCOPES,
+        )?,
     }
     if rules["retention"] == json!([]) {
         say!("\nWhat is in the archive stays for ever.");
         return Ok(());
     }
     say!("");
-    let open = [("domain", "all"), ("address", "all"), ("direction", "all"), ("days", "for ever")];
-    session.print_list(&readable(session, rules["retention"].clone(), &[], &open), RETENTION)
+    let placeholders =
+        [("domain", "all"), ("address", "all"), ("direction", "all"), ("days", "for ever")];
+    session.print_list(
+        &format_for_display(session, rules["retention"].clone(), &[], &placeholders),
+        RETENTION,
+    )
 }
 
 /// Removes the rules of `kind` that match `selector`, and adds a rule with `new_value` if one is
 /// given.
-async fn replace(
-    session: &Session,
+async fn replace_rule(
+    session: &CliSession,
     kind: &str,
-    same: Value,
-    more: Option<(&str, Value)>,
+    selector: Value,
+    new_value: Option<(&str, Value)>,
 ) -> Result<()> {
     let mut rules = session.get("archive/rules").await?;
     let list = rules[kind].as_array_mut().context("the node's answer makes no sense")?;
     list.retain(|rule| {
-        same.as_object().into_iter().flatten().any(|(key, value)| rule[key] != *value)
+        selector.as_object().into_iter().flatten().any(|(key, value)| rule[key] != *value)
     });
-    if let Some((key, value)) = more {
-        let mut rule = same;
+    if let Some((key, value)) = new_value {
+        let mut rule = selector;
         rule[key] = value;
         list.push(rule);
     }
@@ -220,14 +230,14 @@ pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) ->
     if let ArchiveCommand::Verify { export: Some(file), .. } = &command {
         return verify::export(data, file, json).await;
     }
-    let session = &Session { client: Client::of(data)?, json };
+    let session = &CliSession { client: AdminClient::new(data)?, json };
     let lower = |text: Option<String>| text.map(|text| text.to_lowercase());
     match command {
         ArchiveCommand::Rules => show_rules(session, &session.get("archive/rules").await?),
         ArchiveCommand::On { directions, domain } => {
             let directions =
                 if directions.is_empty() { json!(DIRECTIONS) } else { json!(directions) };
-            replace(
+            replace_rule(
                 session,
                 "scopes",
                 json!({ "domain": lower(domain) }),
@@ -235,9 +245,11 @@ pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) ->
             )
             .await
         }
-        ArchiveCommand::Off { domain: None } => replace(session, "scopes", json!({}), None).await,
+        ArchiveCommand::Off { domain: None } => {
+            replace_rule(session, "scopes", json!({}), None).await
+        }
         ArchiveCommand::Off { domain } => {
-            replace(
+            replace_rule(
                 session,
                 "scopes",
                 json!({ "domain": lower(domain) }),
@@ -252,39 +264,47 @@ pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) ->
                 (_, Ok(days)) => Some(json!(days)),
                 _ => bail!("write a number of days, forever or none"),
             };
-            let same = json!({ "domain": lower(domain), "address": lower(address), "direction": direction });
-            replace(session, "retention", same, days.map(|days| ("days", days))).await
+            let selector = json!({ "domain": lower(domain), "address": lower(address), "direction": direction });
+            replace_rule(session, "retention", selector, days.map(|days| ("days", days))).await
         }
         ArchiveCommand::Holds => {
             let (all, times) = (session.get("archive/holds").await?, ["since", "before", "at"]);
-            session.print_list(&readable(session, all, &times, &[("address", "everybody")]), HOLDS)
+            session.print_list(
+                &format_for_display(session, all, &times, &[("address", "everybody")]),
+                HOLDS,
+            )
         }
         ArchiveCommand::Hold { address, reason, days } => {
-            let hold = json!({ "address": address, "reason": reason, "since": days.since, "before": days.before() });
+            let hold = json!({ "address": address, "reason": reason, "since": days.since, "before": days.end_exclusive() });
             let hold = session.post("archive/holds", &hold).await?;
             let text = match hold["mailbox"] == true {
                 true => "The hold is placed, on the archive and on the mailbox.",
                 false => "The hold is placed on the archive. No mailbox here has this address.",
             };
-            session.done(text, &hold)
+            session.print_success(text, &hold)
         }
-        ArchiveCommand::Lift { id } => session
-            .done("The hold is lifted.", &session.delete(&format!("archive/holds/{id}")).await?),
+        ArchiveCommand::Lift { id } => session.print_success(
+            "The hold is lifted.",
+            &session.delete(&format!("archive/holds/{id}")).await?,
+        ),
         ArchiveCommand::Searchers => {
             let all = session.get("archive/searchers").await?;
-            session.print_list(&readable(session, all, &[], &[("domains", "all")]), SEARCHERS)
+            session.print_list(
+                &format_for_display(session, all, &[], &[("domains", "all")]),
+                SEARCHERS,
+            )
         }
         ArchiveCommand::Grant { user, domains } => {
-            let made = session
+            let created = session
                 .post("archive/searchers", &json!({ "user": user, "domains": domains }))
                 .await?;
-            session.done(&format!("{user} may search the archive."), &made)
+            session.print_success(&format!("{user} may search the archive."), &created)
         }
         ArchiveCommand::Revoke { user } => {
             let found = session.find("users", &user).await?;
             let id = found["id"].as_str().context("the node's answer makes no sense")?;
             let gone = session.delete(&format!("archive/searchers/{id}")).await?;
-            session.done(&format!("{user} may search the archive no more."), &gone)
+            session.print_success(&format!("{user} may search the archive no more."), &gone)
         }
         ArchiveCommand::Search(command) => search::run(session, command).await,
         ArchiveCommand::Volumes => {

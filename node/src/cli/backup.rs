@@ -1,9 +1,9 @@
 //! `posthouse backup`: creates backups of the running cluster, inspects them and restores a node
 //! from them.
 
-mod bring;
+mod granular_restore;
 pub(super) mod plans;
-mod restores;
+mod restore_jobs;
 
 use std::{
     fs,
@@ -14,23 +14,23 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_backup::{
-    Job, Repository,
-    file::{Contents, Restore},
+    BackupJob, Repository,
+    file::{BackupTotals, FullRestore},
 };
-use posthouse_datadir::{Layout, NodeConfig, Profile, client::Client};
+use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile, client::AdminClient};
 use serde::Serialize;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use self::plans::{PlanCommand, Which};
+use self::plans::{PlanCommand, PlanSelector};
 use super::{
-    Session,
-    output::visible,
-    place::{self, PlaceSecret},
-    setup::tell_how_to_start,
-    utc,
+    CliSession,
+    backup_target::{self, TargetSecret},
+    format_utc,
+    output::sanitize_char,
+    setup::print_start_hint,
 };
-use crate::restore::{self, Restored};
+use crate::restore::{self, RestoreSummary};
 
 /// Backup commands.
 #[derive(Debug, Subcommand)]
@@ -53,24 +53,25 @@ pub(super) enum BackupCommand {
     #[command(subcommand)]
     Plan(PlanCommand),
     /// Create a restore point now and wait for it to complete.
-    Now(Which),
+    Now(PlanSelector),
     /// List the restore points of a plan. With --from, list those at a backup target, which needs
     /// no running node.
-    #[command(after_help = place::HELP)]
+    #[command(after_help = backup_target::TARGET_HELP)]
     Points {
         #[command(flatten)]
-        plan: Which,
+        plan: PlanSelector,
         #[command(flatten)]
-        place: PlaceArguments,
+        place: RepositoryArguments,
     },
     /// Run a restore test on the newest restore point, comparing counts and hashes.
-    Rehearse(Which),
+    #[command(name = "rehearse")]
+    TestRestore(PlanSelector),
     #[command(flatten)]
-    Parts(bring::BringCommand),
+    Parts(granular_restore::GranularRestoreCommand),
     /// Write an online backup of the whole cluster to a file.
     Create {
         #[command(flatten)]
-        file: FileArguments,
+        file: BackupFileArguments,
         /// Write this restore point instead of the current state.
         #[arg(long)]
         point: Option<u64>,
@@ -79,28 +80,28 @@ pub(super) enum BackupCommand {
         plan: Option<String>,
     },
     /// Verify a whole backup file and summarise its contents. Needs no running node.
-    Check(FileArguments),
+    Check(BackupFileArguments),
     /// Restore a backup into this data directory as the first node of the cluster. All nodes of the
     /// original cluster must be permanently shut down.
-    #[command(after_help = place::HELP)]
+    #[command(after_help = backup_target::TARGET_HELP)]
     Restore {
         /// The backup file.
         #[arg(required_unless_present = "from", conflicts_with = "from")]
         file: Option<PathBuf>,
         #[command(flatten)]
-        place: PlaceArguments,
+        place: RepositoryArguments,
         /// The restore point at the backup target. Defaults to the newest.
         #[arg(long, requires = "from", conflicts_with = "file")]
         point: Option<u64>,
         /// Ports that the node will use; see `posthouse run --help`.
         #[arg(long, value_enum)]
-        listen: Option<Profile>,
+        listen: Option<PortProfile>,
     },
 }
 
 /// A backup file and its passphrase.
 #[derive(Debug, Args)]
-pub(super) struct FileArguments {
+pub(super) struct BackupFileArguments {
     /// The backup file.
     file: PathBuf,
     /// Read the passphrase from the first line of this file instead of prompting for it.
@@ -110,30 +111,31 @@ pub(super) struct FileArguments {
 
 /// A backup target and its credentials.
 #[derive(Debug, Args)]
-pub(super) struct PlaceArguments {
+pub(super) struct RepositoryArguments {
     /// The backup target of a plan.
     #[arg(long, value_name = "PLACE")]
     from: Option<String>,
     #[command(flatten)]
-    secret: PlaceSecret,
+    secret: TargetSecret,
     /// Read the passphrase from the first line of this file instead of prompting for it.
     #[arg(long)]
     passphrase_file: Option<PathBuf>,
 }
 
-impl PlaceArguments {
+impl RepositoryArguments {
     async fn open(&self) -> Result<Repository> {
-        let location = place::location(self.from.as_deref().context("name a place with --from")?)?;
-        let place = location.open(&self.secret.of(&location)?)?;
+        let location =
+            backup_target::parse_target(self.from.as_deref().context("name a place with --from")?)?;
+        let place = location.open(&self.secret.read_for(&location)?)?;
         Ok(Repository::open(place, &passphrase(self.passphrase_file.as_deref(), false)?).await?)
     }
 }
 
 fn passphrase(file: Option<&Path>, new: bool) -> Result<Zeroizing<String>> {
-    file.map_or_else(|| ask(new), place::first_line)
+    file.map_or_else(|| prompt_passphrase(new), backup_target::read_first_line)
 }
 
-impl FileArguments {
+impl BackupFileArguments {
     fn passphrase(&self, new: bool) -> Result<Zeroizing<String>> {
         passphrase(self.passphrase_file.as_deref(), new)
     }
@@ -144,7 +146,7 @@ impl FileArguments {
     }
 }
 
-fn ask(new: bool) -> Result<Zeroizing<String>> {
+fn prompt_passphrase(new: bool) -> Result<Zeroizing<String>> {
     if !std::io::stdin().is_terminal() {
         bail!("nobody can be asked for the passphrase here: name a file with --passphrase-file");
     }
@@ -157,21 +159,23 @@ fn ask(new: bool) -> Result<Zeroizing<String>> {
 
 /// The output of [`BackupCommand::Check`].
 #[derive(Serialize)]
-struct Checked<'a> {
+struct BackupSummary<'a> {
     domain: &'a str,
     host: &'a str,
     at: posthouse_cluster::Timestamp,
     #[serde(flatten)]
-    contents: Contents,
+    contents: BackupTotals,
 }
 
 pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> Result<()> {
-    let session = || Client::of(data).map(|client| Session { client, json });
+    let session = || AdminClient::new(data).map(|client| CliSession { client, json });
     match command {
         BackupCommand::Plan(command) => plans::plan(&session()?, command).await,
-        BackupCommand::Parts(command) => bring::command(&session()?, command).await,
-        BackupCommand::Now(plan) => plans::perform(&session()?, &plan, Job::Backup).await,
-        BackupCommand::Rehearse(plan) => plans::perform(&session()?, &plan, Job::Rehearsal).await,
+        BackupCommand::Parts(command) => granular_restore::command(&session()?, command).await,
+        BackupCommand::Now(plan) => plans::run_job(&session()?, &plan, BackupJob::Backup).await,
+        BackupCommand::TestRestore(plan) => {
+            plans::run_job(&session()?, &plan, BackupJob::RestoreTest).await
+        }
         BackupCommand::Points { place, .. } if place.from.is_some() => {
             plans::print_points(&place.open().await?.points().await?, json)
         }
@@ -183,19 +187,19 @@ pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> R
         // Files that only root can read must be opened before `restore` switches to the owner of
         // the data directory.
         BackupCommand::Restore { file: Some(file), place, listen, .. } => {
-            let file = FileArguments { file, passphrase_file: place.passphrase_file };
+            let file = BackupFileArguments { file, passphrase_file: place.passphrase_file };
             let (passphrase, input) = (file.passphrase(false)?, file.open().await?);
-            restore(data, Restore::open(input, &passphrase), listen, json).await
+            restore(data, FullRestore::open(input, &passphrase), listen, json).await
         }
         BackupCommand::Restore { file: None, place, point, listen } => {
-            restore(data, Restore::of_point(&place.open().await?, point), listen, json).await
+            restore(data, FullRestore::from_point(&place.open().await?, point), listen, json).await
         }
     }
 }
 
 async fn create(
-    session: &Session,
-    arguments: &FileArguments,
+    session: &CliSession,
+    arguments: &BackupFileArguments,
     plan: Option<&str>,
     point: Option<u64>,
 ) -> Result<()> {
@@ -210,7 +214,7 @@ async fn create(
     let mut part = arguments.file.clone().into_os_string();
     part.push(".part");
     let part = PathBuf::from(part);
-    let written = write(session, &format!("backups/{id}"), &part).await;
+    let written = download_to_file(session, &format!("backups/{id}"), &part).await;
     let done = written.and_then(|bytes| {
         fs::rename(&part, &arguments.file)?;
         // The rename survives a power failure only after the parent directory is synced.
@@ -220,10 +224,10 @@ async fn create(
     });
     let bytes = done.inspect_err(|_| drop(fs::remove_file(&part)))?;
     let text = format!("{} has the backup: {} MB.", arguments.file.display(), bytes / 1_000_000);
-    session.done(&text, &json!({ "file": arguments.file, "bytes": bytes }))
+    session.print_success(&text, &json!({ "file": arguments.file, "bytes": bytes }))
 }
 
-async fn write(session: &Session, path: &str, part: &Path) -> Result<u64> {
+async fn download_to_file(session: &CliSession, path: &str, part: &Path) -> Result<u64> {
     let mut options = fs::OpenOptions::new();
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let file = options.write(true).create(true).truncate(true).open(part);
@@ -231,9 +235,9 @@ async fn write(session: &Session, path: &str, part: &Path) -> Result<u64> {
     let mut bytes = 0;
     session
         .client
-        .download(path, |piece| {
-            bytes += piece.len() as u64;
-            file.write_all(piece)
+        .download(path, |chunk| {
+            bytes += chunk.len() as u64;
+            file.write_all(chunk)
         })
         .await
         .with_context(|| format!("no backup was made, and {} is gone again", part.display()))?;
@@ -241,50 +245,54 @@ async fn write(session: &Session, path: &str, part: &Path) -> Result<u64> {
     Ok(bytes)
 }
 
-async fn check(arguments: &FileArguments, json: bool) -> Result<()> {
+async fn check(arguments: &BackupFileArguments, json: bool) -> Result<()> {
     let passphrase = arguments.passphrase(false)?;
-    let mut backup = Restore::open(arguments.open().await?, &passphrase).await?;
-    backup.directory(|_| Ok(())).await?;
-    let contents = backup.mailboxes(None, &|_| {}).await?;
-    let start = backup.start();
-    let checked = Checked { domain: &start.domain, host: &start.host, at: start.at, contents };
+    let mut backup = FullRestore::open(arguments.open().await?, &passphrase).await?;
+    backup.read_directory(|_| Ok(())).await?;
+    let contents = backup.restore_mailboxes(None, &|_| {}).await?;
+    let start = backup.header();
+    let checked =
+        BackupSummary { domain: &start.domain, host: &start.host, at: start.at, contents };
     if json {
         say!("{}", serde_json::to_string(&checked)?);
         return Ok(());
     }
-    let Contents { mailboxes, messages, bytes } = contents;
-    say!("{} of {}, whole", start.domain, utc(start.at.0));
+    let BackupTotals { mailboxes, messages, bytes } = contents;
+    say!("{} of {}, whole", start.domain, format_utc(start.at.0));
     say!("{mailboxes} mailboxes with {messages} messages, {} MB", bytes / 1_000_000);
     Ok(())
 }
 
 async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
     data: &Path,
-    backup: impl Future<Output = posthouse_backup::Result<Restore<R>>>,
-    listen: Option<Profile>,
+    backup: impl Future<Output = posthouse_backup::Result<FullRestore<R>>>,
+    listen: Option<PortProfile>,
     json: bool,
 ) -> Result<()> {
-    crate::owner::act_as_owner(data)?;
-    let layout = Layout::create(data)?;
-    restore::clean_up(&layout)?;
+    crate::privileges::switch_to_data_dir_owner(data)?;
+    let layout = DataDirectory::create(data)?;
+    restore::clean_up_interrupted(&layout)?;
     let mut config = NodeConfig::load(&layout.data)?;
     config.profile = listen.unwrap_or(config.profile);
-    let tell = |found: &Contents| {
+    let on_progress = |found: &BackupTotals| {
         if !json && found.mailboxes.is_power_of_two() {
             say!("… {} mailboxes, {} MB", found.mailboxes, found.bytes / 1_000_000);
         }
     };
-    let restored = restore::restore(&layout, &config, backup, &tell).await?;
+    let restored = restore::restore(&layout, &config, backup, &on_progress).await?;
     if json {
         say!("{}", serde_json::to_string(&restored)?);
         return Ok(());
     }
-    let Restored { host, domain, at, contents, lost } = restored;
-    say!("This is {host} of {domain} now, as it was at {}.", utc(at.0));
+    let RestoreSummary { host, domain, at, contents, lost } = restored;
+    say!("This is {host} of {domain} now, as it was at {}.", format_utc(at.0));
     say!("{} mailboxes with {} messages are back.", contents.mailboxes, contents.messages);
     for what in lost {
-        say!("Missing or damaged at the place: {}", what.chars().map(visible).collect::<String>());
+        say!(
+            "Missing or damaged at the place: {}",
+            what.chars().map(sanitize_char).collect::<String>()
+        );
     }
-    tell_how_to_start(&layout);
+    print_start_hint(&layout);
     Ok(())
 }

@@ -11,19 +11,19 @@ use hyper::Method;
 use serde_json::{Value, json};
 
 use super::{
-    Session,
+    CliSession,
     output::Column,
     sharing::{shared_with, text},
 };
 
-const OWN: &[Column] = &[
+const OWN_COLUMNS: &[Column] = &[
     ("ID", "id"),
     ("KIND", "kind"),
     ("NAME", "name"),
     ("ENTRIES", "objects"),
     ("SHARED WITH", "shared_with"),
 ];
-const OTHERS: &[Column] = &[
+const SHARED_COLUMNS: &[Column] = &[
     ("OF", "of"),
     ("KIND", "kind"),
     ("NAME", "name"),
@@ -33,7 +33,7 @@ const OTHERS: &[Column] = &[
 
 /// Selects a calendar or an address book.
 #[derive(Debug, Args)]
-pub(super) struct Which {
+pub(super) struct CalendarSelector {
     /// Name or address of the owner.
     user: String,
     /// Name or id, as shown by `posthouse calendar list`.
@@ -53,7 +53,7 @@ pub(super) enum CalendarCommand {
     #[command(after_help = "Example:\n  posthouse calendar publish public-folders Holidays")]
     Publish {
         #[command(flatten)]
-        which: Which,
+        which: CalendarSelector,
         /// Publish only free/busy times.
         #[arg(long)]
         busy_only: bool,
@@ -61,7 +61,7 @@ pub(super) enum CalendarCommand {
     /// Permanently revoke the URL of a published calendar.
     Withdraw {
         #[command(flatten)]
-        which: Which,
+        which: CalendarSelector,
     },
     /// Import an `.ics` file with events, tasks or notes, or a `.vcf` file with contacts. Existing
     /// items are replaced only by newer versions. No invitations are sent.
@@ -71,7 +71,7 @@ Examples:
   posthouse calendar import anna Contacts contacts.vcf")]
     Import {
         #[command(flatten)]
-        which: Which,
+        which: CalendarSelector,
         /// The file to import.
         file: PathBuf,
     },
@@ -80,19 +80,19 @@ Examples:
     #[command(after_help = "Example:\n  posthouse calendar export anna Calendar > calendar.ics")]
     Export {
         #[command(flatten)]
-        which: Which,
+        which: CalendarSelector,
     },
 }
 
 /// Returns the API path of the selected calendar.
-async fn find(session: &Session, which: &Which) -> Result<String> {
+async fn calendar_path(session: &CliSession, which: &CalendarSelector) -> Result<String> {
     let home = format!("users/{}/calendars", session.id("users", &which.user).await?);
     let all = session.get(&home).await?;
     let all = all["items"].as_array().cloned().unwrap_or_default();
     let wanted = which.calendar.to_lowercase();
-    let fits =
+    let is_match =
         |one: &Value| text(&one["id"]) == wanted || text(&one["name"]).to_lowercase() == wanted;
-    let mut found: Vec<Value> = all.into_iter().filter(fits).collect();
+    let mut found: Vec<Value> = all.into_iter().filter(is_match).collect();
     match (found.pop(), found.len()) {
         (Some(one), 0) => Ok(format!("{home}/{}", text(&one["id"]))),
         (None, _) => bail!(
@@ -105,7 +105,7 @@ async fn find(session: &Session, which: &Which) -> Result<String> {
     }
 }
 
-async fn list(session: &Session, user: &str) -> Result<()> {
+async fn list(session: &CliSession, user: &str) -> Result<()> {
     let path = format!("users/{}/calendars", session.id("users", user).await?);
     let mut found = session.get(&path).await?;
     if session.json {
@@ -114,13 +114,13 @@ async fn list(session: &Session, user: &str) -> Result<()> {
     for one in found["items"].as_array_mut().into_iter().flatten() {
         one["shared_with"] = json!(shared_with(&one["shares"]));
     }
-    session.print_list(&found["items"], OWN)?;
+    session.print_list(&found["items"], OWN_COLUMNS)?;
     for one in found["others"].as_array_mut().into_iter().flatten() {
         one["of"] = one["owner"]["mail"].clone();
     }
     if found["others"].as_array().is_some_and(|others| !others.is_empty()) {
         say!("\nOf others:");
-        session.print_list(&found["others"], OTHERS)?;
+        session.print_list(&found["others"], SHARED_COLUMNS)?;
     }
     for owner in found["silent"].as_array().into_iter().flatten() {
         say!("What {} shares cannot be shown at the moment.", text(&owner["mail"]));
@@ -129,19 +129,20 @@ async fn list(session: &Session, user: &str) -> Result<()> {
     Ok(())
 }
 
-async fn import(session: &Session, which: &Which, file: &Path) -> Result<()> {
+async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> Result<()> {
     let content =
         std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
-    let path = find(session, which).await?;
+    let path = calendar_path(session, which).await?;
     let path = format!("{path}/import");
     let kind = "application/octet-stream";
-    let answer = session.client.send(Method::POST, &path, kind, content).await?;
-    let found: Value = serde_json::from_slice(&answer).context("the node's answer is not JSON")?;
-    session.done(&words(&found), &found)
+    let response = session.client.send(Method::POST, &path, kind, content).await?;
+    let found: Value =
+        serde_json::from_slice(&response).context("the node's answer is not JSON")?;
+    session.print_success(&describe_import(&found), &found)
 }
 
 /// Summarises the result of an import.
-fn words(found: &Value) -> String {
+fn describe_import(found: &Value) -> String {
     let number = |key: &str| found[key].as_u64().unwrap_or(0);
     let mut lines = vec![format!(
         "{} new, {} changed, {} stayed as they were, {} not taken.",
@@ -166,29 +167,30 @@ fn words(found: &Value) -> String {
     lines.join("\n")
 }
 
-pub(super) async fn calendar(session: &Session, command: CalendarCommand) -> Result<()> {
+pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> Result<()> {
     match command {
         CalendarCommand::List { user } => list(session, &user).await,
         CalendarCommand::Publish { which, busy_only } => {
-            let path = format!("{}/publication", find(session, &which).await?);
+            let path = format!("{}/publication", calendar_path(session, &which).await?);
             let published = session.put(&path, &json!({ "busy_only": busy_only })).await?;
-            session.done(&text(&published["address"]), &published)
+            session.print_success(&text(&published["address"]), &published)
         }
         CalendarCommand::Withdraw { which } => {
-            let gone =
-                session.delete(&format!("{}/publication", find(session, &which).await?)).await?;
-            session.done(
+            let gone = session
+                .delete(&format!("{}/publication", calendar_path(session, &which).await?))
+                .await?;
+            session.print_success(
                 &format!("{} of {} is no longer published.", which.calendar, which.user),
                 &gone,
             )
         }
         CalendarCommand::Import { which, file } => import(session, &which, &file).await,
         CalendarCommand::Export { which } => {
-            let path = find(session, &which).await?;
+            let path = calendar_path(session, &which).await?;
             let mut out = std::io::stdout().lock();
             session
                 .client
-                .download(&format!("{path}/export"), |piece| out.write_all(piece))
+                .download(&format!("{path}/export"), |chunk| out.write_all(chunk))
                 .await?;
             Ok(out.flush()?)
         }
@@ -200,12 +202,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_import_tells_what_was_not_taken_and_that_it_is_not_over() {
+    fn import_summary_lists_rejected_and_remaining_items() {
         let found = json!({
             "new": 2, "changed": 1, "same": 0, "refused": 2, "left": 5,
             "reasons": [{ "what": "", "why": "it is too large" }],
         });
-        let lines = words(&found);
+        let lines = describe_import(&found);
         let lines: Vec<&str> = lines.lines().collect();
         assert_eq!(lines[0], "2 new, 1 changed, 0 stayed as they were, 2 not taken.");
         assert_eq!(lines[1..3], ["  (without a name): it is too large", "  …"]);

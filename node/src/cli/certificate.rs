@@ -7,7 +7,7 @@ use clap::Subcommand;
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::Session;
+use super::CliSession;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CertificateCommand {
@@ -39,17 +39,18 @@ To have certificates ordered and renewed by themselves (ACME):
     Authority,
 }
 
-pub(super) async fn certificate(session: &Session, command: CertificateCommand) -> Result<()> {
+pub(super) async fn certificate(session: &CliSession, command: CertificateCommand) -> Result<()> {
     match command {
         CertificateCommand::Show => session.print_object(&session.get("tls").await?),
         CertificateCommand::Set { certificate, key, second } => {
-            let mut body = json!({ "certificate": text(&certificate)?, "key": text(&key)? });
+            let mut body =
+                json!({ "certificate": read_file(&certificate)?, "key": read_file(&key)? });
             if let Some([certificate, key]) = second.as_deref() {
-                body["second_certificate"] = text(certificate)?.into();
-                body["second_key"] = text(key)?.into();
+                body["second_certificate"] = read_file(certificate)?.into();
+                body["second_key"] = read_file(key)?.into();
             }
-            let seen = session.put("tls", &body).await?;
-            let missing: Vec<&str> = seen["missing"]
+            let response = session.put("tls", &body).await?;
+            let missing: Vec<&str> = response["missing"]
                 .as_array()
                 .into_iter()
                 .flatten()
@@ -59,11 +60,14 @@ pub(super) async fn certificate(session: &Session, command: CertificateCommand) 
                 [] => String::new(),
                 names => format!(" Clients that ask for {} are warned.", names.join(", ")),
             };
-            session.done(&format!("All nodes use it within seconds.{warning}"), &seen)
+            session.print_success(&format!("All nodes use it within seconds.{warning}"), &response)
         }
         CertificateCommand::Reset => {
             session.delete("tls").await?;
-            session.done("Nodes use certificates of the domain's own authority.", &Value::Null)
+            session.print_success(
+                "Nodes use certificates of the domain's own authority.",
+                &Value::Null,
+            )
         }
         CertificateCommand::Authority => {
             let pem = session.client.send(Method::GET, "tls/authority", "", Vec::new());
@@ -73,6 +77,6 @@ pub(super) async fn certificate(session: &Session, command: CertificateCommand) 
     }
 }
 
-fn text(path: &Path) -> Result<String> {
+fn read_file(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))
 }

@@ -5,7 +5,10 @@ use clap::Subcommand;
 use posthouse_http::{ClusterOrder, InviteView, NewInvite, WaitingNode};
 use serde_json::{Value, json};
 
-use super::{Session, cluster_screen, order::Confirm, output::Column, system::when};
+use super::{
+    CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
+    system::format_timestamp,
+};
 
 const INVITES: &[Column] = &[
     ("ID", "id"),
@@ -78,7 +81,7 @@ Examples:
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Move all data off this node and remove the node from the cluster.
     #[command(
@@ -86,7 +89,7 @@ Examples:
     )]
     Leave {
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Create an invite code for a node that replaces a failed node and takes over its stores and
     /// votes.
@@ -99,7 +102,7 @@ Then, on the new node:
         /// Number or host name of the failed node.
         node: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Assign a node to another site.
     #[command(after_help = "Example:\n  posthouse cluster set-site n3 hamburg")]
@@ -109,7 +112,7 @@ Then, on the new node:
         /// Name of the site.
         site: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Rotate the CA that issues node certificates, without downtime.
     #[command(after_help = "\
@@ -122,7 +125,7 @@ Examples:
         #[arg(long)]
         finish: bool,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Promote one replica of a store that has permanently lost its quorum. Possible data loss is
     /// reported first.
@@ -136,14 +139,14 @@ Example, with two nodes of which the first is lost:
         /// Number or host name of the node whose replica is promoted.
         node: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Resume service on the remaining nodes when permanent node loss has made mailboxes
     /// unavailable or settings read-only.
     Recover(super::recover::RecoverArguments),
 }
 
-pub(super) async fn cluster(session: &Session, command: ClusterCommand) -> Result<()> {
+pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
         ClusterCommand::Status => status(session).await,
         ClusterCommand::Invite { host, minutes } => invite(session, &host, minutes).await,
@@ -152,7 +155,7 @@ pub(super) async fn cluster(session: &Session, command: ClusterCommand) -> Resul
             if !session.json {
                 for invite in list.as_array_mut().into_iter().flatten() {
                     for key in ["created", "expires"] {
-                        invite[key] = json!(when(&invite[key]));
+                        invite[key] = json!(format_timestamp(&invite[key]));
                     }
                     invite["waits"] = invite["waiting"]["host"].clone();
                 }
@@ -161,34 +164,38 @@ pub(super) async fn cluster(session: &Session, command: ClusterCommand) -> Resul
         }
         ClusterCommand::Admit { host, yes } => admit(session, host.as_deref(), yes).await,
         ClusterCommand::Revoke { id } => {
-            session.delete(&format!("cluster/invites/{}", super::accounts::encode(&id))).await?;
-            session.done("The code of this invite is worthless now.", &Value::Null)
+            session
+                .delete(&format!("cluster/invites/{}", super::accounts::percent_encode(&id)))
+                .await?;
+            session.print_success("The code of this invite is worthless now.", &Value::Null)
         }
-        command => change(session, command).await,
+        command => run_operation(session, command).await,
     }
 }
 
-async fn change(session: &Session, command: ClusterCommand) -> Result<()> {
+async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
         // `dispatch` handles this command.
         ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::Remove { node, force, confirm } => {
-            let order = ClusterOrder::Remove { node: session.node_id(&node).await?, force };
-            session.order(order, confirm, &format!("Node {node} is being removed.")).await
+            let operation = ClusterOrder::Remove { node: session.node_id(&node).await?, force };
+            session
+                .run_operation(operation, confirm, &format!("Node {node} is being removed."))
+                .await
         }
         ClusterCommand::Leave { confirm } => {
             let done = "This node hands everything over and leaves.";
-            session.order(ClusterOrder::Leave, confirm, done).await
+            session.run_operation(ClusterOrder::Leave, confirm, done).await
         }
         ClusterCommand::Replace { node, confirm } => {
-            let order = ClusterOrder::Replace { node: session.node_id(&node).await? };
+            let operation = ClusterOrder::Replace { node: session.node_id(&node).await? };
             let done = format!("The node that joins with this code takes the place of {node}.");
-            session.order(order, confirm, &done).await
+            session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::SetSite { node, site, confirm } => {
             let done = format!("{node} is in the site {site}.");
-            let order = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
-            session.order(order, confirm, &done).await
+            let operation = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
+            session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::RotateCa { finish, confirm } => {
             let done = if finish {
@@ -196,12 +203,12 @@ async fn change(session: &Session, command: ClusterCommand) -> Result<()> {
             } else {
                 "Nodes get certificates of the new authority. The old one ends by itself when all have theirs."
             };
-            session.order(ClusterOrder::RotateAuthority { finish }, confirm, done).await
+            session.run_operation(ClusterOrder::RotateAuthority { finish }, confirm, done).await
         }
         ClusterCommand::Promote { store, node, confirm } => {
-            let order = ClusterOrder::Promote { store, node: session.node_id(&node).await? };
+            let operation = ClusterOrder::Promote { store, node: session.node_id(&node).await? };
             let done = format!("Store {store} goes on with the replica of node {node}.");
-            session.order(order, confirm, &done).await
+            session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::Status
         | ClusterCommand::Invite { .. }
@@ -211,35 +218,36 @@ async fn change(session: &Session, command: ClusterCommand) -> Result<()> {
     }
 }
 
-async fn status(session: &Session) -> Result<()> {
+async fn status(session: &CliSession) -> Result<()> {
     if session.json {
         return session.print_object(&session.get("cluster").await?);
     }
-    for line in cluster_screen::lines(&session.cluster().await?) {
+    for line in cluster_status::lines(&session.cluster_status().await?) {
         say!("{line}");
     }
     Ok(())
 }
 
-async fn invite(session: &Session, host: &str, minutes: Option<u32>) -> Result<()> {
+async fn invite(session: &CliSession, host: &str, minutes: Option<u32>) -> Result<()> {
     let body = json!({ "host": host, "minutes": minutes });
-    let answer = session.post("cluster/invites", &body).await?;
+    let response = session.post("cluster/invites", &body).await?;
     if session.json {
-        return session.print_object(&answer);
+        return session.print_object(&response);
     }
-    let invite: NewInvite = serde_json::from_value(answer)
+    let invite: NewInvite = serde_json::from_value(response)
         .context("the node's answer is not the one of this version")?;
     print_invite(&invite);
     Ok(())
 }
 
 /// Approves a node that is waiting to join.
-async fn admit(session: &Session, host: Option<&str>, yes: bool) -> Result<()> {
+async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -> Result<()> {
     let invites: Vec<InviteView> = serde_json::from_value(session.get("cluster/invites").await?)
         .context("the node's answer is not the one of this version")?;
-    let named = |node: &WaitingNode| host.is_none_or(|host| node.host.eq_ignore_ascii_case(host));
+    let matches_host =
+        |node: &WaitingNode| host.is_none_or(|host| node.host.eq_ignore_ascii_case(host));
     let waiting = invites.into_iter().filter_map(|one| Some((one.id, one.waiting?)));
-    let mut waiting: Vec<_> = waiting.filter(|(_, node)| named(node)).collect();
+    let mut waiting: Vec<_> = waiting.filter(|(_, node)| matches_host(node)).collect();
     let Some((invite, node)) = waiting.pop() else {
         bail!("no such node waits; `posthouse cluster invites` lists the codes that were made");
     };
@@ -249,17 +257,20 @@ async fn admit(session: &Session, host: Option<&str>, yes: bool) -> Result<()> {
         say!("{host} at {from} wants to join. The new node must show this fingerprint, too:");
         say!("  {fingerprint}");
     }
-    ensure!(yes || super::order::asks(session.json)?, "nothing was changed");
+    ensure!(
+        yes || super::cluster_operation::prompt_to_continue(session.json)?,
+        "nothing was changed"
+    );
     let path = format!("cluster/invites/{invite}/admit");
-    let answer = session.post(&path, &json!({ "fingerprint": fingerprint })).await?;
-    session.done(&format!("{host} may join; it knocks again by itself."), &answer)
+    let response = session.post(&path, &json!({ "fingerprint": fingerprint })).await?;
+    session.print_success(&format!("{host} may join; it knocks again by itself."), &response)
 }
 
 /// Prints an invite code with instructions for using it.
 pub(super) fn print_invite(invite: &NewInvite) {
     say!("{}", invite.code);
     say!("");
-    say!("The code works once, until {}.", when(&json!(invite.expires)));
+    say!("The code works once, until {}.", format_timestamp(&json!(invite.expires)));
     say!("The set-up of the new node asks for it. Or, where that has a command line:");
     say!("  posthouse join CODE --host HOST --site SITE");
     say!("It has to reach one of: {}", invite.addresses.join(", "));

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::{
-    Session,
+    CliSession,
     accounts::{ListArguments, SetArguments},
     output::Column,
 };
@@ -50,7 +50,7 @@ Example:
     },
 }
 
-pub(super) async fn contact(session: &Session, command: ContactCommand) -> Result<()> {
+pub(super) async fn contact(session: &CliSession, command: ContactCommand) -> Result<()> {
     match command {
         ContactCommand::List(list) => session.list("contacts", &list, CONTACTS).await,
         ContactCommand::Show { name } => {
@@ -59,8 +59,8 @@ pub(super) async fn contact(session: &Session, command: ContactCommand) -> Resul
         ContactCommand::Add { name, address, display_name } => {
             let body =
                 json!({ "name": name, "addresses": [address], "display_name": display_name });
-            let made = session.post("contacts", &body).await?;
-            session.done(&format!("The contact {name} was added."), &made)
+            let created = session.post("contacts", &body).await?;
+            session.print_success(&format!("The contact {name} was added."), &created)
         }
         ContactCommand::Set(change) => session.set("contacts", &change).await,
         ContactCommand::Remove { name } => session.remove("contacts", &name, "").await,

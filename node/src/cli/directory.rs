@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{
-    Session,
-    accounts::encode,
+    CliSession,
+    accounts::percent_encode,
     output::Column,
-    output::visible,
-    system::{source_id, when},
+    output::sanitize_char,
+    system::{format_timestamp, source_id},
 };
 
 const MEMBERSHIPS: &[Column] = &[
@@ -39,7 +39,7 @@ Examples:
       --password-file /root/password --trust 5A:1B:…")]
     Join(JoinArguments),
     /// Probe a directory without signing in: domain controllers, clock and certificate.
-    Look(Place),
+    Look(DirectoryConnection),
     /// List the machine accounts of this cluster.
     List,
     /// Change the password of the machine account. Tickets for the previous key remain valid for a
@@ -50,7 +50,7 @@ Examples:
   posthouse directory rotate-key --now      # a node or a backup was stolen")]
     RotateKey {
         #[command(flatten)]
-        which: Which,
+        which: MembershipSelector,
         /// Reject tickets for previous keys immediately, for example after a theft: anyone who has
         /// such a key can sign in as any user. Clients obtain new tickets automatically, at the
         /// latest when the user next signs in to the computer.
@@ -60,9 +60,9 @@ Examples:
     /// Register the service principal names of all hosts, using an administrator's credentials.
     SetNames {
         #[command(flatten)]
-        which: Which,
+        which: MembershipSelector,
         #[command(flatten)]
-        by: By,
+        by: AdminCredentials,
         /// An additional host name that clients use. Can be repeated. By default, the names remain
         /// unchanged.
         #[arg(long = "name")]
@@ -72,7 +72,7 @@ Examples:
     /// are disabled but keep their mail.
     Leave {
         #[command(flatten)]
-        which: Which,
+        which: MembershipSelector,
         /// The user who deletes the machine account, such as Administrator. Without this option,
         /// the account remains in the directory.
         #[arg(long)]
@@ -97,7 +97,7 @@ Examples:
         /// Name of the source.
         source: String,
         #[command(flatten)]
-        by: By,
+        by: AdminCredentials,
         /// An additional host name that clients use. Can be repeated.
         #[arg(long = "name")]
         names: Vec<String>,
@@ -123,7 +123,7 @@ Examples:
 
 /// How to connect to a directory.
 #[derive(Debug, Args)]
-pub(super) struct Place {
+pub(super) struct DirectoryConnection {
     /// DNS name of the domain, such as ad.example.test.
     #[arg(long)]
     domain: String,
@@ -142,9 +142,9 @@ pub(super) struct Place {
 #[derive(Debug, Args)]
 pub(super) struct JoinArguments {
     #[command(flatten)]
-    place: Place,
+    place: DirectoryConnection,
     #[command(flatten)]
-    by: By,
+    by: AdminCredentials,
     /// SHA-256 fingerprint of the certificate to trust, if no known CA issued it. By default, the
     /// fingerprint is shown for confirmation.
     #[arg(long)]
@@ -165,7 +165,7 @@ pub(super) struct JoinArguments {
 
 /// The credentials of a directory administrator.
 #[derive(Debug, Args)]
-pub(super) struct By {
+pub(super) struct AdminCredentials {
     /// The administrator, as Administrator, user@domain or DOMAIN\user.
     #[arg(long)]
     user: String,
@@ -183,32 +183,32 @@ pub(super) struct PasswordArguments {
 
 /// Selects a machine account.
 #[derive(Debug, Args)]
-pub(super) struct Which {
+pub(super) struct MembershipSelector {
     /// DNS name of the domain. Can be omitted if only one domain is joined.
     domain: Option<String>,
 }
 
-pub(super) async fn directory(session: &Session, command: DirectoryCommand) -> Result<()> {
+pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -> Result<()> {
     match command {
         DirectoryCommand::Join(arguments) => join(session, arguments).await,
-        DirectoryCommand::Look(place) => {
-            session.print_object(&session.post("directories/look", &place.json()?).await?)
+        DirectoryCommand::Look(connection) => {
+            session.print_object(&session.post("directories/look", &connection.json()?).await?)
         }
         DirectoryCommand::List => list(session).await,
         DirectoryCommand::RotateKey { which, now } => {
             let id = id(session, &which).await?;
             let path = format!("directories/{id}/rotate?now={now}");
-            let answer = session.post(&path, &json!({})).await?;
-            let (before, after) = (&answer["before"], &answer["after"]);
+            let response = session.post(&path, &json!({})).await?;
+            let (before, after) = (&response["before"], &response["after"]);
             let former = match now {
                 true => "Tickets with former ones are refused.".to_owned(),
                 false => {
-                    let until = when(&answer["overlap_until"]);
+                    let until = format_timestamp(&response["overlap_until"]);
                     format!("Tickets with version {before} are taken until {until}.")
                 }
             };
             let text = format!("The key has version {after} now. {former}");
-            session.done(&text, &answer)
+            session.print_success(&text, &response)
         }
         DirectoryCommand::SetNames { which, by, names } => {
             let id = id(session, &which).await?;
@@ -216,27 +216,27 @@ pub(super) async fn directory(session: &Session, command: DirectoryCommand) -> R
             if !names.is_empty() {
                 body["names"] = json!(names);
             }
-            let answer = session.post(&format!("directories/{id}/names"), &body).await?;
-            notes(session, "All names are set.", "Not set for want of rights", &answer)
+            let response = session.post(&format!("directories/{id}/names"), &body).await?;
+            notes(session, "All names are set.", "Not set for want of rights", &response)
         }
         DirectoryCommand::Leave { which, user, password, keep_source, yes } => {
             let id = id(session, &which).await?;
             if !yes
-                && !agreed(
+                && !confirm(
                     "Leave the directory? Nobody can sign on with its tickets then.",
                     session.json,
                 )?
             {
                 bail!("nothing was changed");
             }
-            let by = user.map(|user| By { user, password }.json()).transpose()?;
+            let by = user.map(|user| AdminCredentials { user, password }.json()).transpose()?;
             let body = json!({ "by": by, "keep_source": keep_source });
-            let answer = session.post(&format!("directories/{id}/leave"), &body).await?;
+            let response = session.post(&format!("directories/{id}/leave"), &body).await?;
             notes(
                 session,
                 "This cluster has left the directory.",
                 "This cluster has left the directory, but",
-                &answer,
+                &response,
             )
         }
         DirectoryCommand::Keys { source, by, names, replace } => {
@@ -249,45 +249,49 @@ pub(super) async fn directory(session: &Session, command: DirectoryCommand) -> R
         DirectoryCommand::Commands { domain, computer, names } => {
             let path = format!(
                 "directories/commands?domain={}&computer={}&names={}",
-                encode(&domain),
-                encode(&computer),
-                encode(&names.join(","))
+                percent_encode(&domain),
+                percent_encode(&computer),
+                percent_encode(&names.join(","))
             );
             print_commands(session, &session.get(&path).await?)
         }
     }
 }
 
-async fn join(session: &Session, arguments: JoinArguments) -> Result<()> {
-    let mut place = arguments.place.json()?;
-    let look = session.post("directories/look", &place).await?;
-    if look["trusted"] == false {
-        place["ca"] = json!(trust(session, &look, arguments.trust.as_deref())?);
+async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
+    let mut connection = arguments.place.json()?;
+    let probe = session.post("directories/look", &connection).await?;
+    if probe["trusted"] == false {
+        connection["ca"] = json!(trust(session, &probe, arguments.trust.as_deref())?);
     }
     let mut body = arguments.by.json()?;
-    for (name, value) in place.as_object().into_iter().flatten() {
+    for (name, value) in connection.as_object().into_iter().flatten() {
         body[name] = value.clone();
     }
     body["computer"] = json!(arguments.computer);
     body["ou"] = json!(arguments.ou);
     body["names"] = json!(arguments.names);
     body["replace"] = json!(arguments.replace);
-    let answer = session.post("directories", &body).await?;
+    let response = session.post("directories", &body).await?;
     if session.json {
-        return session.print_object(&answer);
+        return session.print_object(&response);
     }
-    say!("Joined {} as {}.", shown(&answer["domain"]), shown(&answer["account"]));
-    say!("A test sign-on of {} was accepted.", shown(&answer["proven"]));
-    for host in answer["hosts"].as_array().into_iter().flatten() {
-        say!("Tickets are taken for {}.", shown(host));
+    say!(
+        "Joined {} as {}.",
+        sanitized_text(&response["domain"]),
+        sanitized_text(&response["account"])
+    );
+    say!("A test sign-on of {} was accepted.", sanitized_text(&response["proven"]));
+    for host in response["hosts"].as_array().into_iter().flatten() {
+        say!("Tickets are taken for {}.", sanitized_text(host));
     }
-    for warning in answer["warnings"].as_array().into_iter().flatten() {
-        say!("! {}", shown(warning));
+    for warning in response["warnings"].as_array().into_iter().flatten() {
+        say!("! {}", sanitized_text(warning));
     }
-    for trust in answer["trusts"].as_array().into_iter().flatten() {
+    for trust in response["trusts"].as_array().into_iter().flatten() {
         say!(
             "Another domain, to be added by itself if its people have mail here: {}",
-            shown(trust)
+            sanitized_text(trust)
         );
     }
     say!("Accounts are being mapped: posthouse source list");
@@ -296,58 +300,58 @@ async fn join(session: &Session, arguments: JoinArguments) -> Result<()> {
 
 /// Returns the domain controller's certificate in PEM format, after the administrator has confirmed
 /// its fingerprint.
-fn trust(session: &Session, look: &Value, fingerprint: Option<&str>) -> Result<String> {
-    let certificate = &look["certificate"];
+fn trust(session: &CliSession, probe: &Value, fingerprint: Option<&str>) -> Result<String> {
+    let certificate = &probe["certificate"];
     let (Some(actual), Some(pem)) =
         (certificate["fingerprint"].as_str(), certificate["pem"].as_str())
     else {
-        bail!("{}", shown(&look["distrust"]));
+        bail!("{}", sanitized_text(&probe["distrust"]));
     };
-    let plain = |text: &str| -> String {
+    let normalize = |text: &str| -> String {
         text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase()
     };
     if let Some(expected) = fingerprint {
-        if plain(expected) != plain(actual) {
+        if normalize(expected) != normalize(actual) {
             bail!(
                 "the controller shows another certificate than the one to trust: its fingerprint is {actual}"
             );
         }
         return Ok(pem.to_owned());
     }
-    eprintln!("{}", shown(&look["distrust"]));
-    eprintln!("The controller {} shows this certificate:", shown(&look["controller"]));
-    eprintln!("  of          {}", shown(&certificate["subject"]));
-    eprintln!("  signed by   {}", shown(&certificate["issuer"]));
+    eprintln!("{}", sanitized_text(&probe["distrust"]));
+    eprintln!("The controller {} shows this certificate:", sanitized_text(&probe["controller"]));
+    eprintln!("  of          {}", sanitized_text(&certificate["subject"]));
+    eprintln!("  signed by   {}", sanitized_text(&certificate["issuer"]));
     eprintln!("  fingerprint {actual}");
     if session.json || !std::io::stdin().is_terminal() {
         bail!("compare the fingerprint with the controller's and give it: --trust {actual}");
     }
-    if agreed("Is that the fingerprint on the controller, and shall it be trusted?", false)? {
+    if confirm("Is that the fingerprint on the controller, and shall it be trusted?", false)? {
         Ok(pem.to_owned())
     } else {
         bail!("nothing was changed")
     }
 }
 
-async fn list(session: &Session) -> Result<()> {
-    let mut answer = session.get("directories").await?;
+async fn list(session: &CliSession) -> Result<()> {
+    let mut response = session.get("directories").await?;
     if !session.json {
-        for row in answer.as_array_mut().into_iter().flatten() {
-            let at = when(&row["password_set"]);
+        for row in response.as_array_mut().into_iter().flatten() {
+            let at = format_timestamp(&row["password_set"]);
             row["password_set_at"] = json!(at);
         }
     }
-    session.print_list(&answer, MEMBERSHIPS)
+    session.print_list(&response, MEMBERSHIPS)
 }
 
-fn print_commands(session: &Session, answer: &Value) -> Result<()> {
+fn print_commands(session: &CliSession, response: &Value) -> Result<()> {
     if session.json {
-        return session.print_object(answer);
+        return session.print_object(response);
     }
-    for part in answer.as_array().into_iter().flatten() {
-        say!("# {}", shown(&part["title"]));
+    for part in response.as_array().into_iter().flatten() {
+        say!("# {}", sanitized_text(&part["title"]));
         for line in part["lines"].as_array().into_iter().flatten() {
-            say!("{}", shown(line));
+            say!("{}", sanitized_text(line));
         }
         say!("");
     }
@@ -361,22 +365,31 @@ fn print_commands(session: &Session, answer: &Value) -> Result<()> {
     Ok(())
 }
 
-fn notes(session: &Session, good: &str, bad: &str, answer: &Value) -> Result<()> {
-    let notes: Vec<String> = answer["notes"].as_array().into_iter().flatten().map(shown).collect();
-    let text =
-        if notes.is_empty() { good.to_owned() } else { format!("{bad}: {}", notes.join("; ")) };
-    session.done(&text, answer)
+fn notes(
+    session: &CliSession,
+    success_message: &str,
+    warning_prefix: &str,
+    response: &Value,
+) -> Result<()> {
+    let notes: Vec<String> =
+        response["notes"].as_array().into_iter().flatten().map(sanitized_text).collect();
+    let text = if notes.is_empty() {
+        success_message.to_owned()
+    } else {
+        format!("{warning_prefix}: {}", notes.join("; "))
+    };
+    session.print_success(&text, response)
 }
 
-async fn id(session: &Session, which: &Which) -> Result<String> {
+async fn id(session: &CliSession, which: &MembershipSelector) -> Result<String> {
     let all = session.get("directories").await?;
     let all = all.as_array().cloned().unwrap_or_default();
     let wanted = which.domain.as_deref();
-    let is = |row: &&Value| {
+    let is_match = |row: &&Value| {
         wanted
             .is_none_or(|name| row["domain"].as_str().is_some_and(|d| d.eq_ignore_ascii_case(name)))
     };
-    let found: Vec<&Value> = all.iter().filter(is).collect();
+    let found: Vec<&Value> = all.iter().filter(is_match).collect();
     match found.as_slice() {
         [one] => Ok(one["id"].as_str().unwrap_or_default().to_owned()),
         [] => bail!("this cluster has joined no such directory: posthouse directory join"),
@@ -384,7 +397,7 @@ async fn id(session: &Session, which: &Which) -> Result<String> {
     }
 }
 
-pub(super) fn agreed(question: &str, json: bool) -> Result<bool> {
+pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
         bail!("nothing was changed: add --yes to do it without being asked");
     }
@@ -394,11 +407,11 @@ pub(super) fn agreed(question: &str, json: bool) -> Result<bool> {
     Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
-fn shown(value: &Value) -> String {
-    value.as_str().unwrap_or_default().chars().map(visible).collect()
+fn sanitized_text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().chars().map(sanitize_char).collect()
 }
 
-impl Place {
+impl DirectoryConnection {
     fn json(&self) -> Result<Value> {
         let ca = match &self.ca_file {
             None => String::new(),
@@ -410,7 +423,7 @@ impl Place {
     }
 }
 
-impl By {
+impl AdminCredentials {
     fn json(&self) -> Result<Value> {
         let password = self.password.read(&self.user)?;
         Ok(json!({ "user": self.user, "password": password.as_str() }))

@@ -8,12 +8,12 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_migration::out::Unpacker;
+use posthouse_migration::export::Unpacker;
 
-use super::Session;
+use super::CliSession;
 
 /// The interval between progress messages.
-const TELL: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ExportCommand {
@@ -26,19 +26,19 @@ pub(super) enum ExportCommand {
         /// mailbox.
         name: String,
         #[command(flatten)]
-        to: Target,
+        to: ExportTarget,
     },
     /// Export all mailboxes of a domain to a new directory.
     Domain {
         /// Domain name.
         name: String,
         #[command(flatten)]
-        to: Target,
+        to: ExportTarget,
     },
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Target {
+pub(super) struct ExportTarget {
     /// The output directory. It gets this name only when the export is complete.
     folder: PathBuf,
     /// The format for mail.
@@ -46,8 +46,8 @@ pub(super) struct Target {
     format: String,
 }
 
-pub(super) async fn export(session: &Session, command: ExportCommand) -> Result<()> {
-    let (path, Target { folder, format }) = match command {
+pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Result<()> {
+    let (path, ExportTarget { folder, format }) = match command {
         ExportCommand::Mailbox { name, to } if name.parse::<uuid::Uuid>().is_ok() => {
             (format!("mailboxes/{name}"), to)
         }
@@ -62,21 +62,21 @@ pub(super) async fn export(session: &Session, command: ExportCommand) -> Result<
         bail!("{} is there already: name a new folder", folder.display());
     };
     let part = folder.with_file_name(format!("{}.unfinished", name.display()));
-    let made = std::fs::DirBuilder::new().mode(0o700).create(&part);
-    made.with_context(|| {
+    let created = std::fs::DirBuilder::new().mode(0o700).create(&part);
+    created.with_context(|| {
         format!("{} cannot be made; if an earlier export has left it, remove it", part.display())
     })?;
-    let (mut unpacker, mut bytes, mut told) = (Unpacker::new(&part), 0, Instant::now());
+    let (mut unpacker, mut bytes, mut last_report) = (Unpacker::new(&part), 0, Instant::now());
     let path = format!("{path}/export?format={format}&packing=pieces");
-    let taken = session.client.download(&path, |piece| {
-        bytes += piece.len();
-        if told.elapsed() > TELL {
+    let downloaded = session.client.download(&path, |chunk| {
+        bytes += chunk.len();
+        if last_report.elapsed() > PROGRESS_INTERVAL {
             eprintln!("{} MB", bytes >> 20);
-            told = Instant::now();
+            last_report = Instant::now();
         }
-        unpacker.feed(piece)
+        unpacker.feed(chunk)
     });
-    let written = match taken.await.and_then(|()| Ok(unpacker.finish()?)) {
+    let written = match downloaded.await.and_then(|()| Ok(unpacker.finish()?)) {
         Ok(written) => written,
         Err(error) => {
             // This command created the directory, so it is safe to remove, and removing it frees a
@@ -93,7 +93,7 @@ pub(super) async fn export(session: &Session, command: ExportCommand) -> Result<
         written.messages,
         written.objects
     );
-    session.done(&text, &serde_json::to_value(written)?)?;
+    session.print_success(&text, &serde_json::to_value(written)?)?;
     if written.missing > 0 {
         bail!(
             "{} are damaged here and missing: see \"Not exported.txt\" in the folders",

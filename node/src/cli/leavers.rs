@@ -4,11 +4,11 @@ use anyhow::Result;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use super::Session;
+use super::CliSession;
 
 /// How mail for a leaver is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Choice {
+enum LeaverMailAction {
     /// Use the domain's policy.
     Domain,
     /// Continue to deliver the mail to the mailbox.
@@ -23,7 +23,7 @@ enum Choice {
 pub(super) struct LeaverArguments {
     /// How to handle the mail. If omitted, the current policy is shown.
     #[arg(value_enum)]
-    mail: Option<Choice>,
+    mail: Option<LeaverMailAction>,
     /// The forwarding recipient: a name in the same domain, or an address.
     #[arg(long, required_if_eq("mail", "forward"))]
     to: Option<String>,
@@ -34,7 +34,7 @@ pub(super) struct LeaverArguments {
 
 /// Shows or sets the leaver policy of a user or a domain.
 pub(super) async fn mail(
-    session: &Session,
+    session: &CliSession,
     kind: &str,
     name: &str,
     arguments: LeaverArguments,
@@ -52,7 +52,7 @@ pub(super) async fn mail(
     };
     let body =
         json!({ "mail": mail["mail"], "to": mail["to"], "copy": mail["copy"], "outside": outside });
-    let holds = session.put(&path, &body).await?;
-    let text = holds.get("holds").and_then(Value::as_str).unwrap_or_default();
-    session.done(&format!("Mail for those who left, {name}: {text}."), &holds)
+    let policy = session.put(&path, &body).await?;
+    let text = policy.get("holds").and_then(Value::as_str).unwrap_or_default();
+    session.print_success(&format!("Mail for those who left, {name}: {text}."), &policy)
 }

@@ -8,9 +8,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use super::{
-    Session,
-    output::{Column, visible},
-    system::when,
+    CliSession,
+    output::{Column, sanitize_char},
+    system::format_timestamp,
 };
 
 const RECORDS: &[Column] =
@@ -35,7 +35,7 @@ pub(super) struct MessageArguments {
     /// Report the message with this id as misclassified, and train the spam filter with the correct
     /// classification.
     #[arg(long, value_name = "WHAT", conflicts_with_all = ["refused", "junk"])]
-    is: Option<Opinion>,
+    is: Option<Classification>,
     /// With --is wanted: add the author to the allow list, if the author's address was
     /// authenticated.
     #[arg(long, requires = "is")]
@@ -44,7 +44,7 @@ pub(super) struct MessageArguments {
 
 /// The correct classification of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Opinion {
+enum Classification {
     /// The message was wrongly classified as spam.
     Wanted,
     /// The message is spam that was not detected.
@@ -84,7 +84,7 @@ fn read(file: &Path) -> Result<String> {
     }
 }
 
-pub(super) async fn rules(session: &Session, command: RulesCommand) -> Result<()> {
+pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result<()> {
     let (RulesCommand::Show { user }
     | RulesCommand::Set { user, .. }
     | RulesCommand::Away { user, .. }) = &command;
@@ -99,7 +99,7 @@ pub(super) async fn rules(session: &Session, command: RulesCommand) -> Result<()
             }
             let lines = serde_json::to_string_pretty(&now["rules"])?;
             for line in lines.lines() {
-                say!("{}", line.chars().map(visible).collect::<String>());
+                say!("{}", line.chars().map(sanitize_char).collect::<String>());
             }
             return Ok(());
         }
@@ -127,19 +127,22 @@ pub(super) async fn rules(session: &Session, command: RulesCommand) -> Result<()
             rules
         }
     };
-    session.done(&format!("The rules of {user} are set."), &session.put(&path, &wanted).await?)
+    session.print_success(
+        &format!("The rules of {user} are set."),
+        &session.put(&path, &wanted).await?,
+    )
 }
 
-fn encoded(text: &str) -> String {
+fn percent_encode_all(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
-async fn correct(session: &Session, id: &str, is: Opinion, allow: bool) -> Result<()> {
-    if id.is_empty() || allow && is == Opinion::Spam {
+async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: bool) -> Result<()> {
+    if id.is_empty() || allow && is == Classification::Spam {
         bail!("name the id of a message; --allow is for one that is wanted");
     }
-    let path = format!("messages/{}/wrong", encoded(id));
-    let done = session.post(&path, &json!({ "spam": is == Opinion::Spam })).await?;
+    let path = format!("messages/{}/wrong", percent_encode_all(id));
+    let done = session.post(&path, &json!({ "spam": is == Classification::Spam })).await?;
     let (problem, author) = (text(&done, "problem"), text(&done, "author"));
     if !problem.is_empty() && author.is_empty() {
         bail!("{problem}");
@@ -152,10 +155,10 @@ async fn correct(session: &Session, id: &str, is: Opinion, allow: bool) -> Resul
         (_, true) => {
             for domain in done["domains"].as_array().into_iter().flatten().filter_map(Value::as_str)
             {
-                set_wish(
+                update_sender_lists(
                     session,
                     &format!("domains/{domain}/senders"),
-                    Wish::Allow,
+                    SenderAction::Allow,
                     &[author.to_owned()],
                 )
                 .await?;
@@ -163,7 +166,7 @@ async fn correct(session: &Session, id: &str, is: Opinion, allow: bool) -> Resul
             format!(" Mail of {author} is always taken, if it is proven to come from there.")
         }
     };
-    session.done(&format!("{learnt}{more}"), &done)
+    session.print_success(&format!("{learnt}{more}"), &done)
 }
 
 /// Whether `typed` names the `stored` list entry. `@domain` and `*@domain` are stored as `domain`.
@@ -174,14 +177,19 @@ fn is_same_entry(typed: &str, stored: &str) -> bool {
 
 /// Moves `senders` to the list that `action` selects, or removes them from both lists. Returns the
 /// updated lists.
-async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String]) -> Result<Value> {
+async fn update_sender_lists(
+    session: &CliSession,
+    path: &str,
+    action: SenderAction,
+    senders: &[String],
+) -> Result<Value> {
     let mut lists = session.get(path).await?;
-    for (name, own) in [("allow", Wish::Allow), ("block", Wish::Block)] {
+    for (name, list_action) in [("allow", SenderAction::Allow), ("block", SenderAction::Block)] {
         let list = lists.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
         let mut list: Vec<String> =
             list.iter().filter_map(|one| one.as_str().map(str::to_owned)).collect();
         list.retain(|one| !senders.iter().any(|sender| is_same_entry(sender, one)));
-        if own == wish {
+        if list_action == action {
             list.extend(senders.iter().cloned());
         }
         lists[name] = json!(list);
@@ -191,7 +199,7 @@ async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String])
 
 /// How mail from a sender is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Wish {
+pub(super) enum SenderAction {
     /// Always accept the mail, if the sender is authenticated.
     Allow,
     /// Always reject the mail.
@@ -211,7 +219,7 @@ pub(super) enum SenderCommand {
     /// Allow or block an address, a domain or a network.
     Set {
         /// How to handle the mail.
-        wish: Wish,
+        action: SenderAction,
         /// Senders, such as news@example.com, example.com, 192.0.2.0/24 or the network group
         /// @partners.
         senders: Vec<String>,
@@ -239,7 +247,7 @@ pub(super) enum ScriptCommand {
     },
 }
 
-pub(super) async fn script(session: &Session, command: ScriptCommand) -> Result<()> {
+pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Result<()> {
     let path = async |domain: Option<String>| -> Result<String> {
         Ok(match domain {
             Some(domain) => format!("domains/{}/script", session.id("domains", &domain).await?),
@@ -263,7 +271,7 @@ pub(super) async fn script(session: &Session, command: ScriptCommand) -> Result<
             } else {
                 "The script is in use."
             };
-            session.done(what, &set)
+            session.print_success(what, &set)
         }
     }
 }
@@ -272,20 +280,21 @@ fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-fn points(value: &Value) -> String {
+fn format_spam_score(value: &Value) -> String {
     let tenths = value.get("points").and_then(Value::as_i64).unwrap_or(0);
     format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
 }
 
-pub(super) async fn message(session: &Session, wanted: MessageArguments) -> Result<()> {
-    if let Some(is) = wanted.is {
-        return correct(session, &wanted.text, is, wanted.allow).await;
+pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -> Result<()> {
+    if let Some(is) = arguments.is {
+        return reclassify(session, &arguments.text, is, arguments.allow).await;
     }
-    let mut query = format!("messages?limit={}&junk={}", wanted.limit, wanted.junk);
-    if wanted.refused {
+    let mut query = format!("messages?limit={}&junk={}", arguments.limit, arguments.junk);
+    if arguments.refused {
         query += "&what=refused";
     }
-    let found = session.get(&format!("{query}&text={}", encoded(&wanted.text))).await?;
+    let found =
+        session.get(&format!("{query}&text={}", percent_encode_all(&arguments.text))).await?;
     if session.json {
         return session.print_object(&found);
     }
@@ -304,17 +313,17 @@ pub(super) async fn message(session: &Session, wanted: MessageArguments) -> Resu
         let junk = if event.get("junk") == Some(&json!(true)) { ", into Junk" } else { "" };
         say!(
             "  {} {} {} → {}: {}{junk}",
-            when(&event["at"]),
+            format_timestamp(&event["at"]),
             text(event, "what"),
             if text(event, "from").is_empty() { "<>" } else { text(event, "from") },
             to.join(", "),
             text(event, "text"),
         );
         if !text(event, "by").is_empty() {
-            say!("    {} ({} points)", text(event, "by"), points(event));
+            say!("    {} ({} points)", text(event, "by"), format_spam_score(event));
         }
         for reason in event.get("because").and_then(Value::as_array).into_iter().flatten() {
-            say!("    {:>5}  {}", points(reason), text(reason, "text"));
+            say!("    {:>5}  {}", format_spam_score(reason), text(reason, "text"));
         }
     }
     if events.is_empty() {
@@ -326,7 +335,7 @@ pub(super) async fn message(session: &Session, wanted: MessageArguments) -> Resu
     Ok(())
 }
 
-pub(super) async fn dns(session: &Session, domain: Option<String>) -> Result<()> {
+pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<()> {
     let domain = match domain {
         Some(domain) => domain,
         None => {
@@ -352,7 +361,7 @@ pub(super) async fn dns(session: &Session, domain: Option<String>) -> Result<()>
     Ok(())
 }
 
-pub(super) async fn sender(session: &Session, command: SenderCommand) -> Result<()> {
+pub(super) async fn sender(session: &CliSession, command: SenderCommand) -> Result<()> {
     let path = async |domain: Option<String>| -> Result<String> {
         Ok(match domain {
             Some(domain) => format!("domains/{}/senders", session.id("domains", &domain).await?),
@@ -363,17 +372,18 @@ pub(super) async fn sender(session: &Session, command: SenderCommand) -> Result<
         SenderCommand::List { domain } => {
             session.print_object(&session.get(&path(domain).await?).await?)
         }
-        SenderCommand::Set { wish, senders, domain } => {
+        SenderCommand::Set { action, senders, domain } => {
             if senders.is_empty() {
                 bail!("name an address, a domain or a network");
             }
-            let lists = set_wish(session, &path(domain).await?, wish, &senders).await?;
-            let what = match wish {
-                Wish::Allow => "always taken, if it is proven to come from there",
-                Wish::Block => "never taken",
-                Wish::Forget => "judged as any other",
+            let lists =
+                update_sender_lists(session, &path(domain).await?, action, &senders).await?;
+            let what = match action {
+                SenderAction::Allow => "always taken, if it is proven to come from there",
+                SenderAction::Block => "never taken",
+                SenderAction::Forget => "judged as any other",
             };
-            session.done(&format!("Mail of {} is {what}.", senders.join(", ")), &lists)
+            session.print_success(&format!("Mail of {} is {what}.", senders.join(", ")), &lists)
         }
     }
 }

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_has_a_page_and_hidden_ones_have_none() {
+    fn man_pages_cover_all_commands_except_hidden_ones() {
         let folder = tempfile::tempdir().unwrap();
         manual(&ManualArguments { folder: folder.path().to_owned() }).unwrap();
         let page = |name: &str| std::fs::read_to_string(folder.path().join(name));

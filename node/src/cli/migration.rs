@@ -1,7 +1,7 @@
 //! `posthouse migration`: migrates data from another server or from files.
 
-mod origins;
 mod progress;
+mod sources;
 
 use std::path::{Path, PathBuf};
 
@@ -9,24 +9,25 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use self::{origins::Origins, progress::follow};
-use super::{Session, accounts::set_fields, output::Column, relay::Server};
+use self::{progress::wait_for_runs, sources::MigrationSources};
+use super::{CliSession, accounts::set_fields, output::Column, relay::SmtpServerArguments};
 
-const MOVES: &[Column] = &[
+const MIGRATION_COLUMNS: &[Column] = &[
     ("MOVE", "settings.name"),
     ("STATE", "state"),
     ("SHARES THE DOMAIN", "settings.shares_domain"),
 ];
-const FOUND: &[Column] = &[("NAME THERE", "login"), ("USER HERE", "user"), ("FILES", "paths")];
+const DISCOVERED_COLUMNS: &[Column] =
+    &[("NAME THERE", "login"), ("USER HERE", "user"), ("FILES", "paths")];
 
 #[derive(Debug, Args)]
-pub(super) struct Which {
+pub(super) struct MigrationSelector {
     /// Name of the migration.
     name: String,
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Who {
+pub(super) struct UserSelection {
     /// Name of the migration.
     name: String,
     /// Local user names or addresses. Defaults to all users of the migration.
@@ -49,10 +50,10 @@ pub(super) enum MigrationCommand {
         /// A name for the migration.
         name: String,
         #[command(flatten)]
-        origins: Box<Origins>,
+        origins: Box<MigrationSources>,
     },
     /// Show the settings of a migration.
-    Show(Which),
+    Show(MigrationSelector),
     /// Change the settings of a migration: at_once=8, every_minutes=15.
     Set {
         /// Name of the migration.
@@ -61,10 +62,10 @@ pub(super) enum MigrationCommand {
         fields: Vec<String>,
         /// New sources or passwords. To change any of them, give all of them again.
         #[command(flatten)]
-        origins: Box<Origins>,
+        origins: Box<MigrationSources>,
     },
     /// List the users found in a file source, and the local users that they map to.
-    Found(Which),
+    Found(MigrationSelector),
     /// Add users to a migration, or change their names and passwords on the source server.
     People {
         /// Name of the migration.
@@ -94,18 +95,19 @@ pub(super) enum MigrationCommand {
         users: Vec<String>,
     },
     /// Sign in to the source and count the items. Nothing is stored.
-    Survey(Who),
+    Survey(UserSelection),
     /// Perform a dry run: like `survey`, but also report what would not be migrated and estimate
     /// the duration. Nothing is stored.
-    Rehearse(Who),
+    #[command(name = "rehearse")]
+    DryRun(UserSelection),
     /// Copy new items once.
-    Run(Who),
+    Run(UserSelection),
     /// Copy new items continuously for all users who have not been switched.
-    Start(Which),
+    Start(MigrationSelector),
     /// Stop all runs. The next run resumes where they stopped.
-    Stop(Which),
+    Stop(MigrationSelector),
     /// Show the progress of each user.
-    Status(Which),
+    Status(MigrationSelector),
     /// Show a user's folders and the items that were not migrated.
     Report {
         /// Name of the migration.
@@ -121,7 +123,7 @@ pub(super) enum MigrationCommand {
         /// The domain that both servers share.
         domain: String,
         #[command(flatten)]
-        server: Server,
+        server: SmtpServerArguments,
     },
     /// Cut users over to this server. Their mail is delivered here from now on, and a final run
     /// copies the remaining items.
@@ -147,9 +149,9 @@ pub(super) enum MigrationCommand {
     },
     /// Finish a migration. Its passwords are deleted, its reports are kept, and mail for all its
     /// users is delivered here.
-    Finish(Which),
+    Finish(MigrationSelector),
     /// Remove a migration and its reports. Data that was already migrated remains.
-    Remove(Which),
+    Remove(MigrationSelector),
 }
 
 fn items(list: &Value) -> &[Value] {
@@ -161,11 +163,11 @@ fn text(value: &Value) -> &str {
 }
 
 /// Returns the API path of the migration with this name or id.
-async fn path(session: &Session, name: &str) -> Result<String> {
+async fn path(session: &CliSession, name: &str) -> Result<String> {
     let all = session.get("migrations").await?;
-    let is_it =
+    let is_match =
         |plan: &&Value| text(&plan["settings"]["name"]) == name || text(&plan["id"]) == name;
-    match items(&all).iter().filter(is_it).collect::<Vec<_>>()[..] {
+    match items(&all).iter().filter(is_match).collect::<Vec<_>>()[..] {
         [plan] => Ok(format!("migrations/{}", text(&plan["id"]))),
         [] => bail!("there is no move {name}: `posthouse migration list` shows them"),
         _ => bail!("several moves are called {name}: give the id, which `list --json` shows"),
@@ -173,7 +175,7 @@ async fn path(session: &Session, name: &str) -> Result<String> {
 }
 
 /// Resolves user names to ids. Returns `None`, which selects all users, if no names are given.
-async fn ids(session: &Session, users: &[String]) -> Result<Option<Vec<String>>> {
+async fn user_ids(session: &CliSession, users: &[String]) -> Result<Option<Vec<String>>> {
     let mut ids = Vec::new();
     for user in users {
         ids.push(session.id("users", user).await?);
@@ -181,7 +183,7 @@ async fn ids(session: &Session, users: &[String]) -> Result<Option<Vec<String>>>
     Ok(Some(ids).filter(|ids| !ids.is_empty()))
 }
 
-async fn domain_id(session: &Session, domain: Option<String>) -> Result<Option<String>> {
+async fn domain_id(session: &CliSession, domain: Option<String>) -> Result<Option<String>> {
     match domain {
         Some(domain) => session.id("domains", &domain).await.map(Some),
         None => Ok(None),
@@ -190,7 +192,7 @@ async fn domain_id(session: &Session, domain: Option<String>) -> Result<Option<S
 
 /// Reads lines of the form `user;login;password`. The password is the rest of the line and may
 /// contain separators.
-fn people_in(file: &Path) -> Result<Vec<Value>> {
+fn read_users_file(file: &Path) -> Result<Vec<Value>> {
     let all = match file.to_str() {
         Some("-") => std::io::read_to_string(std::io::stdin()),
         _ => std::fs::read_to_string(file),
@@ -209,27 +211,34 @@ fn people_in(file: &Path) -> Result<Vec<Value>> {
         .collect())
 }
 
-async fn run(session: &Session, job: &str, who: Who) -> Result<()> {
-    let (path, users) = (path(session, &who.name).await?, ids(session, &who.users).await?);
+async fn run_job(session: &CliSession, job: &str, selection: UserSelection) -> Result<()> {
+    let (path, users) =
+        (path(session, &selection.name).await?, user_ids(session, &selection.users).await?);
     let all = session.post(&format!("{path}/runs"), &json!({ "job": job, "users": users })).await?;
-    if who.no_wait {
-        return session.done("It runs. `posthouse migration status` shows how far it is.", &all);
+    if selection.no_wait {
+        return session
+            .print_success("It runs. `posthouse migration status` shows how far it is.", &all);
     }
-    let is_meant =
+    let is_selected =
         |one: &Value| users.as_ref().is_none_or(|ids| ids.iter().any(|id| one["account"] == **id));
-    follow(session, &path, is_meant, false).await
+    wait_for_runs(session, &path, is_selected, false).await
 }
 
-async fn order(session: &Session, which: Which, what: &str, says: &str) -> Result<()> {
+async fn run_action(
+    session: &CliSession,
+    which: MigrationSelector,
+    what: &str,
+    message: &str,
+) -> Result<()> {
     let path = path(session, &which.name).await?;
     session.post(&format!("{path}/{what}"), &json!({})).await?;
-    session.done(says, &session.get(&path).await?)
+    session.print_success(message, &session.get(&path).await?)
 }
 
-pub(super) async fn migration(session: &Session, command: MigrationCommand) -> Result<()> {
+pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -> Result<()> {
     use MigrationCommand as C;
     match command {
-        C::List => session.print_list(&session.get("migrations").await?, MOVES),
+        C::List => session.print_list(&session.get("migrations").await?, MIGRATION_COLUMNS),
         C::Add { name, origins } => {
             let (origins, passwords) = origins.read()?;
             if origins.is_empty() {
@@ -238,7 +247,7 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
             let body =
                 json!({ "settings": { "name": name, "origins": origins }, "passwords": passwords });
             let plan = session.post("migrations", &body).await?;
-            session.done(
+            session.print_success(
                 &format!("Next, say who moves: posthouse migration people {name} --domain DOMAIN"),
                 &plan,
             )
@@ -257,20 +266,20 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
             let plan = session
                 .put(&path, &json!({ "settings": settings, "passwords": passwords }))
                 .await?;
-            session.done("Changed.", &plan)
+            session.print_success("Changed.", &plan)
         }
         C::Found(which) => {
             let found =
                 session.get(&format!("{}/found", path(session, &which.name).await?)).await?;
-            session.print_list(&found, FOUND)?;
+            session.print_list(&found, DISCOVERED_COLUMNS)?;
             for problem in found["problems"].as_array().into_iter().flatten() {
-                eprintln!("{}", progress::harmless(problem));
+                eprintln!("{}", progress::sanitized_text(problem));
             }
             Ok(())
         }
         C::People { name, users, domain, short_names, found, file } => {
             let path = path(session, &name).await?;
-            let mut people = file.as_deref().map(people_in).transpose()?.unwrap_or_default();
+            let mut people = file.as_deref().map(read_users_file).transpose()?.unwrap_or_default();
             people.extend(users.iter().map(|user| {
                 let (user, login) = user.split_once('=').unwrap_or((user, ""));
                 json!({ "user": user, "login": login })
@@ -286,24 +295,26 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
         }
         C::Drop { name, users } => {
             let path = path(session, &name).await?;
-            for id in ids(session, &users).await?.unwrap_or_default() {
+            for id in user_ids(session, &users).await?.unwrap_or_default() {
                 session.delete(&format!("{path}/people/{id}")).await?;
             }
             progress::print(session, &session.get(&format!("{path}/people")).await?)
         }
-        C::Survey(who) => run(session, "survey", who).await,
-        C::Rehearse(who) => run(session, "rehearsal", who).await,
-        C::Run(who) => run(session, "copy", who).await,
+        C::Survey(selection) => run_job(session, "survey", selection).await,
+        C::DryRun(selection) => run_job(session, "rehearsal", selection).await,
+        C::Run(selection) => run_job(session, "copy", selection).await,
         C::Start(which) => {
-            order(session, which, "start", "Who is not switched is kept up to date.").await
+            run_action(session, which, "start", "Who is not switched is kept up to date.").await
         }
         C::Stop(which) => {
-            order(session, which, "stop", "Stopped. The next run goes on from there.").await
+            run_action(session, which, "stop", "Stopped. The next run goes on from there.").await
         }
         C::Finish(which) => {
-            let left = progress::left_behind(session, &path(session, &which.name).await?).await?;
-            let says = format!("Finished. Its passwords are gone.{left}");
-            order(session, which, "finish", &says).await
+            let left =
+                progress::unswitched_users_warning(session, &path(session, &which.name).await?)
+                    .await?;
+            let message = format!("Finished. Its passwords are gone.{left}");
+            run_action(session, which, "finish", &message).await
         }
         C::Status(which) => {
             let path = path(session, &which.name).await?;
@@ -315,31 +326,31 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
         }
         C::Share { name, domain, server } => {
             let (path, id) = (path(session, &name).await?, session.id("domains", &domain).await?);
-            session.put(&format!("domains/{id}/elsewhere"), &server.body()?).await?;
+            session.put(&format!("domains/{id}/elsewhere"), &server.into_request_body()?).await?;
             let mut settings = session.get(&path).await?["settings"].take();
             settings["shares_domain"] = true.into();
             let plan = session.put(&path, &json!({ "settings": settings })).await?;
-            session.done("Who is not switched gets mail at the old server.", &plan)
+            session.print_success("Who is not switched gets mail at the old server.", &plan)
         }
         C::Switch { name, users, domain, all: _, back, no_wait } => {
-            let (path, users) = (path(session, &name).await?, ids(session, &users).await?);
+            let (path, users) = (path(session, &name).await?, user_ids(session, &users).await?);
             let domain = domain_id(session, domain).await?;
             let body = json!({ "users": users, "domain": domain, "back": back });
             let all = session.post(&format!("{path}/switch"), &body).await?;
             if back || no_wait {
                 return progress::print(session, &all);
             }
-            let is_meant = |one: &Value| {
+            let is_selected = |one: &Value| {
                 users.as_ref().is_none_or(|ids| ids.iter().any(|id| one["account"] == **id))
                     && domain.as_ref().is_none_or(|id| one["domain"] == **id)
             };
-            follow(session, &path, is_meant, true).await
+            wait_for_runs(session, &path, is_selected, true).await
         }
         C::Remove(which) => {
             let path = path(session, &which.name).await?;
-            let left = progress::left_behind(session, &path).await?;
+            let left = progress::unswitched_users_warning(session, &path).await?;
             let removed = session.delete(&path).await?;
-            session.done(&format!("Removed. What has come stays.{left}"), &removed)
+            session.print_success(&format!("Removed. What has come stays.{left}"), &removed)
         }
     }
 }

@@ -5,7 +5,7 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::{Session, output::Column, relay::Server};
+use super::{CliSession, output::Column, relay::SmtpServerArguments};
 
 const NETWORKS: &[Column] = &[("NAME", "name"), ("NETWORKS", "networks"), ("USED BY", "used_by")];
 const TIMES: &[Column] = &[("NAME", "name"), ("TIMES", "times"), ("USED BY", "used_by")];
@@ -18,7 +18,7 @@ const PICKUPS: &[Column] = &[
 ];
 
 #[derive(Debug, Subcommand)]
-pub(super) enum NamedCommand {
+pub(super) enum NamedListCommand {
     /// List all entries.
     List,
     /// Create or replace an entry.
@@ -41,39 +41,39 @@ pub(super) enum NamedCommand {
 
 /// Runs a command on network groups or time ranges. `path` is `networks` or `times`, which is also
 /// the name of the field that holds the values.
-async fn named(
-    session: &Session,
-    command: NamedCommand,
+async fn run_named_list(
+    session: &CliSession,
+    command: NamedListCommand,
     path: &str,
     columns: &[Column],
 ) -> Result<()> {
     match command {
-        NamedCommand::List => session.print_list(&session.get(path).await?, columns),
-        NamedCommand::Set { name, parts, description } => {
+        NamedListCommand::List => session.print_list(&session.get(path).await?, columns),
+        NamedListCommand::Set { name, parts, description } => {
             let body = json!({ path: parts.join(", "), "description": description });
             let set = session.put(&format!("{path}/{name}"), &body).await?;
-            session.done(&format!("{name} is set."), &set)
+            session.print_success(&format!("{name} is set."), &set)
         }
-        NamedCommand::Remove { name } => {
+        NamedListCommand::Remove { name } => {
             let gone = session.delete(&format!("{path}/{name}")).await?;
-            session.done(&format!("{name} is gone."), &gone)
+            session.print_success(&format!("{name} is gone."), &gone)
         }
     }
 }
 
-pub(super) async fn network(session: &Session, command: NamedCommand) -> Result<()> {
-    named(session, command, "networks", NETWORKS).await
+pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> Result<()> {
+    run_named_list(session, command, "networks", NETWORKS).await
 }
 
-pub(super) async fn time(session: &Session, command: NamedCommand) -> Result<()> {
-    named(session, command, "times", TIMES).await
+pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
+    run_named_list(session, command, "times", TIMES).await
 }
 
 /// A server that is polled with ETRN.
 #[derive(Debug, Args)]
-pub(super) struct NewPickup {
+pub(super) struct EtrnPollArguments {
     #[command(flatten)]
-    server: Server,
+    server: SmtpServerArguments,
     /// A domain to request mail for. Defaults to all domains of this cluster.
     #[arg(long = "domain")]
     domains: Vec<String>,
@@ -86,14 +86,14 @@ pub(super) struct NewPickup {
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum PickupCommand {
+pub(super) enum EtrnCommand {
     /// List the polled servers.
     List,
     /// Poll a server at regular intervals.
     #[command(
         after_help = "Example:\n  posthouse pickup add mail.provider.example --user company --every 10 --during office"
     )]
-    Add(Box<NewPickup>),
+    Add(Box<EtrnPollArguments>),
     /// Poll a server now and show the SMTP transcript.
     Ask {
         /// Host name or id of the server. Can be omitted if there is only one.
@@ -106,15 +106,15 @@ pub(super) enum PickupCommand {
     },
 }
 
-async fn find(session: &Session, wanted: Option<&str>) -> Result<(String, String)> {
+async fn find_etrn_server(session: &CliSession, wanted: Option<&str>) -> Result<(String, String)> {
     let all = session.get("pickups").await?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let all = all.as_array().cloned().unwrap_or_default();
     let known = all.iter().map(|one| (text(&one["id"]), text(&one["server"]["host"])));
-    let fits = |(id, host): &(String, String)| {
+    let is_match = |(id, host): &(String, String)| {
         wanted.is_none_or(|w| w == id || w.eq_ignore_ascii_case(host))
     };
-    let mut found: Vec<_> = known.filter(fits).collect();
+    let mut found: Vec<_> = known.filter(is_match).collect();
     match (found.pop(), found.len()) {
         (Some(one), 0) => Ok(one),
         (None, _) => bail!("there is no such server: see posthouse pickup list"),
@@ -122,9 +122,9 @@ async fn find(session: &Session, wanted: Option<&str>) -> Result<(String, String
     }
 }
 
-pub(super) async fn pickup(session: &Session, command: PickupCommand) -> Result<()> {
+pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<()> {
     match command {
-        PickupCommand::List => {
+        EtrnCommand::List => {
             let mut all = session.get("pickups").await?;
             if !session.json {
                 for one in all.as_array_mut().into_iter().flatten() {
@@ -133,8 +133,8 @@ pub(super) async fn pickup(session: &Session, command: PickupCommand) -> Result<
             }
             session.print_list(&all, PICKUPS)
         }
-        PickupCommand::Add(new) => {
-            let NewPickup { server, mut domains, every, during } = *new;
+        EtrnCommand::Add(new) => {
+            let EtrnPollArguments { server, mut domains, every, during } = *new;
             if domains.is_empty() {
                 let all = session.get("domains").await?;
                 let all = all.get("items").unwrap_or(&all).as_array().cloned().unwrap_or_default();
@@ -142,21 +142,25 @@ pub(super) async fn pickup(session: &Session, command: PickupCommand) -> Result<
                 domains = names.map(str::to_owned).collect();
             }
             let body = json!({
-                "server": server.body()?, "domains": domains, "every": every, "during": during,
+                "server": server.into_request_body()?, "domains": domains, "every": every, "during": during,
             });
-            let made = session.post("pickups", &body).await?;
-            let host = made["server"]["host"].as_str().unwrap_or_default();
-            session.done(&format!("{host} is asked every {every} minutes."), &made)
+            let created = session.post("pickups", &body).await?;
+            let host = created["server"]["host"].as_str().unwrap_or_default();
+            session.print_success(&format!("{host} is asked every {every} minutes."), &created)
         }
-        PickupCommand::Ask { server } => {
-            let (id, host) = find(session, server.as_deref()).await?;
-            let asked = session.post(&format!("pickups/{id}/ask"), &json!({})).await?;
-            super::relay::show_talk(session, &asked, &format!("{host} sends what waits there."))
+        EtrnCommand::Ask { server } => {
+            let (id, host) = find_etrn_server(session, server.as_deref()).await?;
+            let result = session.post(&format!("pickups/{id}/ask"), &json!({})).await?;
+            super::relay::print_transcript(
+                session,
+                &result,
+                &format!("{host} sends what waits there."),
+            )
         }
-        PickupCommand::Remove { server } => {
-            let (id, host) = find(session, Some(&server)).await?;
+        EtrnCommand::Remove { server } => {
+            let (id, host) = find_etrn_server(session, Some(&server)).await?;
             let gone = session.delete(&format!("pickups/{id}")).await?;
-            session.done(&format!("{host} is asked no more."), &gone)
+            session.print_success(&format!("{host} is asked no more."), &gone)
         }
     }
 }

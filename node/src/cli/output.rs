@@ -3,15 +3,15 @@
 use anyhow::Result;
 use serde_json::Value;
 
-use super::Session;
+use super::CliSession;
 
 /// A table column: its heading and the JSON key of its values.
 pub(super) type Column = (&'static str, &'static str);
 
 /// The maximum width of a cell in characters. Longer values are truncated.
-const MAX_CELL: usize = 60;
+const MAX_CELL_WIDTH: usize = 60;
 
-impl Session {
+impl CliSession {
     /// Prints a list: an array, or an object with `items`.
     pub(super) fn print_list(&self, value: &Value, columns: &[Column]) -> Result<()> {
         if self.json {
@@ -47,7 +47,7 @@ impl Session {
     }
 
     /// Prints a success message or, with `--json`, the resulting object.
-    pub(super) fn done(&self, text: &str, value: &Value) -> Result<()> {
+    pub(super) fn print_success(&self, text: &str, value: &Value) -> Result<()> {
         if self.json {
             return print_json(value);
         }
@@ -116,8 +116,8 @@ fn print_fields(value: &Value, indent: usize) {
 fn cell(row: &Value, key: &str) -> String {
     let pointer = format!("/{}", key.replace('.', "/"));
     let mut text = row.pointer(&pointer).map(text).unwrap_or_default();
-    if text.chars().count() > MAX_CELL {
-        text = text.chars().take(MAX_CELL - 1).chain(['…']).collect();
+    if text.chars().count() > MAX_CELL_WIDTH {
+        text = text.chars().take(MAX_CELL_WIDTH - 1).chain(['…']).collect();
     }
     text
 }
@@ -129,7 +129,7 @@ fn text(value: &Value) -> String {
         Value::Null => String::new(),
         Value::Bool(true) => "yes".to_owned(),
         Value::Bool(false) => "no".to_owned(),
-        Value::String(text) => text.chars().map(visible).collect(),
+        Value::String(text) => text.chars().map(sanitize_char).collect(),
         Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
@@ -137,7 +137,7 @@ fn text(value: &Value) -> String {
 
 /// Replaces a control character with U+FFFD, so that untrusted text cannot send escape codes to the
 /// terminal.
-pub(super) fn visible(character: char) -> char {
+pub(super) fn sanitize_char(character: char) -> char {
     if character.is_control() { '\u{fffd}' } else { character }
 }
 
@@ -146,14 +146,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escape_codes_from_outside_do_not_reach_the_terminal() {
+    fn terminal_escape_codes_are_replaced() {
         assert_eq!(text(&Value::from("a\u{1b}[2Jb")), "a\u{fffd}[2Jb");
     }
 
     #[test]
-    fn cells_are_found_by_path_and_cut() {
+    fn cells_are_selected_by_path_and_truncated() {
         let row = serde_json::json!({"a": {"b": "x".repeat(100)}, "c": ["y", "z"]});
-        assert_eq!(cell(&row, "a.b").chars().count(), MAX_CELL);
+        assert_eq!(cell(&row, "a.b").chars().count(), MAX_CELL_WIDTH);
         assert_eq!(cell(&row, "c"), "y, z");
         assert_eq!(cell(&row, "missing"), "");
     }

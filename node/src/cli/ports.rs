@@ -5,8 +5,8 @@ use std::path::Path;
 use anyhow::Result;
 use clap::Args;
 use posthouse_datadir::{
-    Layout, NodeConfig,
-    ports::{PortChange, change, lines},
+    DataDirectory, NodeConfig,
+    ports::{PortChange, apply_changes, status_lines},
 };
 
 /// The port changes.
@@ -25,14 +25,14 @@ pub(crate) struct PortsArguments {
 
 /// Shows the ports configured in a data directory, or changes them for the next start of the node.
 pub(crate) fn command(data: &Path, arguments: &PortsArguments) -> Result<()> {
-    crate::owner::act_as_owner(data)?;
-    let layout = Layout::create(data)?;
+    crate::privileges::switch_to_data_dir_owner(data)?;
+    let layout = DataDirectory::create(data)?;
     let mut config = NodeConfig::load(&layout.data)?;
     if !arguments.changes.is_empty() {
-        change(&mut config, &arguments.changes)?;
+        apply_changes(&mut config, &arguments.changes)?;
         config.save(&layout.data)?;
     }
-    for line in lines(&config) {
+    for line in status_lines(&config) {
         say!("{line}");
     }
     if !arguments.changes.is_empty() {

@@ -8,15 +8,15 @@ use std::{
 
 use anyhow::{Result, bail};
 use clap::Args;
-use posthouse_datadir::client::Client;
+use posthouse_datadir::client::AdminClient;
 use posthouse_http::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus};
 
-use super::{Session, order::Confirm};
+use super::{CliSession, cluster_operation::ConfirmOptions};
 
 /// How long the command waits. The node continues the recovery after that.
-const PATIENCE: Duration = Duration::from_secs(300);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 /// The interval at which the cluster status is polled.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The nodes that are permanently lost.
 #[derive(Debug, Args)]
@@ -32,12 +32,12 @@ pub(super) struct RecoverArguments {
     #[arg(long, value_delimiter = ',')]
     lost: Vec<String>,
     #[command(flatten)]
-    confirm: Confirm,
+    confirm: ConfirmOptions,
 }
 
 /// Submits the recovery operation and waits for it to complete.
 pub(super) async fn recover(
-    session: &Session,
+    session: &CliSession,
     data: &Path,
     arguments: RecoverArguments,
 ) -> Result<()> {
@@ -45,43 +45,44 @@ pub(super) async fn recover(
     for name in &arguments.lost {
         lost.push(session.node_id(name.trim()).await?);
     }
-    let order = ClusterOrder::Recover { lost: lost.clone() };
-    let Some(outcome) = session.give_if_wanted(order, arguments.confirm).await? else {
+    let operation = ClusterOrder::Recover { lost: lost.clone() };
+    let Some(outcome) = session.confirm_and_submit(operation, arguments.confirm).await? else {
         return Ok(());
     };
-    let status = wait(session, data).await?;
-    let kept =
+    let status = wait_for_recovery(session, data).await?;
+    let is_still_member =
         |node: &&ClusterNode| lost.contains(&node.id) && node.state != ClusterNodeState::Removed;
-    if let Some(node) = status.nodes.iter().find(kept) {
+    if let Some(node) = status.nodes.iter().find(is_still_member) {
         bail!("node {} ({}) answers again and was not given up", node.id, node.host);
     }
-    session.done("Done: everything that is left goes on.", &serde_json::to_value(&outcome)?)
+    session
+        .print_success("Done: everything that is left goes on.", &serde_json::to_value(&outcome)?)
 }
 
 /// Polls until the node reports that recovery is complete. The node may restart in the meantime and
 /// listen on a different port.
-async fn wait(session: &Session, data: &Path) -> Result<ClusterStatus> {
+async fn wait_for_recovery(session: &CliSession, data: &Path) -> Result<ClusterStatus> {
     let begin = Instant::now();
-    let mut told = String::new();
+    let mut last_reported = String::new();
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let waits = match status(data).await {
             Ok(status) if status.recovery.is_empty() => return Ok(status),
             Ok(status) => status.recovery,
             Err(_) => "this node starts anew".into(),
         };
-        if begin.elapsed() >= PATIENCE {
+        if begin.elapsed() >= RECOVERY_TIMEOUT {
             bail!(
                 "it is not done yet: {waits}. The node goes on with it by itself; see `posthouse cluster status`"
             );
         }
-        if waits != told && !session.json {
+        if waits != last_reported && !session.json {
             say!("… {waits}");
         }
-        told = waits;
+        last_reported = waits;
     }
 }
 
 async fn status(data: &Path) -> Result<ClusterStatus> {
-    Session { client: Client::of(data)?, json: true }.cluster().await
+    CliSession { client: AdminClient::new(data)?, json: true }.cluster_status().await
 }

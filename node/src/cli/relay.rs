@@ -6,11 +6,11 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use super::Session;
+use super::CliSession;
 
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Protection {
+pub(super) enum TlsMode {
     /// Require STARTTLS.
     Starttls,
     /// Use implicit TLS, usually on port 465.
@@ -32,12 +32,12 @@ pub(super) enum DkimSignatures {
 
 /// An SMTP server and the credentials for it.
 #[derive(Debug, Args)]
-pub(super) struct Server {
+pub(super) struct SmtpServerArguments {
     /// Host name, followed by :PORT if the port is not the default.
     host: String,
     /// TLS mode of the connection.
     #[arg(long, value_enum, default_value = "starttls")]
-    tls: Protection,
+    tls: TlsMode,
     /// User name for authentication. The password is prompted for.
     #[arg(long)]
     user: Option<String>,
@@ -49,9 +49,9 @@ pub(super) struct Server {
     ca_file: Option<PathBuf>,
 }
 
-impl Server {
+impl SmtpServerArguments {
     /// Returns the server in the API's format. Prompts for the password.
-    pub(super) fn body(self) -> Result<Value> {
+    pub(super) fn into_request_body(self) -> Result<Value> {
         let Self { host, tls, user, password_stdin, ca_file } = self;
         let (name, port) = host_and_port(&host)?;
         let password = match &user {
@@ -73,7 +73,7 @@ impl Server {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Whose {
+pub(super) struct RelayScope {
     /// Apply only to mail from senders in this domain.
     #[arg(long)]
     domain: Option<String>,
@@ -82,7 +82,7 @@ pub(super) struct Whose {
 #[derive(Debug, Subcommand)]
 pub(super) enum RelayCommand {
     /// Show the relay host.
-    Show(Whose),
+    Show(RelayScope),
     /// Send outbound mail through a relay host, such as your provider's server or an existing
     /// company gateway.
     #[command(
@@ -90,12 +90,12 @@ pub(super) enum RelayCommand {
     )]
     Set {
         #[command(flatten)]
-        server: Server,
+        server: SmtpServerArguments,
         /// The DKIM signatures to add. Without this option the stored value is kept; a new relay host starts with rsa.
         #[arg(long, value_enum)]
         dkim: Option<DkimSignatures>,
         #[command(flatten)]
-        whose: Whose,
+        whose: RelayScope,
     },
     /// Authenticate to the relay host and check that it accepts a recipient, without sending mail.
     /// Shows the SMTP transcript.
@@ -103,26 +103,26 @@ pub(super) enum RelayCommand {
         /// An external recipient address.
         recipient: String,
         #[command(flatten)]
-        whose: Whose,
+        whose: RelayScope,
     },
     /// Remove the relay host and deliver directly to the MX hosts of the recipient domains.
-    Remove(Whose),
+    Remove(RelayScope),
 }
 
-pub(super) async fn relay(session: &Session, command: RelayCommand) -> Result<()> {
+pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result<()> {
     match command {
         RelayCommand::Show(whose) => {
             session.print_object(&session.get(&path(session, &whose).await?).await?)
         }
         RelayCommand::Set { server, dkim, whose } => {
-            let mut body = server.body()?;
+            let mut body = server.into_request_body()?;
             if let Some(dkim) = dkim.and_then(|dkim| dkim.to_possible_value()) {
                 body["dkim"] = json!(dkim.get_name());
             }
             let name = body["host"].as_str().unwrap_or_default().to_owned();
             let relay = session.put(&path(session, &whose).await?, &body).await?;
             let port = relay.get("port").and_then(Value::as_u64).unwrap_or_default();
-            session.done(&format!("Mail for outside goes by {name}:{port}."), &relay)
+            session.print_success(&format!("Mail for outside goes by {name}:{port}."), &relay)
         }
         RelayCommand::Test { recipient, whose } => {
             let domain = match &whose.domain {
@@ -130,32 +130,32 @@ pub(super) async fn relay(session: &Session, command: RelayCommand) -> Result<()
                 None => None,
             };
             let body = json!({ "domain": domain, "recipient": recipient });
-            let tried = session.post("relay/test", &body).await?;
-            show_talk(session, &tried, &format!("It takes mail for {recipient}."))
+            let result = session.post("relay/test", &body).await?;
+            print_transcript(session, &result, &format!("It takes mail for {recipient}."))
         }
         RelayCommand::Remove(whose) => {
             let relay = session.put(&path(session, &whose).await?, &json!({ "host": "" })).await?;
-            session.done("Mail for outside goes to the mail hosts of its domains.", &relay)
+            session.print_success("Mail for outside goes to the mail hosts of its domains.", &relay)
         }
     }
 }
 
 /// Prints the SMTP transcript of a connection test, followed by its result.
-pub(super) fn show_talk(session: &Session, tried: &Value, good: &str) -> Result<()> {
+pub(super) fn print_transcript(session: &CliSession, result: &Value, good: &str) -> Result<()> {
     if session.json {
-        return session.print_object(tried);
+        return session.print_object(result);
     }
-    for line in tried.get("talk").and_then(Value::as_array).into_iter().flatten() {
+    for line in result.get("talk").and_then(Value::as_array).into_iter().flatten() {
         say!("{}", line.as_str().unwrap_or_default());
     }
-    match tried.get("problem").and_then(Value::as_str).unwrap_or_default() {
+    match result.get("problem").and_then(Value::as_str).unwrap_or_default() {
         "" => say!("{good}"),
         problem => anyhow::bail!("it does not do it: {problem}"),
     }
     Ok(())
 }
 
-async fn path(session: &Session, whose: &Whose) -> Result<String> {
+async fn path(session: &CliSession, whose: &RelayScope) -> Result<String> {
     Ok(match &whose.domain {
         Some(domain) => format!("domains/{}/relay", session.id("domains", domain).await?),
         None => "relay".to_owned(),

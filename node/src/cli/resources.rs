@@ -5,7 +5,7 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::{
-    Session,
+    CliSession,
     accounts::{ListArguments, SetArguments},
     output::Column,
 };
@@ -83,7 +83,7 @@ Example:
     },
 }
 
-pub(super) async fn resource(session: &Session, command: ResourceCommand) -> Result<()> {
+pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> Result<()> {
     match command {
         ResourceCommand::List(list) => session.list("resources", &list, RESOURCES).await,
         ResourceCommand::Show { name } => {
@@ -104,8 +104,8 @@ pub(super) async fn resource(session: &Session, command: ResourceCommand) -> Res
                 "name": name, "display_name": display_name, "addresses": addresses, "room": !equipment,
                 "capacity": capacity, "place": place, "managers": managers,
             });
-            let made = session.post("resources", &body).await?;
-            session.done(&format!("{name} was added."), &made)
+            let created = session.post("resources", &body).await?;
+            session.print_success(&format!("{name} was added."), &created)
         }
         ResourceCommand::Set(change) => session.set("resources", &change).await,
         ResourceCommand::Remove { name } => session.remove("resources", &name, "").await,
@@ -117,15 +117,16 @@ pub(super) async fn resource(session: &Session, command: ResourceCommand) -> Res
             };
             let changed = session.edit("resources", &name, change).await?;
             let who = if ids.is_empty() { "all colleagues".to_owned() } else { bookers.join(", ") };
-            session.done(&format!("{name} is booked by {who}."), &changed)
+            session.print_success(&format!("{name} is booked by {who}."), &changed)
         }
         ResourceCommand::Managers { name, managers } => {
             let found = session.find("resources", &name).await?;
             let id = found["id"].as_str().context("the answer has no id")?;
             let managers = session.member_ids(&managers).await?;
             let body = json!({ "managers": managers });
-            let made = session.put(&format!("resources/{id}/managers"), &body).await?;
-            session.done(&format!("{name} is looked after by {}.", managers.len()), &made)
+            let created = session.put(&format!("resources/{id}/managers"), &body).await?;
+            session
+                .print_success(&format!("{name} is looked after by {}.", managers.len()), &created)
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_datadir::{
-    Layout, Port,
+    DataDirectory, Port,
     client::{addresses, tls_client},
 };
 use posthouse_provisioning::Password;
@@ -18,14 +18,14 @@ use tokio::{
 };
 use tokio_rustls::client::TlsStream;
 
-use super::Session;
+use super::CliSession;
 
 /// The timeout of each step.
-const PATIENCE: Duration = Duration::from_secs(20);
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 /// The maximum number of lines read for one response.
-const MAX_LINES: usize = 1000;
+const MAX_RESPONSE_LINES: usize = 1000;
 
-struct Check {
+struct SelfCheck {
     ports: std::collections::BTreeMap<Port, std::net::SocketAddr>,
     tls: Arc<ClientConfig>,
     name: String,
@@ -33,22 +33,22 @@ struct Check {
     password: Password,
 }
 
-pub(super) async fn check(session: &Session, data: &Path) -> Result<()> {
-    let layout = Layout::existing(data)?;
+pub(super) async fn check(session: &CliSession, data: &Path) -> Result<()> {
+    let layout = DataDirectory::existing(data)?;
     let name = format!("selfcheck-{:08x}", rand::random::<u32>());
     let password = Password::generate();
     let body = json!({ "name": name, "display_name": "Self-check", "password": password.expose() });
     let user = session.post("users", &body).await.context("no user can be made for the check")?;
     let id = user["id"].as_str().context("the node's answer has no id")?.to_owned();
     let address = user["mail"].as_str().unwrap_or_default().to_owned();
-    let check = Check {
+    let check = SelfCheck {
         ports: addresses(&layout)?,
         tls: tls_client(&layout.tls())?,
         name,
         address,
         password,
     };
-    let outcome = check.all().await;
+    let outcome = check.run_all().await;
     let removed = session.delete(&format!("users/{id}?remove_mailbox=true")).await;
     outcome?;
     removed.context("the user made for the check could not be removed")?;
@@ -56,13 +56,13 @@ pub(super) async fn check(session: &Session, data: &Path) -> Result<()> {
     Ok(())
 }
 
-impl Check {
-    async fn all(&self) -> Result<()> {
+impl SelfCheck {
+    async fn run_all(&self) -> Result<()> {
         let token = format!("{:016x}", rand::random::<u64>());
-        step("deliver a message by SMTP", self.deliver(&token)).await?;
-        step("read it by IMAP, signed on with a password", self.read(&token)).await?;
-        step("find a person by LDAP", self.find()).await?;
-        step("sign on to the pages", self.sign_on()).await
+        run_step("deliver a message by SMTP", self.check_smtp(&token)).await?;
+        run_step("read it by IMAP, signed on with a password", self.check_imap(&token)).await?;
+        run_step("find a person by LDAP", self.check_ldap()).await?;
+        run_step("sign on to the pages", self.check_web_login()).await
     }
 
     async fn connect(&self, port: Port) -> Result<TcpStream> {
@@ -73,18 +73,18 @@ impl Check {
             .with_context(|| format!("{} does not answer", port.name()))
     }
 
-    async fn connect_tls(&self, port: Port) -> Result<Lines> {
+    async fn connect_tls(&self, port: Port) -> Result<LineConnection> {
         let stream = self.connect(port).await?;
         let name = ServerName::try_from("localhost")?;
         let stream =
             tokio_rustls::TlsConnector::from(self.tls.clone()).connect(name, stream).await?;
-        Ok(Lines(BufReader::new(stream)))
+        Ok(LineConnection(BufReader::new(stream)))
     }
 
-    async fn deliver(&self, token: &str) -> Result<()> {
+    async fn check_smtp(&self, token: &str) -> Result<()> {
         let stream = self.connect(Port::Smtp).await?;
-        let mut smtp = Lines(BufReader::new(stream));
-        smtp.until("220 ").await?;
+        let mut smtp = LineConnection(BufReader::new(stream));
+        smtp.read_until("220 ").await?;
         smtp.command("EHLO selfcheck.invalid", "250 ").await?;
         smtp.command("MAIL FROM:<>", "250 ").await?;
         smtp.command(&format!("RCPT TO:<{}>", self.address), "250 ").await?;
@@ -98,19 +98,19 @@ impl Check {
         Ok(())
     }
 
-    async fn read(&self, token: &str) -> Result<()> {
+    async fn check_imap(&self, token: &str) -> Result<()> {
         let mut imap = self.connect_tls(Port::Imaps).await?;
-        imap.until("* OK").await?;
+        imap.read_until("* OK").await?;
         imap.command(&format!("a LOGIN {} {}", self.name, self.password.expose()), "a ")
             .await?
-            .ok("a OK")?;
-        imap.command("b SELECT INBOX", "b ").await?.ok("b OK")?;
+            .expect_status("a OK")?;
+        imap.command("b SELECT INBOX", "b ").await?.expect_status("b OK")?;
         let found = imap.command("c FETCH 1 BODY.PEEK[HEADER.FIELDS (SUBJECT)]", "c ").await?;
         ensure!(found.0.iter().any(|line| line.contains(token)), "the message is not in the INBOX");
-        imap.command("d LOGOUT", "d ").await?.ok("d OK")
+        imap.command("d LOGOUT", "d ").await?.expect_status("d OK")
     }
 
-    async fn find(&self) -> Result<()> {
+    async fn check_ldap(&self) -> Result<()> {
         let url =
             format!("ldaps://{}", self.ports.get(&Port::Ldaps).context("ldaps is turned off")?);
         let settings = ldap3::LdapConnSettings::new().set_config(self.tls.clone());
@@ -126,7 +126,7 @@ impl Check {
         Ok(())
     }
 
-    async fn sign_on(&self) -> Result<()> {
+    async fn check_web_login(&self) -> Result<()> {
         let port = if self.ports.contains_key(&Port::Https) { Port::Https } else { Port::Admin };
         let mut http = self.connect_tls(port).await?;
         let body = json!({ "name": self.name, "password": self.password.expose() }).to_string();
@@ -134,20 +134,20 @@ impl Check {
             "POST {}/session HTTP/1.1\r\nhost: localhost\r\n{}: 1\r\ncontent-type: application/json\r\n\
              content-length: {}\r\nconnection: close\r\n\r\n{body}",
             posthouse_http::API_PREFIX,
-            posthouse_http::REQUEST_HEADER,
+            posthouse_http::CSRF_HEADER,
             body.len()
         );
         http.0.write_all(request.as_bytes()).await?;
-        let status = http.line().await?;
+        let status = http.read_line().await?;
         ensure!(status.starts_with("HTTP/1.1 2"), "the sign-on was answered with {status:?}");
         Ok(())
     }
 }
 
-async fn step(what: &str, work: impl Future<Output = Result<()>>) -> Result<()> {
-    let outcome = match timeout(PATIENCE, work).await {
+async fn run_step(what: &str, work: impl Future<Output = Result<()>>) -> Result<()> {
+    let outcome = match timeout(STEP_TIMEOUT, work).await {
         Ok(outcome) => outcome,
-        Err(_) => Err(anyhow::anyhow!("no answer within {} s", PATIENCE.as_secs())),
+        Err(_) => Err(anyhow::anyhow!("no answer within {} s", STEP_TIMEOUT.as_secs())),
     };
     let mark = if outcome.is_ok() { "ok  " } else { "FAIL" };
     say!("[{mark}] {what}");
@@ -155,13 +155,13 @@ async fn step(what: &str, work: impl Future<Output = Result<()>>) -> Result<()> 
 }
 
 /// A connection that uses a line-based protocol.
-struct Lines<S = TlsStream<TcpStream>>(BufReader<S>);
+struct LineConnection<S = TlsStream<TcpStream>>(BufReader<S>);
 
 /// The lines of a response. The last line carries the status.
-struct Answer(Vec<String>);
+struct ResponseLines(Vec<String>);
 
-impl Answer {
-    fn ok(&self, start: &str) -> Result<()> {
+impl ResponseLines {
+    fn expect_status(&self, start: &str) -> Result<()> {
         match self.0.last() {
             Some(last) if last.starts_with(start) => Ok(()),
             last => bail!("expected {start:?}, got {last:?}"),
@@ -169,32 +169,32 @@ impl Answer {
     }
 }
 
-impl<S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin> Lines<S> {
-    async fn line(&mut self) -> Result<String> {
+impl<S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin> LineConnection<S> {
+    async fn read_line(&mut self) -> Result<String> {
         let mut line = String::new();
         ensure!(self.0.read_line(&mut line).await? > 0, "the connection was closed");
         Ok(line.trim_end().to_owned())
     }
 
-    async fn until(&mut self, start: &str) -> Result<Answer> {
+    async fn read_until(&mut self, start: &str) -> Result<ResponseLines> {
         let mut lines = Vec::new();
-        while lines.len() < MAX_LINES {
-            let line = self.line().await?;
+        while lines.len() < MAX_RESPONSE_LINES {
+            let line = self.read_line().await?;
             let refused =
                 start.len() == 4 && matches!(line.as_bytes(), [b'4' | b'5', _, _, b' ', ..]);
             ensure!(!refused, "refused: {line}");
             let last = line.starts_with(start);
             lines.push(line);
             if last {
-                return Ok(Answer(lines));
+                return Ok(ResponseLines(lines));
             }
         }
         bail!("the answer is too long")
     }
 
-    async fn command(&mut self, command: &str, end: &str) -> Result<Answer> {
+    async fn command(&mut self, command: &str, end: &str) -> Result<ResponseLines> {
         self.0.write_all(format!("{command}\r\n").as_bytes()).await?;
         self.0.flush().await?;
-        self.until(end).await
+        self.read_until(end).await
     }
 }

@@ -4,17 +4,20 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use posthouse_datadir::{Layout, NodeConfig, Profile, addresses, notice::SetupNotice, url};
+use posthouse_datadir::{
+    DataDirectory, NodeConfig, PortProfile, addresses, notice::SetupNotice, url,
+};
 use posthouse_provisioning::{
-    Answers, Check, Checker, Outcome, apply_telling, look_at_directory, terminal,
+    Answers, PreflightCheck, PreflightChecker, SetupOutcome, apply_with_progress, probe_directory,
+    terminal,
 };
 use serde_json::json;
 
 use crate::{
-    join::FolderJoiner,
-    owner::act_as_owner,
+    join::DataDirJoiner,
+    privileges::switch_to_data_dir_owner,
     run::checker,
-    start::{LazyOpen, SetupOpener},
+    start::{LazyNode, SetupOpener},
 };
 
 /// Set-up options.
@@ -30,7 +33,7 @@ pub(crate) struct SetupArguments {
     answers: Option<PathBuf>,
     /// Ports that the node will use; see `posthouse run --help`.
     #[arg(long, value_enum, default_value_t)]
-    listen: Profile,
+    listen: PortProfile,
     /// Print an example answers file.
     #[arg(long)]
     example: bool,
@@ -52,14 +55,14 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     let mut checker = checker(data, &config);
     // The steps that may need root privileges come before the switch to the owner of the data
     // directory.
-    let ports = checker.take_ports();
-    let prepared = arguments.answers.as_deref().map(read).transpose()?;
-    act_as_owner(data)?;
-    let layout = Layout::create(data)?;
+    let ports = checker.take_port_checks();
+    let prepared = arguments.answers.as_deref().map(read_answers).transpose()?;
+    switch_to_data_dir_owner(data)?;
+    let layout = DataDirectory::create(data)?;
     checker.data.clone_from(&layout.data);
     let answers = match prepared {
         Some(answers) => answers,
-        None => ask(checker.clone(), &ports).await?,
+        None => prompt_for_answers(checker.clone(), &ports).await?,
     };
     let ok = {
         let mut checks = checker.run(&answers.host, &answers.domain).await;
@@ -70,26 +73,26 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
         bail!("set-up cannot go on before the checks marked FAIL are mended; nothing was changed");
     }
     if answers.join.is_some() {
-        let joiner = FolderJoiner { layout: layout.clone(), config };
+        let joiner = DataDirJoiner { layout: layout.clone(), config };
         let joined = posthouse_provisioning::join(&answers, &joiner).await?;
         say!("This is node {} of {} now.", joined.node, joined.cluster);
-        tell_how_to_start(&layout);
+        print_start_hint(&layout);
         return Ok(());
     }
-    let lazy = LazyOpen::new(layout.clone(), config, None);
-    let tell = |stage: &str| say!("{stage} ...");
-    let outcome = apply_telling(&answers, &SetupOpener(lazy.clone()), &tell).await?;
+    let lazy = LazyNode::new(layout.clone(), config, None);
+    let on_progress = |stage: &str| say!("{stage} ...");
+    let outcome = apply_with_progress(&answers, &SetupOpener(lazy.clone()), &on_progress).await?;
     if let Some(open) = lazy.take().await {
         open.node.shutdown().await?;
     }
     say!("{} is set up.", answers.host);
-    show(&outcome);
-    tell_how_to_start(&layout);
+    print_outcome(&outcome);
+    print_start_hint(&layout);
     Ok(())
 }
 
 /// Prints the URLs of the set-up wizard of a node that is not set up yet.
-pub(super) fn tell_where(notice: &SetupNotice, json: bool) -> Result<()> {
+pub(super) fn print_setup_urls(notice: &SetupNotice, json: bool) -> Result<()> {
     let urls: Vec<_> = addresses().into_iter().map(|address| url(address, notice.port)).collect();
     if json {
         say!("{}", json!({ "set_up": false, "urls": urls, "code": notice.code }));
@@ -102,13 +105,15 @@ pub(super) fn tell_where(notice: &SetupNotice, json: bool) -> Result<()> {
 }
 
 /// The data directory and the systemd unit of the Debian package.
-const SERVICE: (&str, &str) = ("/var/lib/posthouse", "/lib/systemd/system/posthouse.service");
+const DEBIAN_SERVICE_PATHS: (&str, &str) =
+    ("/var/lib/posthouse", "/lib/systemd/system/posthouse.service");
 
 /// Prints how to start the node. Prints nothing on an appliance, where the console starts the node
 /// and there is no shell.
-pub(super) fn tell_how_to_start(layout: &Layout) {
-    let is_service = layout.data == Path::new(SERVICE.0) && Path::new(SERVICE.1).exists();
-    match (posthouse_appliance::is_one(), is_service) {
+pub(super) fn print_start_hint(layout: &DataDirectory) {
+    let is_service = layout.data == Path::new(DEBIAN_SERVICE_PATHS.0)
+        && Path::new(DEBIAN_SERVICE_PATHS.1).exists();
+    match (posthouse_appliance::is_appliance(), is_service) {
         (true, _) => {}
         (false, true) => say!("Start the node: systemctl start posthouse"),
         (false, false) => say!("Start the node: posthouse run --data {}", layout.data.display()),
@@ -116,7 +121,7 @@ pub(super) fn tell_how_to_start(layout: &Layout) {
 }
 
 /// Prints the generated passwords, which are shown only once, and any warnings.
-pub(crate) fn show(outcome: &Outcome) {
+pub(crate) fn print_outcome(outcome: &SetupOutcome) {
     for generated in &outcome.generated {
         say!("Password of {} (shown only now): {}", generated.address, generated.password.expose());
     }
@@ -128,13 +133,16 @@ pub(crate) fn show(outcome: &Outcome) {
     }
 }
 
-pub(crate) fn read(path: &Path) -> Result<Answers> {
+pub(crate) fn read_answers(path: &Path) -> Result<Answers> {
     let text = std::fs::read_to_string(path)
         .with_context(|| format!("the answers file {} cannot be read", path.display()))?;
     Ok(Answers::from_toml(&text)?)
 }
 
-async fn ask(checker: Checker, ports: &[Check]) -> Result<Answers> {
+async fn prompt_for_answers(
+    checker: PreflightChecker,
+    ports: &[PreflightCheck],
+) -> Result<Answers> {
     let host = nix::unistd::gethostname()
         .ok()
         .and_then(|name| name.into_string().ok())
@@ -142,10 +150,10 @@ async fn ask(checker: Checker, ports: &[Check]) -> Result<Answers> {
     let mut checks = checker.run("", "").await;
     checks.extend_from_slice(ports);
     let runtime = tokio::runtime::Handle::current();
-    let asked = tokio::task::spawn_blocking(move || {
+    let prompting = tokio::task::spawn_blocking(move || {
         terminal::show_checks(&mut terminal::Terminal, &checks)?;
-        let look = |answers: &Answers| runtime.block_on(look_at_directory(answers));
-        terminal::ask(&mut terminal::Terminal, &host, &look)
+        let probe_directory = |answers: &Answers| runtime.block_on(probe_directory(answers));
+        terminal::prompt_answers(&mut terminal::Terminal, &host, &probe_directory)
     });
-    Ok(asked.await??)
+    Ok(prompting.await??)
 }

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use super::{Session, accounts::ListArguments, output::Column};
+use super::{CliSession, accounts::ListArguments, output::Column};
 
 const FOLDERS: &[Column] = &[
     ("ID", "id"),
@@ -18,11 +18,11 @@ const PEOPLE: &[Column] = &[("NAME", "name"), ("ADDRESS", "mail")];
 const MAILBOXES: &[Column] =
     &[("MAILBOX", "mail"), ("DISPLAY NAME", "display_name"), ("MEMBERS", "member_names")];
 /// The wildcard for all folders of a mailbox.
-const ALL: &str = "*";
+const ALL_FOLDERS: &str = "*";
 
 /// An access level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Access {
+pub(super) enum ShareAccess {
     /// See the free/busy times of a calendar.
     Busy,
     /// Read the contents. Private events appear only as busy times.
@@ -35,7 +35,7 @@ pub(super) enum Access {
 
 /// The type of a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Kind {
+pub(super) enum FolderKind {
     Mail,
     Calendar,
     Tasks,
@@ -45,7 +45,7 @@ pub(super) enum Kind {
 
 /// Selects a folder of any type.
 #[derive(Debug, Args)]
-pub(super) struct Which {
+pub(super) struct FolderSelector {
     /// Name or address of the owner, or `public-folders` for public folders.
     user: String,
     /// Name or id of the folder, as shown by `posthouse folder list`, or `*` for all folders.
@@ -67,24 +67,24 @@ Examples:
   posthouse folder share public-folders '*' office --access own")]
     Share {
         #[command(flatten)]
-        which: Which,
+        which: FolderSelector,
         /// Address or name of a user or group, `@domain` for all users of a domain, or `anyone`.
         who: String,
         /// The access level.
         #[arg(long, value_enum, default_value = "read")]
-        access: Access,
+        access: ShareAccess,
     },
     /// Stop sharing a folder with a user or group.
     Unshare {
         #[command(flatten)]
-        which: Which,
+        which: FolderSelector,
         /// The user or group, as shown by `posthouse folder list`.
         who: String,
     },
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum DeputyCommand {
+pub(super) enum DelegateCommand {
     /// List the delegates of a user, or the members of a shared mailbox.
     List {
         /// The user or the shared mailbox.
@@ -131,16 +131,16 @@ pub(super) enum SharedMailboxCommand {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct PublicArguments {
+pub(super) struct PublicFolderArguments {
     /// The domain. Defaults to the primary domain.
     #[arg(long, global = true)]
     domain: Option<String>,
     #[command(subcommand)]
-    command: PublicCommand,
+    command: PublicFolderCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum PublicCommand {
+enum PublicFolderCommand {
     /// List the public folders and who they are shared with.
     List,
     /// Add a public folder that the whole domain can read. Use
@@ -154,7 +154,7 @@ Examples:
         name: String,
         /// Type of the folder.
         #[arg(long, value_enum, default_value = "mail")]
-        kind: Kind,
+        kind: FolderKind,
     },
     /// Remove a public folder and its contents.
     Remove {
@@ -171,7 +171,7 @@ fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-fn word(value: impl ValueEnum) -> Option<String> {
+fn value_name(value: impl ValueEnum) -> Option<String> {
     value.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
@@ -183,14 +183,14 @@ pub(super) fn shared_with(shares: &Value) -> String {
 }
 
 /// Returns the id of the only principal whose address, local part, name or id matches `wanted`.
-fn called<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<String> {
-    let is_called = |who: &&Value| {
+fn find_principal_id<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<String> {
+    let is_match = |who: &&Value| {
         let mail = text(&who["mail"]);
         let local = mail.split('@').next().unwrap_or_default().to_owned();
         let names = [mail, local, text(&who["name"]), text(&who["id"])];
         names.iter().any(|name| !name.is_empty() && name.to_lowercase() == wanted.to_lowercase())
     };
-    match people.filter(is_called).collect::<Vec<_>>().as_slice() {
+    match people.filter(is_match).collect::<Vec<_>>().as_slice() {
         [one] => Ok(text(&one["id"])),
         [] => bail!("{wanted} is not among those who have this right"),
         _ => bail!("there are several who are called {wanted}: give the address"),
@@ -199,7 +199,7 @@ fn called<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<S
 
 /// Returns the folders of all types of the user at the API path `home`. The first row is the
 /// wildcard for all folders.
-async fn folders(session: &Session, home: &str) -> Result<Vec<Value>> {
+async fn folders(session: &CliSession, home: &str) -> Result<Vec<Value>> {
     let mail = session.get(&format!("{home}/folders")).await?;
     let others = session.get(&format!("{home}/calendars")).await?;
     let row = |one: &Value, kind: &Value, entries: &Value| {
@@ -208,14 +208,14 @@ async fn folders(session: &Session, home: &str) -> Result<Vec<Value>> {
             "shares": one["shares"], "shared_with": shared_with(&one["shares"]),
         })
     };
-    let all = json!({ "id": "0", "name": ALL, "shares": mail["all"] });
+    let all = json!({ "id": "0", "name": ALL_FOLDERS, "shares": mail["all"] });
     let mut rows = vec![row(&all, &json!("all"), &Value::Null)];
     rows.extend(items(&mail["items"]).map(|one| row(one, &json!("mail"), &one["messages"])));
     rows.extend(items(&others["items"]).map(|one| row(one, &one["kind"], &one["objects"])));
     Ok(rows)
 }
 
-async fn find(session: &Session, home: &str, name: &str) -> Result<Value> {
+async fn find(session: &CliSession, home: &str, name: &str) -> Result<Value> {
     let wanted = name.to_lowercase();
     let mut found = folders(session, home).await?;
     found.retain(|one| text(&one["id"]) == wanted || text(&one["name"]).to_lowercase() == wanted);
@@ -226,60 +226,63 @@ async fn find(session: &Session, home: &str, name: &str) -> Result<Value> {
     }
 }
 
-async fn home(session: &Session, user: &str) -> Result<String> {
+async fn home(session: &CliSession, user: &str) -> Result<String> {
     Ok(format!("users/{}", session.id("users", user).await?))
 }
 
-pub(super) async fn folder(session: &Session, command: FolderCommand) -> Result<()> {
+pub(super) async fn folder(session: &CliSession, command: FolderCommand) -> Result<()> {
     match command {
         FolderCommand::List { user } => {
             let all = folders(session, &home(session, &user).await?).await?;
             session.print_list(&json!(all), FOLDERS)
         }
-        FolderCommand::Share { which: Which { user, folder }, who, access } => {
+        FolderCommand::Share { which: FolderSelector { user, folder }, who, access } => {
             let home = home(session, &user).await?;
             let id = text(&find(session, &home, &folder).await?["id"]);
-            let body = json!({ "who": who, "access": word(access) });
+            let body = json!({ "who": who, "access": value_name(access) });
             let shares = session.post(&format!("{home}/folders/{id}/shares"), &body).await?;
-            session.done(
+            session.print_success(
                 &format!("{folder} of {user} is shared with {}.", shared_with(&shares)),
                 &shares,
             )
         }
-        FolderCommand::Unshare { which: Which { user, folder }, who } => {
+        FolderCommand::Unshare { which: FolderSelector { user, folder }, who } => {
             let home = home(session, &user).await?;
             let found = find(session, &home, &folder).await?;
-            let id = called(items(&found["shares"]).map(|share| &share["who"]), &who)?;
+            let id = find_principal_id(items(&found["shares"]).map(|share| &share["who"]), &who)?;
             let path = format!("{home}/folders/{}/shares/{id}", text(&found["id"]));
             let gone = session.delete(&path).await?;
-            session.done(&format!("{folder} of {user} is no longer shared with {who}."), &gone)
+            session.print_success(
+                &format!("{folder} of {user} is no longer shared with {who}."),
+                &gone,
+            )
         }
     }
 }
 
-pub(super) async fn deputy(session: &Session, command: DeputyCommand) -> Result<()> {
+pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> Result<()> {
     match command {
-        DeputyCommand::List { user } => {
+        DelegateCommand::List { user } => {
             let found = session.get(&format!("{}/folders", home(session, &user).await?)).await?;
             session.print_list(&found["deputies"], PEOPLE)
         }
-        DeputyCommand::Add { user, who } => {
+        DelegateCommand::Add { user, who } => {
             let path = format!("{}/deputies", home(session, &user).await?);
             let all = session.post(&path, &json!({ "who": who })).await?;
-            session.done(&format!("{who} acts in the name of {user}."), &all)
+            session.print_success(&format!("{who} acts in the name of {user}."), &all)
         }
-        DeputyCommand::Remove { user, who } => {
+        DelegateCommand::Remove { user, who } => {
             let home = home(session, &user).await?;
             let found = session.get(&format!("{home}/folders")).await?;
-            let id = called(items(&found["deputies"]), &who)?;
+            let id = find_principal_id(items(&found["deputies"]), &who)?;
             let gone = session.delete(&format!("{home}/deputies/{id}")).await?;
-            session.done(&format!("{who} no longer acts in the name of {user}."), &gone)
+            session.print_success(&format!("{who} no longer acts in the name of {user}."), &gone)
         }
     }
 }
 
 /// Returns the id of the named domain or, without a name, of the primary domain.
-async fn domain(session: &Session, name: Option<&str>) -> Result<String> {
+async fn domain(session: &CliSession, name: Option<&str>) -> Result<String> {
     if let Some(name) = name {
         return session.id("domains", name).await;
     }
@@ -288,10 +291,13 @@ async fn domain(session: &Session, name: Option<&str>) -> Result<String> {
     Ok(text(&primary.context("there is no domain yet")?["id"]))
 }
 
-pub(super) async fn shared_mailbox(session: &Session, command: SharedMailboxCommand) -> Result<()> {
+pub(super) async fn shared_mailbox(
+    session: &CliSession,
+    command: SharedMailboxCommand,
+) -> Result<()> {
     match command {
         SharedMailboxCommand::List(list) => {
-            let mut found = session.get(&list.path("shared-mailboxes")).await?;
+            let mut found = session.get(&list.list_path("shared-mailboxes")).await?;
             for one in found["items"].as_array_mut().into_iter().flatten().filter(|_| !session.json)
             {
                 let members = items(&one["members"]).chain(items(&one["members_of_directory"]));
@@ -303,41 +309,45 @@ pub(super) async fn shared_mailbox(session: &Session, command: SharedMailboxComm
             let (local, host) = name.split_once('@').map_or((&*name, None), |(a, b)| (a, Some(b)));
             let domain = domain(session, host).await?;
             let body = json!({ "name": local, "domain": domain, "display_name": display_name, "members": members });
-            let made = session.post("shared-mailboxes", &body).await?;
-            session.done(&format!("{} was added.", text(&made["mail"])), &made)
+            let created = session.post("shared-mailboxes", &body).await?;
+            session.print_success(&format!("{} was added.", text(&created["mail"])), &created)
         }
     }
 }
 
-pub(super) async fn public_folder(session: &Session, arguments: PublicArguments) -> Result<()> {
+pub(super) async fn public_folder(
+    session: &CliSession,
+    arguments: PublicFolderArguments,
+) -> Result<()> {
     let path =
         format!("domains/{}/public-folders", domain(session, arguments.domain.as_deref()).await?);
     let found = match arguments.command {
-        PublicCommand::Add { .. } => session.post(&path, &json!({})).await?,
+        PublicFolderCommand::Add { .. } => session.post(&path, &json!({})).await?,
         _ => session.get(&path).await?,
     };
     let home = found["mailbox"].as_str().map(|id| format!("users/{id}"));
     let of_kind = |is_mail: bool| if is_mail { "folders" } else { "calendars" };
     match (arguments.command, home) {
-        (PublicCommand::List, None) => session.print_list(&json!([]), FOLDERS),
+        (PublicFolderCommand::List, None) => session.print_list(&json!([]), FOLDERS),
         (_, None) => bail!("this domain has no public folders"),
-        (PublicCommand::List, Some(home)) => {
+        (PublicFolderCommand::List, Some(home)) => {
             session.print_list(&json!(folders(session, &home).await?), FOLDERS)
         }
-        (PublicCommand::Add { name, kind }, Some(home)) => {
+        (PublicFolderCommand::Add { name, kind }, Some(home)) => {
             let body = match kind {
-                Kind::Mail => json!({ "name": name }),
-                kind => json!({ "name": name, "kind": word(kind) }),
+                FolderKind::Mail => json!({ "name": name }),
+                kind => json!({ "name": name, "kind": value_name(kind) }),
             };
-            let made =
-                session.post(&format!("{home}/{}", of_kind(kind == Kind::Mail)), &body).await?;
-            session.done(&format!("{name} was added."), &made)
+            let created = session
+                .post(&format!("{home}/{}", of_kind(kind == FolderKind::Mail)), &body)
+                .await?;
+            session.print_success(&format!("{name} was added."), &created)
         }
-        (PublicCommand::Remove { name }, Some(home)) => {
+        (PublicFolderCommand::Remove { name }, Some(home)) => {
             let found = find(session, &home, &name).await?;
             let (kind, id) = (of_kind(found["kind"] == "mail"), text(&found["id"]));
             let gone = session.delete(&format!("{home}/{kind}/{id}")).await?;
-            session.done(&format!("{name} was removed."), &gone)
+            session.print_success(&format!("{name} was removed."), &gone)
         }
     }
 }

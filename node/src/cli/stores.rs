@@ -5,7 +5,10 @@ use clap::Subcommand;
 use posthouse_http::ClusterOrder;
 use serde_json::{Value, json};
 
-use super::{Session, cluster_screen, order::Confirm, output::Column, system::when};
+use super::{
+    CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
+    system::format_timestamp,
+};
 
 const MOVES: &[Column] = &[
     ("ID", "id"),
@@ -35,7 +38,7 @@ Examples:
         /// Number of the store.
         store: u64,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// List running, queued and recently finished mailbox moves.
     Moves,
@@ -44,7 +47,7 @@ Examples:
         /// The id shown by `posthouse store moves`.
         id: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Move all mailboxes, replicas and leadership off a node. The node remains a member of the
     /// cluster.
@@ -53,7 +56,7 @@ Examples:
         /// Node number or host name.
         node: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Return a drained or draining node to service. This also cancels `posthouse cluster leave`.
     #[command(after_help = "Example:\n  posthouse store undrain n3")]
@@ -61,7 +64,7 @@ Examples:
         /// Node number or host name.
         node: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Set the number of replicas of a store.
     #[command(after_help = "Example:\n  posthouse store set-replicas 2 3")]
@@ -71,7 +74,7 @@ Examples:
         /// Number of replicas, from 1 to 5.
         replicas: u32,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
     /// Transfer the leadership of a store to another node. Leadership later returns to the store's
     /// home node if that node is healthy.
@@ -82,11 +85,11 @@ Examples:
         /// Node number or host name.
         node: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmOptions,
     },
 }
 
-pub(super) async fn store(session: &Session, command: StoreCommand) -> Result<()> {
+pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result<()> {
     match command {
         StoreCommand::List => list(session).await,
         StoreCommand::Move { user, store, confirm } => {
@@ -98,59 +101,63 @@ pub(super) async fn store(session: &Session, command: StoreCommand) -> Result<()
             let account = account.parse()?;
             let done =
                 format!("The mailbox of {user} is being moved; `posthouse store moves` shows it.");
-            session.order(ClusterOrder::MoveMailbox { account, store }, confirm, &done).await
+            session
+                .run_operation(ClusterOrder::MoveMailbox { account, store }, confirm, &done)
+                .await
         }
         StoreCommand::Moves => moves(session).await,
         StoreCommand::Cancel { id, confirm } => {
             let done = "The move was stopped; the mailbox is where it was.";
-            session.order(ClusterOrder::CancelMove { id: id.parse()? }, confirm, done).await
+            session.run_operation(ClusterOrder::CancelMove { id: id.parse()? }, confirm, done).await
         }
         StoreCommand::Drain { node, confirm } => {
-            let order = ClusterOrder::Drain { node: session.node_id(&node).await? };
+            let operation = ClusterOrder::Drain { node: session.node_id(&node).await? };
             let done = format!("{node} is being emptied; `posthouse store list` shows how far.");
-            session.order(order, confirm, &done).await
+            session.run_operation(operation, confirm, &done).await
         }
         StoreCommand::Undrain { node, confirm } => {
-            let order = ClusterOrder::Activate { node: session.node_id(&node).await? };
-            session.order(order, confirm, &format!("{node} is in use again.")).await
+            let operation = ClusterOrder::Activate { node: session.node_id(&node).await? };
+            session.run_operation(operation, confirm, &format!("{node} is in use again.")).await
         }
         StoreCommand::SetReplicas { store, replicas, confirm } => {
             let done = format!("Store {store} is to have {replicas} replicas.");
-            session.order(ClusterOrder::SetReplicas { store, replicas }, confirm, &done).await
+            session
+                .run_operation(ClusterOrder::SetReplicas { store, replicas }, confirm, &done)
+                .await
         }
         StoreCommand::Transfer { store, node, confirm } => {
-            let order = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };
-            session.order(order, confirm, &format!("{node} leads store {store}.")).await
+            let operation = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };
+            session.run_operation(operation, confirm, &format!("{node} leads store {store}.")).await
         }
     }
 }
 
-async fn list(session: &Session) -> Result<()> {
+async fn list(session: &CliSession) -> Result<()> {
     if session.json {
         let status = session.get("cluster").await?;
         return session.print_object(&status["stores"]);
     }
-    for line in cluster_screen::stores(&session.cluster().await?) {
+    for line in cluster_status::stores(&session.cluster_status().await?) {
         say!("{line}");
     }
     Ok(())
 }
 
-async fn moves(session: &Session) -> Result<()> {
+async fn moves(session: &CliSession) -> Result<()> {
     let mut list = session.get("cluster/moves").await?;
     if !session.json {
-        list.as_array_mut().into_iter().flatten().for_each(show);
+        list.as_array_mut().into_iter().flatten().for_each(format_move_row);
     }
     session.print_list(&list, MOVES)
 }
 
 /// Formats the progress and the creation time of a move for display.
-fn show(row: &mut Value) {
+fn format_move_row(row: &mut Value) {
     let number = |key: &str| row[key].as_u64().unwrap_or(0);
     let messages = format!("{} of {}", number("messages_done"), number("messages"));
-    let size = |key| cluster_screen::size(number(key));
+    let size = |key| cluster_status::format_size(number(key));
     let bytes = format!("{} of {}", size("bytes_done"), size("bytes"));
-    let created = when(&row["created"]);
+    let created = format_timestamp(&row["created"]);
     row["messages_shown"] = json!(messages);
     row["bytes_shown"] = json!(bytes);
     row["created"] = json!(created);

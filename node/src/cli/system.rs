@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
-use posthouse_datadir::client::Refused;
+use posthouse_datadir::client::ApiError;
 use serde_json::{Value, json};
 
 use super::{
-    Session,
-    accounts::{check_set, encode, set_fields},
+    CliSession,
+    accounts::{percent_encode, set_fields, verify_fields_changed},
     directory::PasswordArguments,
-    output::{Column, visible},
+    output::{Column, sanitize_char},
 };
 
 const SOURCES: &[Column] = &[
@@ -67,7 +67,7 @@ Examples:
   posthouse source set office enabled=false removal_threshold_percent=5
   posthouse source set office 'controllers=[\"dc2.ad.example.test\"]' --password-file /root/password
   posthouse source set office --password-file /root/new-password")]
-    Set(SourceSet),
+    Set(SourceSetArguments),
     /// Synchronise a source now.
     Sync {
         /// Name of the source.
@@ -127,7 +127,7 @@ Example of a file:
 
 /// The changes to a source.
 #[derive(Debug, Args)]
-pub(super) struct SourceSet {
+pub(super) struct SourceSetArguments {
     /// Name of the source.
     name: String,
     /// Fields as `name=value`, named as in `source list --json`. A value that is valid JSON is
@@ -153,10 +153,10 @@ pub(super) enum AuthCommand {
     Doctor,
     /// Manage service accounts that may act as other users.
     #[command(subcommand)]
-    Proxy(super::sign_on::ProxyCommand),
+    Proxy(super::authentication::ProxyCommand),
     /// Manage the client certificates that users sign in with.
     #[command(subcommand)]
-    Certificate(super::sign_on::CertificateCommand),
+    Certificate(super::authentication::ClientCertificateCommand),
     /// List the Kerberos keys of this cluster.
     Keytab,
     /// Install a keytab on all nodes.
@@ -165,7 +165,7 @@ pub(super) enum AuthCommand {
         file: PathBuf,
     },
     #[command(flatten)]
-    Credentials(super::auth::CredentialCommand),
+    Credentials(super::credentials::CredentialCommand),
 }
 
 #[derive(Debug, Subcommand)]
@@ -218,35 +218,35 @@ pub(super) enum DemoCommand {
     },
 }
 
-pub(super) async fn status(session: &Session) -> Result<()> {
+pub(super) async fn status(session: &CliSession) -> Result<()> {
     let mut status = session.get("status").await?;
     if !session.json {
         for key in ["now", "started"] {
-            status[key] = json!(when(&status[key]));
+            status[key] = json!(format_timestamp(&status[key]));
         }
-        let free = status["disk_free"].as_u64().map(super::cluster_screen::size);
+        let free = status["disk_free"].as_u64().map(super::cluster_status::format_size);
         status["disk_free"] = json!(free);
     }
     session.print_object(&status)
 }
 
-pub(super) async fn resolve(session: &Session, address: &str) -> Result<()> {
-    let answer = session.get(&format!("resolve?address={}", encode(address))).await?;
+pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
+    let response = session.get(&format!("resolve?address={}", percent_encode(address))).await?;
     if session.json {
-        return session.print_object(&answer);
+        return session.print_object(&response);
     }
-    for step in answer["steps"].as_array().into_iter().flatten() {
+    for step in response["steps"].as_array().into_iter().flatten() {
         say!(
             "{}: {}",
             step["address"].as_str().unwrap_or(""),
             step["found"].as_str().unwrap_or("")
         );
     }
-    for removed in answer["removed_users"].as_array().into_iter().flatten() {
+    for removed in response["removed_users"].as_array().into_iter().flatten() {
         let text = |key: &str| removed[key].as_str().unwrap_or("");
         say!("{}: {} (posthouse kept list)", text("address"), text("why"));
     }
-    let targets: Vec<_> = answer["targets"].as_array().into_iter().flatten().collect();
+    let targets: Vec<_> = response["targets"].as_array().into_iter().flatten().collect();
     if targets.is_empty() {
         say!("Mail for {address} is refused.");
     }
@@ -257,16 +257,16 @@ pub(super) async fn resolve(session: &Session, address: &str) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn source(session: &Session, command: SourceCommand) -> Result<()> {
+pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Result<()> {
     match command {
         SourceCommand::List => session.print_list(&session.get("sources").await?, SOURCES),
         SourceCommand::Add { file, dry_run } => {
-            let body = toml_file(&file)?;
+            let body = read_toml_file(&file)?;
             if dry_run {
                 return session.print_object(&session.post("sources/preview", &body).await?);
             }
-            let made = session.post("sources", &body).await?;
-            session.done("The source was added and is being read.", &made)
+            let created = session.post("sources", &body).await?;
+            session.print_success("The source was added and is being read.", &created)
         }
         SourceCommand::Set(change) => set_source(session, &change).await,
         SourceCommand::Sync { name } => {
@@ -280,7 +280,7 @@ pub(super) async fn source(session: &Session, command: SourceCommand) -> Result<
         }
         SourceCommand::Preview { name, entry, mapping } => {
             let id = source_id(session, &name).await?;
-            let mapping = mapping.as_deref().map(json_file).transpose()?;
+            let mapping = mapping.as_deref().map(read_json_file).transpose()?;
             let body = json!({ "entry": entry, "mapping": mapping });
             let found = session.post(&format!("sources/{id}/entry"), &body).await?;
             session.print_object(&found)
@@ -291,33 +291,39 @@ pub(super) async fn source(session: &Session, command: SourceCommand) -> Result<
             match set {
                 None => session.print_object(&session.get(&path).await?),
                 Some(file) => {
-                    let made = session.put(&path, &json_file(&file)?).await?;
-                    session.done("The mapping was changed; the source is being read.", &made)
+                    let created = session.put(&path, &read_json_file(&file)?).await?;
+                    session.print_success(
+                        "The mapping was changed; the source is being read.",
+                        &created,
+                    )
                 }
             }
         }
         SourceCommand::Choose { name, entries, remove } => {
             let id = source_id(session, &name).await?;
             let body = json!({ "entries": entries, "remove": remove });
-            let made = session.post(&format!("sources/{id}/chosen"), &body).await?;
-            let text = match made["mapping"]["mode"] == "chosen" {
+            let created = session.post(&format!("sources/{id}/chosen"), &body).await?;
+            let text = match created["mapping"]["mode"] == "chosen" {
                 true => "Done; only the chosen are mapped.",
                 false => "Done; all are mapped.",
             };
-            session.done(text, &made)
+            session.print_success(text, &created)
         }
         SourceCommand::Remove { name } => {
             let id = source_id(session, &name).await?;
             session.delete(&format!("sources/{id}")).await?;
-            session.done(&format!("{name} was removed; its accounts stay, disabled."), &Value::Null)
+            session.print_success(
+                &format!("{name} was removed; its accounts stay, disabled."),
+                &Value::Null,
+            )
         }
     }
 }
 
 /// Changes a source. The password is never accepted as an argument, because arguments are visible
 /// to all users of the machine.
-async fn set_source(session: &Session, change: &SourceSet) -> Result<()> {
-    let SourceSet { name, fields, password } = change;
+async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result<()> {
+    let SourceSetArguments { name, fields, password } = change;
     if fields.iter().any(|field| field.starts_with("bind_password=")) {
         bail!("others would see the password here: leave it out and add --password-file FILE");
     }
@@ -326,32 +332,32 @@ async fn set_source(session: &Session, change: &SourceSet) -> Result<()> {
     let user = before["bind_name"].as_str().unwrap_or_default().to_owned();
     let mut wanted = before.clone();
     set_fields(&mut wanted, fields)?;
-    let with = |wanted: &Value| -> Result<Value> {
+    let with_password = |wanted: &Value| -> Result<Value> {
         let user = wanted["bind_name"].as_str().unwrap_or(&user);
         let mut wanted = wanted.clone();
         wanted["bind_password"] = json!(password.read(user)?.as_str());
         Ok(wanted)
     };
     let after = if password.is_given() {
-        session.put(&path, &with(&wanted)?).await?
+        session.put(&path, &with_password(&wanted)?).await?
     } else {
         match session.put(&path, &wanted).await {
-            Err(error) if asks_for(&error, "bind_password") => {
-                session.put(&path, &with(&wanted)?).await?
+            Err(error) if is_rejected_field(&error, "bind_password") => {
+                session.put(&path, &with_password(&wanted)?).await?
             }
-            answer => answer?,
+            response => response?,
         }
     };
-    check_set("sources", name, fields, (&before, &wanted, &after))?;
-    session.done(&format!("{name} was changed."), &Value::Null)
+    verify_fields_changed("sources", name, fields, (&before, &wanted, &after))?;
+    session.print_success(&format!("{name} was changed."), &Value::Null)
 }
 
-fn asks_for(error: &anyhow::Error, field: &str) -> bool {
-    error.downcast_ref::<Refused>().is_some_and(|refused| refused.field == field)
+fn is_rejected_field(error: &anyhow::Error, field: &str) -> bool {
+    error.downcast_ref::<ApiError>().is_some_and(|refused| refused.field == field)
 }
 
 /// Reads a TOML file as a JSON value.
-pub(super) fn toml_file(file: &std::path::Path) -> Result<Value> {
+pub(super) fn read_toml_file(file: &std::path::Path) -> Result<Value> {
     let text = std::fs::read_to_string(file)
         .with_context(|| format!("{} cannot be read", file.display()))?;
     let value: toml::Value = toml::from_str(&text)
@@ -360,7 +366,7 @@ pub(super) fn toml_file(file: &std::path::Path) -> Result<Value> {
 }
 
 /// Reads JSON from a file, or from standard input if the path is `-`.
-pub(super) fn json_file(file: &std::path::Path) -> Result<Value> {
+pub(super) fn read_json_file(file: &std::path::Path) -> Result<Value> {
     let text = match file.as_os_str() == "-" {
         true => std::io::read_to_string(std::io::stdin())?,
         false => std::fs::read_to_string(file)
@@ -369,7 +375,7 @@ pub(super) fn json_file(file: &std::path::Path) -> Result<Value> {
     serde_json::from_str(&text).with_context(|| format!("{} is no JSON", file.display()))
 }
 
-pub(super) async fn source_id(session: &Session, name: &str) -> Result<String> {
+pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<String> {
     let sources = session.get("sources").await?;
     let found = sources
         .as_array()
@@ -380,35 +386,39 @@ pub(super) async fn source_id(session: &Session, name: &str) -> Result<String> {
     id.map(str::to_owned).with_context(|| format!("there is no source {name}"))
 }
 
-pub(super) async fn auth(session: &Session, command: AuthCommand) -> Result<()> {
+pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<()> {
     match command {
         AuthCommand::Explain { name, limit } => {
             let mut path = format!("failures?limit={limit}");
             if name != "last" {
-                path += &format!("&name={}", encode(&name));
+                path += &format!("&name={}", percent_encode(&name));
             }
             let failures = session.get(&path).await?;
             explain(session, &failures)
         }
         AuthCommand::Doctor => doctor(session).await,
-        AuthCommand::Proxy(command) => super::sign_on::proxy(session, command).await,
-        AuthCommand::Certificate(command) => super::sign_on::certificate(session, command).await,
-        AuthCommand::Credentials(command) => super::auth::credentials(session, command).await,
+        AuthCommand::Proxy(command) => super::authentication::proxy(session, command).await,
+        AuthCommand::Certificate(command) => {
+            super::authentication::certificate(session, command).await
+        }
+        AuthCommand::Credentials(command) => {
+            super::credentials::credentials(session, command).await
+        }
         AuthCommand::Keytab => session.print_object(&session.get("keytab").await?),
         AuthCommand::PutKeytab { file } => {
             let keytab = std::fs::read(&file)
                 .with_context(|| format!("{} cannot be read", file.display()))?;
-            let answer = session
+            let response = session
                 .client
                 .send(Method::PUT, "keytab", "application/octet-stream", keytab)
                 .await?;
-            let answer = serde_json::from_slice(&answer).unwrap_or(Value::Null);
-            session.print_object(&answer)
+            let response = serde_json::from_slice(&response).unwrap_or(Value::Null);
+            session.print_object(&response)
         }
     }
 }
 
-async fn doctor(session: &Session) -> Result<()> {
+async fn doctor(session: &CliSession) -> Result<()> {
     let findings = session.get("doctor").await?;
     let failed = failed(&findings);
     if session.json {
@@ -430,7 +440,7 @@ fn failed(findings: &Value) -> usize {
 fn print_findings(findings: &Value) {
     for finding in findings.as_array().into_iter().flatten() {
         let text = |key: &str| -> String {
-            finding[key].as_str().unwrap_or("").chars().map(visible).collect()
+            finding[key].as_str().unwrap_or("").chars().map(sanitize_char).collect()
         };
         say!("{:8} {:12} {}", text("verdict"), text("check"), text("detail"));
         let (directory, remedy) = (text("directory"), text("remedy"));
@@ -441,9 +451,9 @@ fn print_findings(findings: &Value) {
     }
 }
 
-fn explain(session: &Session, failures: &Value) -> Result<()> {
+fn explain(session: &CliSession, failures: &Value) -> Result<()> {
     for node in failures["silent"].as_array().into_iter().flatten() {
-        let node: String = node.as_str().unwrap_or("").chars().map(visible).collect();
+        let node: String = node.as_str().unwrap_or("").chars().map(sanitize_char).collect();
         eprintln!("{node} does not answer: what failed there is missing.");
     }
     if session.json {
@@ -457,7 +467,7 @@ fn explain(session: &Session, failures: &Value) -> Result<()> {
         let text = |key: &str| failure[key].as_str().unwrap_or("").escape_debug().to_string();
         say!(
             "{}  {} {} from {} ({}) at {}",
-            when(&failure["at"]),
+            format_timestamp(&failure["at"]),
             text("service"),
             text("mechanism"),
             text("address"),
@@ -477,7 +487,7 @@ fn explain(session: &Session, failures: &Value) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn queue(session: &Session, command: QueueCommand) -> Result<()> {
+pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result<()> {
     match command {
         QueueCommand::List => {
             let mut list = session.get("queue?limit=1000").await?;
@@ -486,88 +496,94 @@ pub(super) async fn queue(session: &Session, command: QueueCommand) -> Result<()
                     Some(items) => items.as_array_mut(),
                     None => list.as_array_mut(),
                 };
-                entries.into_iter().flatten().for_each(flatten);
+                entries.into_iter().flatten().for_each(format_queue_row);
             }
             session.print_list(&list, QUEUE)
         }
         QueueCommand::Retry { id } => {
             let path = id.map_or("queue/retry".to_owned(), |id| format!("queue/{id}/retry"));
             session.post(&path, &json!({})).await?;
-            session.done("It is tried again now.", &Value::Null)
+            session.print_success("It is tried again now.", &Value::Null)
         }
         QueueCommand::Remove { id } => {
             session.delete(&format!("queue/{id}")).await?;
-            session.done(&format!("{id} was removed from the queue."), &Value::Null)
+            session.print_success(&format!("{id} was removed from the queue."), &Value::Null)
         }
     }
 }
 
 /// Flattens a queue entry with several recipients into one table row.
-fn flatten(entry: &mut Value) {
+fn format_queue_row(entry: &mut Value) {
     let recipients = entry["recipients"].as_array().cloned().unwrap_or_default();
     let to: Vec<_> =
         recipients.iter().filter_map(|recipient| recipient["address"].as_str()).collect();
     let error =
         recipients.iter().filter_map(|recipient| recipient["last_error"].as_str()).next_back();
     let (to, error) = (json!(to.join(", ")), json!(error.unwrap_or("")));
-    let due = json!(when(&entry["due"]));
+    let due = json!(format_timestamp(&entry["due"]));
     entry["to"] = to;
     entry["last_error"] = error;
     entry["due_at"] = due;
 }
 
 /// Formats a JSON number of milliseconds since the Unix epoch as a UTC time.
-pub(super) fn when(value: &Value) -> String {
-    utc(value.as_u64().unwrap_or(0))
+pub(super) fn format_timestamp(value: &Value) -> String {
+    format_utc(value.as_u64().unwrap_or(0))
 }
 
 /// Formats milliseconds since the Unix epoch as a UTC time (RFC 3339).
-pub(crate) fn utc(milliseconds: u64) -> String {
+pub(crate) fn format_utc(milliseconds: u64) -> String {
     time::OffsetDateTime::from_unix_timestamp((milliseconds / 1000) as i64)
         .ok()
         .and_then(|at| at.format(&time::format_description::well_known::Rfc3339).ok())
         .unwrap_or_default()
 }
 
-pub(super) async fn setting(session: &Session, command: SettingCommand) -> Result<()> {
+pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Result<()> {
     match command {
         SettingCommand::List => session.print_list(&session.get("settings").await?, SETTINGS),
         SettingCommand::Set { name, value } => {
             let value = serde_json::from_str(&value).unwrap_or_else(|_| json!(value));
-            session.put(&format!("settings/{}", encode(&name)), &json!({ "value": value })).await?;
-            session.done(&format!("{name} is {value}."), &Value::Null)
+            session
+                .put(&format!("settings/{}", percent_encode(&name)), &json!({ "value": value }))
+                .await?;
+            session.print_success(&format!("{name} is {value}."), &Value::Null)
         }
         SettingCommand::Reset { name } => {
-            session.put(&format!("settings/{}", encode(&name)), &json!({ "value": null })).await?;
-            session.done(&format!("{name} has its default again."), &Value::Null)
+            session
+                .put(&format!("settings/{}", percent_encode(&name)), &json!({ "value": null }))
+                .await?;
+            session.print_success(&format!("{name} has its default again."), &Value::Null)
         }
     }
 }
 
-pub(super) async fn audit(session: &Session, search: &str, limit: usize) -> Result<()> {
-    let mut lines = session.get(&format!("audit?limit={limit}&search={}", encode(search))).await?;
+pub(super) async fn audit(session: &CliSession, search: &str, limit: usize) -> Result<()> {
+    let mut lines =
+        session.get(&format!("audit?limit={limit}&search={}", percent_encode(search))).await?;
     if !session.json {
         let entries = match lines.get_mut("items") {
             Some(items) => items.as_array_mut(),
             None => lines.as_array_mut(),
         };
         for line in entries.into_iter().flatten() {
-            let at = when(&line["at"]);
+            let at = format_timestamp(&line["at"]);
             line["at"] = json!(at);
         }
     }
     session.print_list(&lines, AUDIT)
 }
 
-pub(super) async fn demo(session: &Session, command: DemoCommand) -> Result<()> {
+pub(super) async fn demo(session: &CliSession, command: DemoCommand) -> Result<()> {
     let DemoCommand::Users { count, events, contacts } = command;
     if !session.json {
         say!("Making {count} users with mail…");
     }
     let body =
         serde_json::to_vec(&json!({ "count": count, "events": events, "contacts": contacts }))?;
-    let answer = session.client.send(Method::POST, "demo/users", "application/json", body).await?;
-    let last = String::from_utf8_lossy(&answer).lines().last().unwrap_or("").to_owned();
+    let response =
+        session.client.send(Method::POST, "demo/users", "application/json", body).await?;
+    let last = String::from_utf8_lossy(&response).lines().last().unwrap_or("").to_owned();
     let last: Value = serde_json::from_str(&last)
         .context("the node stopped in the middle; what was made stays")?;
     if let Some(message) = last["problem"]["message"].as_str() {

@@ -8,10 +8,10 @@ use hyper::Method;
 use posthouse_http::{MAX_BODY, OfferedUpdate, UpdateRound, UpdateStatus};
 use serde_json::{Value, json};
 
-use super::Session;
+use super::CliSession;
 
 /// The interval at which the node is polled while it downloads an update.
-const LOOK: Duration = Duration::from_secs(1);
+const DOWNLOAD_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Update commands.
 #[derive(Debug, Subcommand)]
@@ -20,11 +20,11 @@ pub(super) enum UpdateCommand {
     Machine(posthouse_appliance::UpdateCommand),
     /// Perform a rolling update of all appliances in the cluster.
     #[command(subcommand)]
-    Cluster(ClusterUpdate),
+    Cluster(ClusterUpdateCommand),
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum ClusterUpdate {
+pub(super) enum ClusterUpdateCommand {
     /// Show the release of each node and the progress of the update.
     Status,
     /// Upload an update to this node and restart the nodes with it, one at a time. The rollout
@@ -46,35 +46,35 @@ Examples:
     Stop,
 }
 
-pub(super) async fn updates(session: &Session, command: ClusterUpdate) -> Result<()> {
+pub(super) async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Result<()> {
     match command {
-        ClusterUpdate::Status => status(session).await,
-        ClusterUpdate::Start { source, nodes } => {
-            let mut numbers = Vec::new();
+        ClusterUpdateCommand::Status => status(session).await,
+        ClusterUpdateCommand::Start { source, nodes } => {
+            let mut node_ids = Vec::new();
             for node in &nodes {
-                numbers.push(session.node_id(node).await?);
+                node_ids.push(session.node_id(node).await?);
             }
             match source.contains("://") {
                 true => fetch(session, &source).await?,
                 false => upload(session, &source).await?,
             }
-            let begun = session.post("updates/round", &json!({ "nodes": numbers })).await?;
-            let round: UpdateRound = serde_json::from_value(begun.clone())?;
+            let response = session.post("updates/round", &json!({ "nodes": node_ids })).await?;
+            let round: UpdateRound = serde_json::from_value(response.clone())?;
             let text = format!(
                 "{} goes to the nodes {:?}, one after the other: see `posthouse update cluster status`.",
                 round.version, round.waiting
             );
-            session.done(&text, &begun)
+            session.print_success(&text, &response)
         }
-        ClusterUpdate::Stop => {
+        ClusterUpdateCommand::Stop => {
             session.delete("updates/round").await?;
-            session.done("The nodes that are left stay as they are.", &Value::Null)
+            session.print_success("The nodes that are left stay as they are.", &Value::Null)
         }
     }
 }
 
 /// Uploads a file to the node in chunks of the maximum request size.
-async fn upload(session: &Session, path: &str) -> Result<()> {
+async fn upload(session: &CliSession, path: &str) -> Result<()> {
     let mut file = File::open(path).with_context(|| format!("{path} cannot be read"))?;
     let size = file.metadata()?.len();
     let mut offset = 0;
@@ -82,8 +82,8 @@ async fn upload(session: &Session, path: &str) -> Result<()> {
         let mut part = Vec::new();
         file.by_ref().take(MAX_BODY as u64).read_to_end(&mut part)?;
         let length = part.len() as u64;
-        let place = format!("updates/file?offset={offset}&size={size}");
-        session.client.send(Method::PUT, &place, "application/octet-stream", part).await?;
+        let url = format!("updates/file?offset={offset}&size={size}");
+        session.client.send(Method::PUT, &url, "application/octet-stream", part).await?;
         if length == 0 {
             break;
         }
@@ -93,10 +93,10 @@ async fn upload(session: &Session, path: &str) -> Result<()> {
 }
 
 /// Makes the node download the update, and waits for the download to complete.
-async fn fetch(session: &Session, url: &str) -> Result<()> {
+async fn fetch(session: &CliSession, url: &str) -> Result<()> {
     session.post("updates/fetch", &json!({ "url": url })).await?;
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(DOWNLOAD_POLL_INTERVAL).await;
         let status: UpdateStatus = serde_json::from_value(session.get("updates").await?)?;
         match status.offered {
             Some(OfferedUpdate { problem, .. }) if !problem.is_empty() => bail!("{problem}"),
@@ -106,12 +106,12 @@ async fn fetch(session: &Session, url: &str) -> Result<()> {
     }
 }
 
-async fn status(session: &Session) -> Result<()> {
-    let answer = session.get("updates").await?;
+async fn status(session: &CliSession) -> Result<()> {
+    let response = session.get("updates").await?;
     if session.json {
-        return session.print_object(&answer);
+        return session.print_object(&response);
     }
-    let status: UpdateStatus = serde_json::from_value(answer)?;
+    let status: UpdateStatus = serde_json::from_value(response)?;
     for node in &status.nodes {
         let trial = if node.on_trial { ", on trial" } else { "" };
         say!("{:3} {:32} {}{trial}", node.node, node.host, node.running);

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use posthouse_archive as archive;
 use posthouse_auth as auth;
-use posthouse_directory::{self as directory, Change, Space};
+use posthouse_directory::{self as directory, Change, DocumentSpace};
 use posthouse_filter::rules;
 use posthouse_migration as migration;
 use serde::{Serialize, de::DeserializeOwned};
@@ -38,9 +38,9 @@ fn json<T: Serialize + DeserializeOwned>(kind: &'static str) -> Format {
 }
 
 /// The match is exhaustive, so a new space does not compile until it is listed here.
-fn formats(space: Space) -> Vec<Format> {
+fn formats(space: DocumentSpace) -> Vec<Format> {
     match space {
-        Space::Credential => vec![
+        DocumentSpace::Credential => vec![
             json::<auth::stored::AppPassword>("/app password"),
             json::<auth::RegisteredCertificate>("/certificate"),
             json::<auth::stored::NtHash>("/nt hash"),
@@ -49,61 +49,69 @@ fn formats(space: Space) -> Vec<Format> {
             json::<auth::stored::SessionEpoch>("/sessions"),
             json::<auth::stored::Totp>("/totp"),
         ],
-        Space::SourceOptions => vec![json::<posthouse_sources::SourceOptions>("")],
-        Space::LeaverPolicy => vec![json::<directory::LeaverPolicy>("")],
-        Space::Template => vec![json::<posthouse_http::stored::Template>("")],
-        Space::Machine => vec![json::<posthouse_sources::join::Machine>("")],
-        Space::AccessRule => vec![json::<auth::AccessRule>("")],
-        Space::Proxy => vec![json::<auth::stored::Proxy>("")],
-        Space::MailLimits => vec![json::<directory::MailLimits>("")],
-        Space::Succession => vec![json::<directory::Succession>("")],
-        Space::SendAs => vec![json::<directory::SendAs>("")],
-        Space::FromSource => vec![json::<directory::FromSource>("")],
-        Space::Writers => vec![json::<directory::Writers>("")],
-        Space::Relay | Space::Elsewhere => vec![json::<directory::Relay>("")],
-        Space::SenderList => vec![json::<rules::SenderList>("")],
-        Space::MailRules => vec![json::<Vec<rules::MailRule>>("")],
-        Space::Script => vec![
-            json::<rules::Stored>(""),
+        DocumentSpace::SourceOptions => vec![json::<posthouse_sources::SourceOptions>("")],
+        DocumentSpace::LeaverPolicy => vec![json::<directory::LeaverPolicy>("")],
+        DocumentSpace::Template => vec![json::<posthouse_http::stored::Template>("")],
+        DocumentSpace::MachineAccount => vec![json::<posthouse_sources::join::Machine>("")],
+        DocumentSpace::AccessRule => vec![json::<auth::AccessRule>("")],
+        DocumentSpace::Proxy => vec![json::<auth::stored::Proxy>("")],
+        DocumentSpace::MailLimits => vec![json::<directory::MailLimits>("")],
+        DocumentSpace::MailboxTransfer => vec![json::<directory::MailboxTransfer>("")],
+        DocumentSpace::SendAs => vec![json::<directory::SendAs>("")],
+        DocumentSpace::SourceAttributes => vec![json::<directory::SourceAttributes>("")],
+        DocumentSpace::SenderRestrictions => vec![json::<directory::SenderRestrictions>("")],
+        DocumentSpace::Relay | DocumentSpace::SplitDomain => vec![json::<directory::Relay>("")],
+        DocumentSpace::SenderList => vec![json::<rules::SenderList>("")],
+        DocumentSpace::MailRules => vec![json::<Vec<rules::MailRule>>("")],
+        DocumentSpace::SieveScript => vec![
+            json::<rules::StoredScript>(""),
             json::<posthouse_jmap::stored::SieveScript>("/jmap"),
             // The rule editor stores its state inside the script that it generates.
             json::<rules::UserRules>("/rule editor"),
         ],
-        Space::Networks => vec![json::<directory::NetworkGroup>("")],
-        Space::Times => vec![json::<directory::TimeRange>("")],
-        Space::Pickup => vec![json::<directory::Pickup>("")],
-        Space::Share => vec![json::<directory::Access>("")],
-        Space::RoomStore => vec![json::<directory::StoreId>("")],
-        Space::Subscription | Space::NotSwitched => vec![json::<bool>("")],
+        DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
+        DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
+        DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],
+        DocumentSpace::Share => vec![json::<directory::ShareAccess>("")],
+        DocumentSpace::RoomStore => vec![json::<directory::StoreId>("")],
+        DocumentSpace::Subscription | DocumentSpace::NotSwitched => vec![json::<bool>("")],
         // The server has no types for these documents.
-        Space::Deputy | Space::Identity | Space::Preferences => {
+        DocumentSpace::Delegate | DocumentSpace::Identity | DocumentSpace::Preferences => {
             vec![json::<Map<String, Value>>("")]
         }
-        Space::Booking => vec![json::<directory::Booking>("")],
-        Space::Publication => vec![json::<directory::Publication>("")],
-        Space::Appearance => vec![json::<directory::Appearance>(""), json::<String>("/logo")],
-        Space::Keeping => vec![json::<directory::Keeping>("")],
-        Space::KeptMailbox => {
-            vec![json::<directory::KeptMailbox>(""), json::<directory::StoreId>("/store")]
+        DocumentSpace::Booking => vec![json::<directory::BookingPolicy>("")],
+        DocumentSpace::Publication => vec![json::<directory::Publication>("")],
+        DocumentSpace::Appearance => {
+            vec![json::<directory::Appearance>(""), json::<String>("/logo")]
         }
-        Space::Archive => vec![json::<archive::Rules>(""), json::<archive::Sealing>("/volume")],
-        Space::Hold => vec![json::<archive::Hold>("")],
-        Space::ArchiveRight => vec![json::<archive::Right>("")],
-        Space::BackupPlan => vec![json::<posthouse_backup::stored::Plan>("")],
-        Space::Migration => vec![
-            json::<migration::stored::KeptPlan>(""),
-            json::<migration::stored::KeptPerson>("/user"),
+        DocumentSpace::Retention => vec![json::<directory::RetentionPolicy>("")],
+        DocumentSpace::RetainedMailbox => {
+            vec![json::<directory::RetainedMailbox>(""), json::<directory::StoreId>("/store")]
+        }
+        DocumentSpace::Archive => {
+            vec![json::<archive::ArchivePolicy>(""), json::<archive::SealState>("/volume")]
+        }
+        DocumentSpace::Hold => vec![json::<archive::Hold>("")],
+        DocumentSpace::ArchiveRight => vec![json::<archive::SearchRight>("")],
+        DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],
+        DocumentSpace::Migration => vec![
+            json::<migration::stored::StoredPlan>(""),
+            json::<migration::stored::StoredUser>("/user"),
         ],
     }
 }
 
 #[test]
 fn spaces() {
-    let mut variants = generator::samples::<Space>().unwrap().values;
+    let mut variants = generator::samples::<DocumentSpace>().unwrap().values;
     variants.retain(|position, _| !position.is_empty());
-    assert_eq!(Vec::from_iter(variants.into_values()), Space::ALL, "Space::ALL is incomplete");
+    assert_eq!(
+        Vec::from_iter(variants.into_values()),
+        DocumentSpace::ALL,
+        "Space::ALL is incomplete"
+    );
 
-    let facts = Space::ALL.iter().enumerate().map(|(index, &space)| {
+    let facts = DocumentSpace::ALL.iter().enumerate().map(|(index, &space)| {
         let level = Change::PutDocument { space, key: Vec::new(), value: None }.level();
         format!("{index:02} {:?} level {level}", space.key())
     });
@@ -113,7 +121,7 @@ fn spaces() {
 #[test]
 fn samples() {
     let mut all = BTreeMap::new();
-    for &space in Space::ALL {
+    for &space in DocumentSpace::ALL {
         for format in formats(space) {
             all.insert(format!("{}{}", space.key(), format.kind), format);
         }

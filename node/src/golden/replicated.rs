@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_directory::{ChangeOutcome, ChangeRefusal, Proposal};
-use posthouse_store::{Response, Structure, stored::Command};
+use posthouse_directory::{ChangeOutcome, ChangeRefusedError, Proposal};
+use posthouse_store::{MessageStructure, Response, stored::Command};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{GoldenFile, finish, generator, is_updating};
@@ -20,7 +20,7 @@ fn directory_commands() {
 
 #[test]
 fn directory_responses() {
-    assert_encoding::<Result<ChangeOutcome, ChangeRefusal>>("directory-response");
+    assert_encoding::<Result<ChangeOutcome, ChangeRefusedError>>("directory-response");
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn store_responses() {
 /// Commands carry the MIME structure as opaque bytes, so their samples do not cover it.
 #[test]
 fn mime_structure() {
-    assert_encoding::<Structure>("mime-structure");
+    assert_encoding::<MessageStructure>("mime-structure");
 }
 
 fn assert_encoding<T: Serialize + DeserializeOwned>(name: &str) {

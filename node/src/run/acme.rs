@@ -2,105 +2,107 @@
 //! to the CA's challenges. All nodes then install the certificate in the same way as one that an
 //! administrator uploads.
 
+pub(super) mod challenges;
 mod http;
 mod order;
-pub(super) mod questions;
 #[cfg(test)]
 mod tests;
 
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
-use posthouse_auth::{Presented, ServerTls};
+use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, key};
-use posthouse_http::{CERTIFICATE_ORDERS, CLIENT_CERTIFICATE, KeyPair, OrderedNames, Ordering};
-use posthouse_provisioning::Parts;
+use posthouse_http::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
+use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
-use order::{Publish, Refused, Wish};
+use order::{AcmeConfig, AcmeError, ChallengePublisher};
 
 /// The interval at which the need for a certificate is checked.
-const LOOK: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time allowed for the challenge responses to reach all nodes.
-const SPREAD: Duration = Duration::from_secs(5);
+const CHALLENGE_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
 /// The delays after consecutive failures. The last delay repeats. CAs limit failures per hour and
 /// per week.
-const PAUSES: [Duration; 4] = [minutes(15), minutes(60), minutes(6 * 60), minutes(24 * 60)];
+const RETRY_DELAYS: [Duration; 4] = [minutes(15), minutes(60), minutes(6 * 60), minutes(24 * 60)];
 
 const fn minutes(count: u64) -> Duration {
     Duration::from_secs(count * 60)
 }
 
 /// Runs until `stop` is cancelled.
-pub(super) async fn run(parts: Parts, stop: CancellationToken) {
-    let orders = Orders { parts, spread: SPREAD };
+pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
+    let manager = AcmeManager { parts, propagation_delay: CHALLENGE_PROPAGATION_DELAY };
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
-            () = orders.parts.env.clock.sleep(LOOK) => {}
+            () = manager.parts.env.clock.sleep(CHECK_INTERVAL) => {}
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = orders.look() => {}
+            () = manager.order_if_due() => {}
         }
     }
 }
 
-struct Orders {
-    parts: Parts,
-    spread: Duration,
+struct AcmeManager {
+    parts: NodeState,
+    propagation_delay: Duration,
 }
 
-impl Orders {
+impl AcmeManager {
     /// Orders a certificate if this node is the leader, a certificate is needed and an attempt is
     /// due.
-    async fn look(&self) {
+    async fn order_if_due(&self) {
         let directory = &self.parts.directory;
         if !directory.flag(key::ACME) || !directory.group().leads() {
             return;
         }
-        let wish = self.wish();
-        let kept = self.parts.auth.secret(CERTIFICATE_ORDERS);
-        let mut state = kept.map(|bytes| Ordering::from_bytes(&bytes)).unwrap_or_default();
+        let config = self.current_config();
+        let stored = self.parts.auth.secret(ACME_STATE_SECRET);
+        let mut state = stored.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
         let now = self.parts.env.clock.now();
-        let sealed = directory.secret(CLIENT_CERTIFICATE);
-        let given = self.parts.auth.secret(CLIENT_CERTIFICATE);
-        let given = given.and_then(|bytes| KeyPair::from_bytes(&bytes).ok());
-        let needed = !wish.names.is_empty() && is_needed(given.as_ref(), &wish, now);
-        if !(needed || order::has_moved(&wish, &state)) || !is_due(&state, &wish, now) {
+        let sealed = directory.secret(SERVER_CERTIFICATE_SECRET);
+        let current = self.parts.auth.secret(SERVER_CERTIFICATE_SECRET);
+        let current = current.and_then(|bytes| KeyPair::from_bytes(&bytes).ok());
+        let needed = !config.names.is_empty() && needs_certificate(current.as_ref(), &config, now);
+        if !(needed || order::contact_changed(&config, &state))
+            || !is_attempt_due(&state, &config, now)
+        {
             return;
         }
-        if state.wish != wish.text() {
-            (state.wish, state.failures) = (wish.text(), 0);
+        if state.last_request != config.fingerprint() {
+            (state.last_request, state.failures) = (config.fingerprint(), 0);
         }
         // If this node crashes during the order, the next leader must not retry immediately.
-        state.next = now.after(PAUSES[0]).0;
-        if self.keep(&state).await.is_err() {
+        state.next = now.after(RETRY_DELAYS[0]).0;
+        if self.save_state(&state).await.is_err() {
             return;
         }
-        let (pair, mut refused) = match needed {
-            true => self.obtain(&wish, given.as_ref(), &mut state).await,
+        let (pair, mut failure) = match needed {
+            true => self.order_with_fallback(&config, current.as_ref(), &mut state).await,
             false => (None, None),
         };
-        if refused.is_none() && order::has_moved(&wish, &state) {
-            refused = order::move_to(&wish, &mut state).await.err();
+        if failure.is_none() && order::contact_changed(&config, &state) {
+            failure = order::update_contact(&config, &mut state).await.err();
         }
-        state.questions.clear();
+        state.challenges.clear();
         if let Some(pair) = pair
-            && let Err(error) = self.take(&pair, sealed.as_ref()).await
+            && let Err(error) = self.install(&pair, sealed.as_ref()).await
         {
             tracing::error!(target: "error", "a certificate was ordered and cannot be kept: {error:#}");
             return;
         }
-        match refused {
-            Some(refused) => self.failed(&refused, &mut state),
+        match failure {
+            Some(failure) => self.record_failure(&failure, &mut state),
             None => {
                 (state.failures, state.next) = (0, 0);
                 state.problem.clear();
             }
         }
-        if let Err(error) = self.keep(&state).await {
+        if let Err(error) = self.save_state(&state).await {
             tracing::error!(target: "error", "it cannot be kept how ordering certificates goes: {error:#}");
         }
     }
@@ -108,113 +110,125 @@ impl Orders {
     /// Orders a certificate. If that fails and the current certificate is due for renewal, orders
     /// one for only the names that the current certificate covers. A new name that does not resolve
     /// to the cluster yet must not prevent renewal of the others.
-    async fn obtain(
+    async fn order_with_fallback(
         &self,
-        wish: &Wish,
-        given: Option<&KeyPair>,
-        state: &mut Ordering,
-    ) -> (Option<KeyPair>, Option<Refused>) {
-        let refused = match self.order(wish, state).await {
+        config: &AcmeConfig,
+        current: Option<&KeyPair>,
+        state: &mut AcmeState,
+    ) -> (Option<KeyPair>, Option<AcmeError>) {
+        let failure = match self.order(config, state).await {
             Ok(pair) => return (Some(pair), None),
-            Err(refused) => refused,
+            Err(failure) => failure,
         };
-        let fewer = proven(given, wish, self.parts.env.clock.now());
-        match fewer.filter(|_| refused.rest.is_zero() && !state.asks_consent) {
-            Some(fewer) => (self.order(&fewer, state).await.ok(), Some(refused)),
-            None => (None, Some(refused)),
+        let fallback = fallback_config(current, config, self.parts.env.clock.now());
+        match fallback.filter(|_| failure.retry_after.is_zero() && !state.asks_consent) {
+            Some(fallback) => (self.order(&fallback, state).await.ok(), Some(failure)),
+            None => (None, Some(failure)),
         }
     }
 
     /// Places one order and validates the issued certificate.
-    async fn order(&self, wish: &Wish, state: &mut Ordering) -> Result<KeyPair, Refused> {
-        let pair = order::order(wish, state, self).await?;
-        match flaw(&pair, wish, self.parts.env.clock.now()) {
+    async fn order(
+        &self,
+        config: &AcmeConfig,
+        state: &mut AcmeState,
+    ) -> Result<KeyPair, AcmeError> {
+        let pair = order::order(config, state, self).await?;
+        match certificate_problem(&pair, config, self.parts.env.clock.now()) {
             None => Ok(pair),
-            Some(problem) => Err(Refused { problem, rest: Duration::ZERO }),
+            Some(problem) => Err(AcmeError { problem, retry_after: Duration::ZERO }),
         }
     }
 
     /// Installs the certificate, unless an administrator has disabled ACME or installed another
     /// certificate in the meantime. `before` is the encrypted certificate that was installed when
     /// the order was placed.
-    async fn take(&self, pair: &KeyPair, before: Option<&Arc<Vec<u8>>>) -> Result<()> {
+    async fn install(&self, pair: &KeyPair, before: Option<&Arc<Vec<u8>>>) -> Result<()> {
         let directory = &self.parts.directory;
-        if !directory.flag(key::ACME) || directory.secret(CLIENT_CERTIFICATE).as_ref() != before {
+        if !directory.flag(key::ACME)
+            || directory.secret(SERVER_CERTIFICATE_SECRET).as_ref() != before
+        {
             tracing::info!(target: "config", "a certificate was ordered and is not wanted any more");
             return Ok(());
         }
         let actor = Actor::System("certificate authority".into());
-        self.parts.auth.put_secret(actor, CLIENT_CERTIFICATE, &pair.to_bytes()).await?;
+        self.parts.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &pair.to_bytes()).await?;
         tracing::info!(target: "config", "a certificate was ordered and is taken into use");
         Ok(())
     }
 
-    fn failed(&self, refused: &Refused, state: &mut Ordering) {
-        let pause = PAUSES.get(state.failures as usize).or(PAUSES.last()).copied();
-        let pause = pause.unwrap_or_default().max(refused.rest);
+    fn record_failure(&self, failure: &AcmeError, state: &mut AcmeState) {
+        let delay = RETRY_DELAYS.get(state.failures as usize).or(RETRY_DELAYS.last()).copied();
+        let delay = delay.unwrap_or_default().max(failure.retry_after);
         state.failures = state.failures.saturating_add(1);
-        state.next = self.parts.env.clock.now().after(pause).0;
-        tracing::warn!(target: "warning", minutes = pause.as_secs() / 60, "no certificate could be ordered: {}", refused.problem);
-        state.problem.clone_from(&refused.problem);
+        state.next = self.parts.env.clock.now().after(delay).0;
+        tracing::warn!(target: "warning", minutes = delay.as_secs() / 60, "no certificate could be ordered: {}", failure.problem);
+        state.problem.clone_from(&failure.problem);
     }
 
-    async fn keep(&self, state: &Ordering) -> Result<()> {
+    async fn save_state(&self, state: &AcmeState) -> Result<()> {
         let actor = Actor::System("orders of certificates".into());
-        Ok(self.parts.auth.put_secret(actor, CERTIFICATE_ORDERS, &state.to_bytes()).await?)
+        Ok(self.parts.auth.put_secret(actor, ACME_STATE_SECRET, &state.to_bytes()).await?)
     }
 
-    fn wish(&self) -> Wish {
+    fn current_config(&self) -> AcmeConfig {
         let directory = &self.parts.directory;
-        Wish {
+        AcmeConfig {
             directory: directory.text(key::ACME_DIRECTORY),
-            names: OrderedNames::of(directory).names,
+            names: AcmeNames::from_settings(directory).names,
             contact: directory.text(key::ACME_CONTACT),
-            authorities: directory.text(key::ACME_AUTHORITIES),
+            ca_pem: directory.text(key::ACME_CAS),
         }
     }
 }
 
 /// Parses the shared certificate if it was ordered from the configured CA.
-fn ordered(given: Option<&KeyPair>, wish: &Wish) -> Option<Presented> {
-    let ordered = given.filter(|pair| pair.ordered.as_ref() == Some(&wish.directory));
-    ordered.and_then(|pair| Presented::read(pair.certificate.as_bytes()).ok())
+fn parse_if_from_ca(current: Option<&KeyPair>, config: &AcmeConfig) -> Option<CertificateInfo> {
+    let from_ca = current.filter(|pair| pair.ordered.as_ref() == Some(&config.directory));
+    from_ca.and_then(|pair| CertificateInfo::from_pem(pair.certificate.as_bytes()).ok())
 }
 
 /// Returns whether the certificate is in the last third of its validity period.
-fn is_old(shown: &Presented, now: Timestamp) -> bool {
-    let (begin, end) = shown.valid;
+fn is_due_for_renewal(parsed: &CertificateInfo, now: Timestamp) -> bool {
+    let (begin, end) = parsed.validity;
     let left = end - (now.0 / 1000) as i64;
     left * 3 < end - begin
 }
 
 /// Returns whether the shared certificate is missing, is not from the configured CA, lacks a name
 /// or is due for renewal.
-fn is_needed(given: Option<&KeyPair>, wish: &Wish, now: Timestamp) -> bool {
-    let Some(shown) = ordered(given, wish) else { return true };
-    is_old(&shown, now) || !wish.names.iter().all(|name| shown.is_for(name))
+fn needs_certificate(current: Option<&KeyPair>, config: &AcmeConfig, now: Timestamp) -> bool {
+    let Some(parsed) = parse_if_from_ca(current, config) else { return true };
+    is_due_for_renewal(&parsed, now) || !config.names.iter().all(|name| parsed.matches_host(name))
 }
 
 /// Returns the configuration reduced to the names that the current certificate covers, if that
 /// certificate is due for renewal and lacks some names.
-fn proven(given: Option<&KeyPair>, wish: &Wish, now: Timestamp) -> Option<Wish> {
-    let shown = ordered(given, wish).filter(|shown| is_old(shown, now))?;
-    let names: Vec<_> = wish.names.iter().filter(|name| shown.is_for(name)).cloned().collect();
-    let helps = !names.is_empty() && names.len() < wish.names.len();
-    helps.then(|| Wish { names, ..wish.clone() })
+fn fallback_config(
+    current: Option<&KeyPair>,
+    config: &AcmeConfig,
+    now: Timestamp,
+) -> Option<AcmeConfig> {
+    let parsed =
+        parse_if_from_ca(current, config).filter(|parsed| is_due_for_renewal(parsed, now))?;
+    let names: Vec<_> =
+        config.names.iter().filter(|name| parsed.matches_host(name)).cloned().collect();
+    let helps = !names.is_empty() && names.len() < config.names.len();
+    helps.then(|| AcmeConfig { names, ..config.clone() })
 }
 
 /// Returns why a newly issued certificate is unusable, with advice for the administrator.
-fn flaw(pair: &KeyPair, wish: &Wish, now: Timestamp) -> Option<String> {
+fn certificate_problem(pair: &KeyPair, config: &AcmeConfig, now: Timestamp) -> Option<String> {
     if let Err(error) = ServerTls::new(pair.certificate.as_bytes(), pair.key.as_bytes()) {
         return Some(format!("the authority has given a certificate that cannot be used: {error}"));
     }
-    let Some(shown) = ordered(Some(pair), wish) else {
+    let Some(parsed) = parse_if_from_ca(Some(pair), config) else {
         return Some("the authority has given a certificate that cannot be read".into());
     };
-    if is_old(&shown, now) {
+    if is_due_for_renewal(&parsed, now) {
         return Some("the authority has given a certificate that is about to end by the clock of this node. Look at the clock".into());
     }
-    let missing = wish.names.iter().filter(|name| !shown.is_for(name)).cloned();
+    let missing = config.names.iter().filter(|name| !parsed.matches_host(name)).cloned();
     let missing = missing.collect::<Vec<_>>().join(", ");
     (!missing.is_empty()).then(|| {
         format!(
@@ -224,18 +238,19 @@ fn flaw(pair: &KeyPair, wish: &Wish, now: Timestamp) -> Option<String> {
 }
 
 /// Returns whether an order may be attempted now. A configuration change cancels the retry delay.
-fn is_due(state: &Ordering, wish: &Wish, now: Timestamp) -> bool {
-    let longest = PAUSES.last().copied().unwrap_or_default();
+fn is_attempt_due(state: &AcmeState, config: &AcmeConfig, now: Timestamp) -> bool {
+    let longest = RETRY_DELAYS.last().copied().unwrap_or_default();
     // A retry time this far in the future can only result from a wrong clock.
-    let possible = state.next <= now.after(longest * 7).0;
-    let consents = !(state.asks_consent && state.directory == wish.directory);
-    consents && (state.wish != wish.text() || now.0 >= state.next || !possible)
+    let is_plausible = state.next <= now.after(longest * 7).0;
+    let terms_accepted = !(state.asks_consent && state.directory == config.directory);
+    terms_accepted
+        && (state.last_request != config.fingerprint() || now.0 >= state.next || !is_plausible)
 }
 
-impl Publish for Orders {
-    async fn publish(&self, state: &Ordering) -> Result<()> {
-        self.keep(state).await?;
-        self.parts.env.clock.sleep(self.spread).await;
+impl ChallengePublisher for AcmeManager {
+    async fn publish(&self, state: &AcmeState) -> Result<()> {
+        self.save_state(state).await?;
+        self.parts.env.clock.sleep(self.propagation_delay).await;
         Ok(())
     }
 }

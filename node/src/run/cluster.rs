@@ -2,31 +2,31 @@
 //! leader of the domain group decides the desired state, and administrators monitor and control the
 //! cluster through the API.
 
+mod api;
 mod archive;
-mod authority;
-mod channel;
-mod control;
-mod door;
+mod ca;
+mod controller;
 mod expiry;
-mod failures;
-mod filling;
-mod follow;
-mod govern;
-mod keeping;
+mod group_state;
+mod join_approval;
+mod join_handler;
 mod leave;
-pub(super) mod messages;
-mod moves;
-mod orders;
-mod reconcile;
+mod local_state;
+mod login_failures;
+mod mailbox_moves;
+mod mailbox_transfer;
+pub(super) mod message_tracking;
+mod operations;
 mod recovery;
-mod report;
-mod seen;
+mod registration;
+mod reseed;
+mod retention;
+mod secure_channel;
 mod sources;
 mod status;
-mod successions;
+mod store_membership;
 mod updates;
 mod view;
-mod waiting;
 
 use std::{
     collections::BTreeMap,
@@ -40,29 +40,29 @@ use posthouse_cluster::{
     link::{Links, Peer},
     network::{Network, Service},
 };
-use posthouse_datadir::{Layout, NodeConfig};
+use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
 use posthouse_http::SourceControl;
-use posthouse_migration::{Migrations, Runner};
-use posthouse_provisioning::Parts;
-use posthouse_smtp::history::History;
+use posthouse_migration::{MigrationScheduler, Migrations};
+use posthouse_provisioning::NodeState;
+use posthouse_smtp::tracking::MessageTracker;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use crate::{
-    identity::{Identity, Trust},
-    start::Open,
+    identity::{NodeIdentity, TrustStore},
+    start::OpenNode,
 };
-pub(crate) use authority::SECRET as AUTHORITY;
-pub(super) use leave::REMOVED;
-pub(super) use moves::Register;
+pub(crate) use ca::CA_SECRET as CLUSTER_CA_SECRET;
+pub(super) use leave::REMOVED_MESSAGE;
+pub(super) use mailbox_moves::DirectoryMoveLedger;
 pub(super) use sources::ClusterSources;
 use status::NodeStatus;
-pub(super) use updates::Updates;
+pub(super) use updates::UpdateManager;
 
 /// Runs blocking disk I/O outside the async worker threads.
-async fn on_disk<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work).await?
@@ -70,7 +70,7 @@ async fn on_disk<T: Send + 'static>(
 
 /// The status that a peer last reported.
 #[derive(Clone, Debug)]
-struct Heard {
+struct CachedStatus {
     /// The monotonic time of receipt.
     at: Duration,
     status: NodeStatus,
@@ -80,39 +80,39 @@ struct Heard {
 pub(super) struct Cluster {
     node: Node,
     links: Links,
-    parts: Parts,
-    layout: Layout,
+    parts: NodeState,
+    layout: DataDirectory,
     config: NodeConfig,
-    identity: Mutex<Identity>,
+    identity: Mutex<NodeIdentity>,
     /// The serialised CA that the first node created, until it is stored in the directory.
-    pending: Mutex<Option<Zeroizing<Vec<u8>>>>,
+    pending_ca: Mutex<Option<Zeroizing<Vec<u8>>>>,
     /// Whether an administrator has asked this node to leave the cluster.
     leaving: AtomicBool,
     started: Timestamp,
     /// The last status of each other node.
-    heard: Mutex<BTreeMap<u64, Heard>>,
+    peer_statuses: Mutex<BTreeMap<u64, CachedStatus>>,
     /// The actions that the cluster controller has planned, each with its reason.
     planned: Mutex<Vec<(String, String)>>,
     /// Shuts the process down when cancelled.
     stop: CancellationToken,
     /// Restarts the process when cancelled.
-    anew: CancellationToken,
+    restart: CancellationToken,
     /// The state of a recovery from permanent node loss.
-    recovery: Mutex<recovery::State>,
-    moving: moves::Moving,
-    filling: filling::Filling,
+    recovery: Mutex<recovery::RecoveryState>,
+    moves: mailbox_moves::ActiveMoves,
+    reseeding: reseed::ReseedingStores,
     /// This node's synchronisers for external directories.
     sources: Arc<dyn SourceControl>,
     /// This node's message tracking log.
-    history: Option<History>,
+    tracking: Option<MessageTracker>,
 }
 
 impl Cluster {
     pub(super) fn new(
-        open: &Open,
-        layout: &Layout,
+        open: &OpenNode,
+        layout: &DataDirectory,
         config: &NodeConfig,
-        (sources, history): (Arc<dyn SourceControl>, Option<History>),
+        (sources, tracking): (Arc<dyn SourceControl>, Option<MessageTracker>),
         stop: CancellationToken,
     ) -> Arc<Self> {
         let this = Self {
@@ -122,20 +122,20 @@ impl Cluster {
             layout: layout.clone(),
             config: config.clone(),
             identity: Mutex::new(open.identity.clone()),
-            pending: Mutex::default(),
+            pending_ca: Mutex::default(),
             leaving: AtomicBool::new(false),
             started: open.parts.env.clock.now(),
-            heard: Mutex::default(),
+            peer_statuses: Mutex::default(),
             planned: Mutex::default(),
             stop,
-            anew: CancellationToken::new(),
+            restart: CancellationToken::new(),
             recovery: Mutex::default(),
-            moving: moves::Moving::default(),
-            filling: filling::Filling::default(),
+            moves: mailbox_moves::ActiveMoves::default(),
+            reseeding: reseed::ReseedingStores::default(),
             sources,
-            history,
+            tracking,
         };
-        this.recall_recovery();
+        this.load_recovery();
         Arc::new(this)
     }
 
@@ -143,13 +143,13 @@ impl Cluster {
     /// cancelled.
     pub(super) fn start(
         self: &Arc<Self>,
-        tasks: &mut JoinSet<super::services::Ended>,
+        tasks: &mut JoinSet<super::services::TaskResult>,
         stop: &CancellationToken,
     ) {
-        let holder = Arc::new(channel::Leader(Arc::downgrade(self)));
-        self.parts.auth.ask_domain_through(holder);
-        self.links.serve_join(Arc::new(door::NodeDoor(self.clone())));
-        self.links.serve(Service::NODE, Arc::new(status::Answerer(Arc::downgrade(self))));
+        let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
+        self.parts.auth.set_netlogon_forwarder(holder);
+        self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
+        self.links.serve(Service::NODE, Arc::new(status::NodeRequestHandler(Arc::downgrade(self))));
         let mut spawn =
             |name: &'static str, task: std::pin::Pin<Box<dyn Future<Output = ()> + Send>>| {
                 let stop = stop.clone();
@@ -158,27 +158,30 @@ impl Cluster {
                     (name, Ok(()))
                 });
             };
-        spawn("cluster-follow", Box::pin(follow::run(self.clone())));
-        spawn("cluster-report", Box::pin(report::run(self.clone())));
+        spawn("cluster-follow", Box::pin(local_state::run(self.clone())));
+        spawn("cluster-report", Box::pin(registration::run(self.clone())));
         spawn("cluster-status", Box::pin(status::run(self.clone())));
-        spawn("cluster-govern", Box::pin(govern::run(self.clone())));
+        spawn("cluster-govern", Box::pin(controller::run(self.clone())));
         spawn("cluster-expiry", Box::pin(expiry::run(self.clone())));
-        spawn("cluster-reconcile", Box::pin(reconcile::run(self.clone())));
-        spawn("cluster-moves", Box::pin(moves::run(self.clone())));
-        spawn("cluster-successions", Box::pin(successions::run(self.clone())));
+        spawn("cluster-reconcile", Box::pin(store_membership::run(self.clone())));
+        spawn("cluster-moves", Box::pin(mailbox_moves::run(self.clone())));
+        spawn("cluster-successions", Box::pin(mailbox_transfer::run(self.clone())));
         spawn("cluster-archive", Box::pin(archive::run(self.clone())));
-        let Parts { directory, auth, stores, node, .. } = self.parts.clone();
+        let NodeState { directory, auth, stores, node, .. } = self.parts.clone();
         let migrations = Migrations::new(directory, auth, stores);
-        let runner = Runner::new(migrations, node, self.node.copy_rate().clone());
-        spawn("cluster-migrations", Box::pin(runner.unpacking_in(self.layout.unpacked()).run()));
-        spawn("cluster-keeping", Box::pin(keeping::run(self.clone())));
-        spawn("cluster-bins", Box::pin(keeping::tend_bins(self.clone())));
+        let runner = MigrationScheduler::new(migrations, node, self.node.copy_rate().clone());
+        spawn(
+            "cluster-migrations",
+            Box::pin(runner.with_scratch_dir(self.layout.unpacked()).run()),
+        );
+        spawn("cluster-keeping", Box::pin(retention::run(self.clone())));
+        spawn("cluster-bins", Box::pin(retention::purge_recoverable_items(self.clone())));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 
     /// Completes when the process should restart.
-    pub(super) async fn starts_anew(&self) {
-        self.anew.cancelled().await;
+    pub(super) async fn restart_requested(&self) {
+        self.restart.cancelled().await;
     }
 
     pub(super) fn directory(&self) -> &Directory {
@@ -199,13 +202,14 @@ impl Cluster {
     /// Returns the peer entry that other nodes should have for this node.
     fn own_peer(&self) -> Option<Peer> {
         let key = self.identity.lock().key.public_key_hash();
-        let addresses = crate::join::advertised(&self.config, Some(self.links.local_addr()));
+        let addresses =
+            crate::join::advertised_addresses(&self.config, Some(self.links.local_addr()));
         Some(Peer { node: NodeId(self.parts.node), addresses, key, removed: false })
     }
 
     /// Passes the current peers to the cluster links and saves them for the next start. This may
     /// write a file.
-    fn meet(&self) {
+    fn update_peers(&self) {
         let peers = self.known_peers();
         if peers.is_empty() {
             return;
@@ -213,7 +217,7 @@ impl Cluster {
         let mut trust = self.trust();
         if trust.peers != peers {
             trust.peers = peers.clone();
-            if let Err(error) = self.keep(trust) {
+            if let Err(error) = self.save_trust(trust) {
                 tracing::warn!(target: "warning", "the other nodes' addresses are not kept: {error:#}");
             }
         }
@@ -221,29 +225,29 @@ impl Cluster {
     }
 
     /// Returns a copy of this node's trust store.
-    fn trust(&self) -> Trust {
+    fn trust(&self) -> TrustStore {
         self.identity.lock().trust.clone()
     }
 
     /// Persists and replaces the value that [`Cluster::trust`] returns. Only [`local_state`] calls
     /// this, so the lock need not be held during disk I/O.
-    fn keep(&self, trust: Trust) -> anyhow::Result<()> {
+    fn save_trust(&self, trust: TrustStore) -> anyhow::Result<()> {
         trust.save(&self.layout.links())?;
         self.identity.lock().trust = trust;
         Ok(())
     }
 
     /// Loads the node-local state from the `links` directory.
-    fn recall(&self) -> anyhow::Result<()> {
-        self.recall_leaving();
-        self.recall_authority().inspect_err(|error| {
+    fn load_local_state(&self) -> anyhow::Result<()> {
+        self.load_leaving_marker();
+        self.load_pending_ca().inspect_err(|error| {
             tracing::error!(target: "error", "the authority that this node made: {error:#}");
         })
     }
 
     /// Returns whether this node is the cluster controller: the leader of the domain group, with a
     /// quorum.
-    fn governs(&self) -> bool {
+    fn is_controller(&self) -> bool {
         self.parts.directory.leader() == Some(NodeId(self.parts.node))
             && self.parts.directory.has_quorum()
     }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::env::BoxFuture;
-use posthouse_directory::{DomainId, Pickup, Relay};
+use posthouse_directory::{DomainId, EtrnServer, Relay};
 use posthouse_http::{
     Correction, DnsRecordView, LogLines, LogSearch, MailControl, MailCount, MailReport,
     MessageList, MessageSearch, RelayTest,
@@ -15,13 +15,13 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::Cluster;
 
 /// The delay between startup and the first DNS check.
-const FIRST: Duration = Duration::from_secs(120);
-const DAILY: Duration = Duration::from_secs(24 * 3600);
+const INITIAL_DELAY: Duration = Duration::from_secs(120);
+const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// The implementation of `MailControl` for the admin API. It is cheap to clone.
 #[derive(Clone)]
-pub(super) struct Mail {
-    smtp: Arc<posthouse_smtp::Context>,
+pub(super) struct MailService {
+    smtp: Arc<posthouse_smtp::SmtpContext>,
     cluster: Arc<Cluster>,
     /// The warnings from the last DNS check.
     missing: Arc<Mutex<Vec<String>>>,
@@ -46,13 +46,13 @@ fn view(record: DnsRecord) -> DnsRecordView {
 }
 
 /// Returns a one-sentence warning if required DNS records of a domain are missing or wrong.
-fn todo(domain: &str, records: &[DnsRecord]) -> Option<String> {
-    let is_open = |record: &&DnsRecord| {
+fn dns_warning(domain: &str, records: &[DnsRecord]) -> Option<String> {
+    let needs_fixing = |record: &&DnsRecord| {
         record.needed && matches!(record.state, RecordState::Missing | RecordState::Wrong)
     };
     let mut kinds: Vec<String> = records
         .iter()
-        .filter(is_open)
+        .filter(needs_fixing)
         .map(|record| format!("{} {}", record.kind, record.name))
         .collect();
     kinds.dedup();
@@ -63,23 +63,23 @@ fn todo(domain: &str, records: &[DnsRecord]) -> Option<String> {
     })
 }
 
-impl Mail {
-    pub(super) fn new(smtp: Arc<posthouse_smtp::Context>, cluster: Arc<Cluster>) -> Self {
+impl MailService {
+    pub(super) fn new(smtp: Arc<posthouse_smtp::SmtpContext>, cluster: Arc<Cluster>) -> Self {
         Self { smtp, cluster, missing: Arc::default() }
     }
 
     /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
-    pub(super) async fn watch(self, stop: CancellationToken) {
-        let mut pause = FIRST;
+    pub(super) async fn check_dns_daily(self, stop: CancellationToken) {
+        let mut delay = INITIAL_DELAY;
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(delay) => {}
             }
-            pause = DAILY;
+            delay = DNS_CHECK_INTERVAL;
             let mut missing = Vec::new();
             for domain in self.cluster.directory().domains() {
-                missing.extend(todo(&domain.name, &self.smtp.records(&domain).await));
+                missing.extend(dns_warning(&domain.name, &self.smtp.dns_records(&domain).await));
             }
             for text in &missing {
                 tracing::warn!(target: "warning", "{text}");
@@ -89,7 +89,7 @@ impl Mail {
     }
 }
 
-impl MailControl for Mail {
+impl MailControl for MailService {
     fn records(&self, domain: DomainId) -> BoxFuture<Vec<DnsRecordView>> {
         let this = self.clone();
         Box::pin(async move {
@@ -97,12 +97,12 @@ impl MailControl for Mail {
             let Some(domain) = domains.into_iter().find(|one| one.id == domain) else {
                 return Vec::new();
             };
-            let records = this.smtp.records(&domain).await;
-            let begin = format!("the DNS records of {} ", domain.name);
-            let todo = todo(&domain.name, &records);
+            let records = this.smtp.dns_records(&domain).await;
+            let prefix = format!("the DNS records of {} ", domain.name);
+            let warning = dns_warning(&domain.name, &records);
             let mut missing = this.missing.lock();
-            missing.retain(|text| !text.starts_with(&begin));
-            missing.extend(todo);
+            missing.retain(|text| !text.starts_with(&prefix));
+            missing.extend(warning);
             drop(missing);
             records.into_iter().map(view).collect()
         })
@@ -115,22 +115,22 @@ impl MailControl for Mail {
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest> {
         let smtp = self.smtp.clone();
         Box::pin(async move {
-            let tried = smtp.rehearse(relay, &sender, &recipient).await;
-            RelayTest { talk: tried.talk, problem: tried.problem }
+            let result = smtp.test_relay(relay, &sender, &recipient).await;
+            RelayTest { talk: result.transcript, problem: result.problem }
         })
     }
 
-    fn pick_up(&self, pickup: Pickup) -> BoxFuture<RelayTest> {
+    fn poll_etrn(&self, pickup: EtrnServer) -> BoxFuture<RelayTest> {
         let smtp = self.smtp.clone();
         Box::pin(async move {
-            let tried = smtp.pick_up(pickup).await;
-            RelayTest { talk: tried.talk, problem: tried.problem }
+            let result = smtp.poll_etrn(pickup).await;
+            RelayTest { talk: result.transcript, problem: result.problem }
         })
     }
 
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList> {
         let cluster = self.cluster.clone();
-        Box::pin(async move { cluster.messages(search).await })
+        Box::pin(async move { cluster.search_messages(search).await })
     }
 
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>> {
@@ -145,12 +145,12 @@ impl MailControl for Mail {
 
     fn correct(&self, id: String, is_spam: bool) -> BoxFuture<Option<Correction>> {
         let cluster = self.cluster.clone();
-        Box::pin(async move { cluster.correct(id, is_spam).await })
+        Box::pin(async move { cluster.reclassify(id, is_spam).await })
     }
 
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines> {
         let cluster = self.cluster.clone();
-        Box::pin(async move { cluster.log(search).await })
+        Box::pin(async move { cluster.search_logs(search).await })
     }
 
     fn problems(&self) -> Vec<String> {
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_still_to_be_done_is_one_sentence_for_a_domain() {
+    fn dns_warning_lists_required_records_that_are_missing_or_wrong() {
         let record = |kind, state, needed| DnsRecord {
             name: "x.test".into(),
             kind,
@@ -181,8 +181,8 @@ mod tests {
             record("A", Unknown, true),
             record("PTR", Right, true),
         ];
-        let text = todo("x.test", &all).unwrap();
+        let text = dns_warning("x.test", &all).unwrap();
         assert!(text.ends_with("for the Internet: MX x.test, TXT x.test"), "{text}");
-        assert_eq!(todo("x.test", &all[2..]), None);
+        assert_eq!(dns_warning("x.test", &all[2..]), None);
     }
 }

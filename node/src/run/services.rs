@@ -4,14 +4,14 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use metrics_exporter_prometheus::PrometheusHandle;
-use posthouse_auth::{Gate, ServerTls};
-use posthouse_cluster::{GroupId, GroupStatus, placement::Rules};
-use posthouse_datadir::{Layout, NodeConfig, Port, notice::tell_not_ready};
+use posthouse_auth::{ConnectionLimiter, ServerTls};
+use posthouse_cluster::{GroupId, GroupStatus, placement::PlacementRules};
+use posthouse_datadir::{DataDirectory, NodeConfig, Port, notice::publish_not_ready};
 use posthouse_directory::key;
-use posthouse_filter::lessons::{self, Learning, Lessons};
+use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
 use posthouse_http::{ConnectionLimits, LocalToken, ServeOptions};
-use posthouse_provisioning::Parts;
-use posthouse_smtp::history::History;
+use posthouse_provisioning::NodeState;
+use posthouse_smtp::tracking::MessageTracker;
 use tokio::{
     net::TcpListener,
     task::{JoinHandle, JoinSet, spawn_blocking},
@@ -20,46 +20,47 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Listeners, VERSION, acme, backups::Backups, caretaker, certificate::Certificate, cluster,
-    keeper, mail::Mail, membership, notices, pickups, signing_keys, sources, wait,
+    Listeners, VERSION, acme, alerts, backups::BackupService, certificate_sync::CertificateSync,
+    cluster, dkim_keys, etrn, machine_accounts, mail::MailService, mailbox_provisioner, scrubber,
+    signals, sources,
 };
-use crate::{certificates, given_up, logging, start::Open};
+use crate::{certificates, logging, replica_removal, start::OpenNode};
 
 /// How long services may take to close their connections at shutdown.
-const DRAIN: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval at which the certificate files and the state of the groups are checked.
-const WATCH: Duration = Duration::from_secs(5);
+const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 /// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
-const SOURCE: &str = "see the Source link of the web pages";
+const SOURCE_CODE_NOTICE: &str = "see the Source link of the web pages";
 /// The interval at which the node's own certificate is checked for renewal.
-const RENEWAL: Duration = Duration::from_secs(24 * 3600);
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The delay after startup before the RSA key is generated, which takes seconds of CPU time and is
 /// not urgent.
-const SETTLED: Duration = Duration::from_secs(60);
+const RSA_KEYGEN_DELAY: Duration = Duration::from_secs(60);
 /// The connection limits of the set-up wizard.
 pub(super) const SETUP_LIMITS: ConnectionLimits = ConnectionLimits { total: 200, per_address: 50 };
 
 /// The resources from which the services are built.
-pub(super) struct Node<'a> {
-    pub(super) layout: &'a Layout,
+pub(super) struct NodeResources<'a> {
+    pub(super) layout: &'a DataDirectory,
     pub(super) config: &'a NodeConfig,
     pub(super) tls: ServerTls,
-    pub(super) open: &'a Open,
+    pub(super) open: &'a OpenNode,
     pub(super) metrics: PrometheusHandle,
 }
 
 /// Returns HTTP server options with fixed connection limits.
 pub(super) fn http_options(
     tls: Option<ServerTls>,
-    gate: Gate,
+    limiter: ConnectionLimiter,
     limits: ConnectionLimits,
 ) -> ServeOptions {
-    ServeOptions { tls, gate, limits: Arc::new(move || limits) }
+    ServeOptions { tls, limiter, limits: Arc::new(move || limits) }
 }
 
 /// The reason why the services ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum ExitReason {
     /// The node was asked to stop.
     Stopped,
     /// The process must restart, for one of three reasons:
@@ -67,162 +68,177 @@ pub(super) enum End {
     ///   Raft log, and the restart applies them.
     /// - The cluster's directory has diverged from this node's copy.
     /// - A recovery has made this node's copy of the directory authoritative.
-    Anew,
+    Restart,
 }
 
 /// Runs all services until `stop` is cancelled or one of them fails.
 pub(super) async fn run(
-    node: Node<'_>,
+    node: NodeResources<'_>,
     listeners: Listeners,
     stop: CancellationToken,
-) -> Result<End> {
+) -> Result<ExitReason> {
     let parts = node.open.parts.clone();
     let mut tasks = JoinSet::new();
-    let sources = sources::Sources::start(&parts);
-    let history = cluster::messages::open(&node.layout.data);
+    let sources = sources::LocalSources::start(&parts);
+    let tracking = cluster::message_tracking::open_tracking_log(&node.layout.data);
     let own: Arc<dyn posthouse_http::SourceControl> = sources.clone();
-    let seen = (own, history.clone());
-    let cluster = cluster::Cluster::new(node.open, node.layout, node.config, seen, stop.clone());
-    let sources = Arc::new(cluster::ClusterSources { own: sources, cluster: cluster.clone() });
-    let updates = cluster::Updates::new(cluster.clone());
+    let local_services = (own, tracking.clone());
+    let cluster =
+        cluster::Cluster::new(node.open, node.layout, node.config, local_services, stop.clone());
+    let sources = Arc::new(cluster::ClusterSources { local: sources, cluster: cluster.clone() });
+    let updates = cluster::UpdateManager::new(cluster.clone());
     let control = (cluster.control(), updates.control());
-    let (lessons, pending) = Lessons::new();
-    let (mut starter, mail) =
-        Starter::new(&node, &parts, sources, control, (&cluster, history, lessons, stop.clone()))?;
-    let mut bound = super::places(&listeners)?;
+    let (training, pending) = TrainingQueue::new();
+    let (mut launcher, mail) = ServiceLauncher::new(
+        &node,
+        &parts,
+        sources,
+        control,
+        (&cluster, tracking, training, stop.clone()),
+    )?;
+    let mut bound = super::local_addresses(&listeners)?;
     // The operating system may have chosen the port.
     if let Some((_, address)) = bound.iter().find(|(port, _)| *port == Port::Https) {
-        starter.https_port = address.port();
+        launcher.https_port = address.port();
     }
     bound.push((Port::Nodes, node.open.links.local_addr()));
     // The addresses are published only now, because a CLI that finds them also needs the local
     // token.
-    super::publish(node.layout, &bound)?;
+    super::write_address_file(node.layout, &bound)?;
     let shown: Vec<_> =
         bound.iter().map(|(port, address)| format!("{} {address}", port.name())).collect();
     for (port, listener) in listeners {
-        starter.start(port, listener, &mut tasks);
+        launcher.start(port, listener, &mut tasks);
     }
     // Ports that are busy now are bound in the background.
-    let mut later = JoinSet::new();
-    let silent = &node.open.silent;
-    for (port, address) in silent.addresses() {
+    let mut pending_binds = JoinSet::new();
+    let unbound = &node.open.unbound;
+    for (port, address) in unbound.addresses() {
         // The cluster links retry their own port.
         if port != Port::Nodes {
-            later.spawn(silent.clone().patiently(port, address));
+            pending_binds.spawn(unbound.clone().bind_with_retry(port, address));
         }
     }
-    tasks.spawn(named("keeper", keeper::run(parts.clone(), stop.clone())));
-    tasks.spawn(named("caretaker", caretaker::run(parts.clone(), stop.clone())));
-    tasks.spawn(named("membership", membership::run(parts.clone(), stop.clone())));
-    let questions = acme::questions::run(parts.clone(), node.tls.clone(), stop.clone());
-    tasks.spawn(named("questions of authorities", questions));
-    tasks.spawn(named("orders of certificates", acme::run(parts.clone(), stop.clone())));
-    let learning = Learning {
+    tasks.spawn(named_task("keeper", mailbox_provisioner::run(parts.clone(), stop.clone())));
+    tasks.spawn(named_task("caretaker", scrubber::run(parts.clone(), stop.clone())));
+    tasks.spawn(named_task("membership", machine_accounts::run(parts.clone(), stop.clone())));
+    let challenges = acme::challenges::run(parts.clone(), node.tls.clone(), stop.clone());
+    tasks.spawn(named_task("questions of authorities", challenges));
+    tasks.spawn(named_task("orders of certificates", acme::run(parts.clone(), stop.clone())));
+    let learning = TrainingContext {
         directory: parts.directory.clone(),
         stores: parts.stores.clone(),
         env: parts.env.clone(),
     };
     let directory = parts.directory.clone();
     let server = move || directory.text(key::SYSLOG);
-    let syslog = logging::send(node.config.host.clone(), server, stop.clone());
-    tasks.spawn(named("syslog", syslog));
-    tasks.spawn(named("learning", lessons::run(learning, pending, stop.clone())));
-    tasks.spawn(named("DNS records", mail.watch(stop.clone())));
-    let keys = signing_keys::run(parts.clone(), starter.sender.clone(), stop.clone());
-    tasks.spawn(named("keys for signing mail", keys));
-    let smtp = starter.smtp.clone();
-    let pickups = pickups::run(parts.clone(), smtp.clone(), stop.clone());
-    tasks.spawn(named("mail that waits", pickups));
-    let notices = notices::run(parts.clone(), node.tls.clone(), smtp, stop.clone());
-    tasks.spawn(named("notices", notices));
-    let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
-    tasks.spawn(named("backups", backups.run_plans(stop.clone())));
+    let syslog = logging::forward_to_syslog(node.config.host.clone(), server, stop.clone());
+    tasks.spawn(named_task("syslog", syslog));
+    tasks.spawn(named_task("learning", bayes_training::run(learning, pending, stop.clone())));
+    tasks.spawn(named_task("DNS records", mail.check_dns_daily(stop.clone())));
+    let keys = dkim_keys::run(parts.clone(), launcher.queue.clone(), stop.clone());
+    tasks.spawn(named_task("keys for signing mail", keys));
+    let smtp = launcher.smtp.clone();
+    let etrn_task = etrn::run(parts.clone(), smtp.clone(), stop.clone());
+    tasks.spawn(named_task("mail that waits", etrn_task));
+    let alerts_task = alerts::run(parts.clone(), node.tls.clone(), smtp, stop.clone());
+    tasks.spawn(named_task("notices", alerts_task));
+    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    tasks.spawn(named_task("backups", backups.run_plans(stop.clone())));
     cluster.start(&mut tasks, &stop);
     updates.start(&mut tasks, &stop);
-    starter.start_sender(&mut tasks);
+    launcher.start_queue(&mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
-    wait::tell_ready("serving");
-    super::tell_missing_pages();
-    let mut anew = std::pin::pin!(async {
-        tokio::select! { () = watch(&node, &parts) => {}, () = cluster.starts_anew() => {} }
+    signals::notify_ready("serving");
+    super::warn_if_web_ui_missing();
+    let mut restart = std::pin::pin!(async {
+        tokio::select! { () = watch(&node, &parts) => {}, () = cluster.restart_requested() => {} }
     });
     let outcome = loop {
         tokio::select! {
-            () = stop.cancelled() => break Ok(End::Stopped),
+            () = stop.cancelled() => break Ok(ExitReason::Stopped),
             ended = tasks.join_next() => break match ended {
                 Some(Ok((name, outcome))) => {
-                    outcome.with_context(|| format!("{name} ended")).map(|()| End::Stopped)
+                    outcome.with_context(|| format!("{name} ended")).map(|()| ExitReason::Stopped)
                 }
                 Some(Err(error)) => Err(error).context("a service failed"),
                 None => bail!("no service is turned on in node.toml"),
             },
-            Some(Ok((port, listener))) = later.join_next() => {
+            Some(Ok((port, listener))) = pending_binds.join_next() => {
                 bound.extend(listener.local_addr().map(|address| (port, address)));
-                starter.start(port, listener, &mut tasks);
-                if let Err(error) = super::publish(node.layout, &bound) {
+                launcher.start(port, listener, &mut tasks);
+                if let Err(error) = super::write_address_file(node.layout, &bound) {
                     tracing::warn!(target: "warning", "the command line may not find {}: {error:#}", port.name());
                 }
             }
-            () = &mut anew => break Ok(End::Anew),
+            () = &mut restart => break Ok(ExitReason::Restart),
         }
     };
     stop.cancel();
-    let drained = timeout(DRAIN, async { while tasks.join_next().await.is_some() {} }).await;
+    let drained =
+        timeout(DRAIN_TIMEOUT, async { while tasks.join_next().await.is_some() {} }).await;
     if drained.is_err() {
         tracing::warn!(target: "warning", "some connections did not end in time and were cut");
     }
     outcome
 }
 
-pub(super) type Ended = (&'static str, Result<()>);
+pub(super) type TaskResult = (&'static str, Result<()>);
 
-async fn named(name: &'static str, task: impl Future<Output = ()>) -> Ended {
+async fn named_task(name: &'static str, task: impl Future<Output = ()>) -> TaskResult {
     task.await;
     (name, Ok(()))
 }
 
 /// Holds the contexts of all services, and starts a service on each listener.
-struct Starter {
-    smtp: Arc<posthouse_smtp::Context>,
-    sender: Arc<posthouse_smtp::SenderContext>,
-    imap: Arc<posthouse_imap::Context>,
-    pop3: Arc<posthouse_pop3::Context>,
-    ldap: Arc<posthouse_ldap::Context>,
-    sieve: Arc<posthouse_managesieve::Context>,
+struct ServiceLauncher {
+    smtp: Arc<posthouse_smtp::SmtpContext>,
+    queue: Arc<posthouse_smtp::QueueContext>,
+    imap: Arc<posthouse_imap::ImapContext>,
+    pop3: Arc<posthouse_pop3::Pop3Context>,
+    ldap: Arc<posthouse_ldap::LdapContext>,
+    sieve: Arc<posthouse_managesieve::ManageSieveContext>,
     http: axum::Router,
-    http_gate: Gate,
-    parts: Parts,
+    http_limiter: ConnectionLimiter,
+    parts: NodeState,
     host: String,
     https_port: u16,
     tls: ServerTls,
     stop: CancellationToken,
 }
 
-impl Starter {
-    fn start(&self, port: Port, listener: TcpListener, tasks: &mut JoinSet<Ended>) {
+impl ServiceLauncher {
+    fn start(&self, port: Port, listener: TcpListener, tasks: &mut JoinSet<TaskResult>) {
         let stop = self.stop.clone();
         let name = port.name();
         match port {
-            Port::Smtp => self.smtp(listener, posthouse_smtp::session::Mode::Transfer, name, tasks),
+            Port::Smtp => {
+                self.smtp(listener, posthouse_smtp::session::ListenerMode::Transfer, name, tasks)
+            }
             Port::Submission => {
-                self.smtp(listener, posthouse_smtp::session::Mode::Submission, name, tasks)
+                self.smtp(listener, posthouse_smtp::session::ListenerMode::Submission, name, tasks)
             }
-            Port::Submissions => {
-                self.smtp(listener, posthouse_smtp::session::Mode::SubmissionTls, name, tasks)
-            }
-            Port::Imap => self.imap(listener, posthouse_imap::Mode::StartTls, name, tasks),
-            Port::Imaps => self.imap(listener, posthouse_imap::Mode::Tls, name, tasks),
-            Port::Pop3 => self.pop3(listener, posthouse_pop3::Mode::StartTls, name, tasks),
-            Port::Pop3s => self.pop3(listener, posthouse_pop3::Mode::Tls, name, tasks),
+            Port::Submissions => self.smtp(
+                listener,
+                posthouse_smtp::session::ListenerMode::SubmissionTls,
+                name,
+                tasks,
+            ),
+            Port::Imap => self.imap(listener, posthouse_imap::TlsMode::StartTls, name, tasks),
+            Port::Imaps => self.imap(listener, posthouse_imap::TlsMode::Implicit, name, tasks),
+            Port::Pop3 => self.pop3(listener, posthouse_pop3::TlsMode::StartTls, name, tasks),
+            Port::Pop3s => self.pop3(listener, posthouse_pop3::TlsMode::Implicit, name, tasks),
             Port::Sieve => {
                 let (context, stop) = (self.sieve.clone(), self.stop.clone());
-                tasks.spawn(named(name, posthouse_managesieve::serve(listener, context, stop)));
+                tasks
+                    .spawn(named_task(name, posthouse_managesieve::serve(listener, context, stop)));
             }
-            Port::Ldap => self.ldap(listener, posthouse_ldap::Mode::StartTls, name, tasks),
-            Port::Ldaps => self.ldap(listener, posthouse_ldap::Mode::Tls, name, tasks),
+            Port::Ldap => self.ldap(listener, posthouse_ldap::ListenerMode::StartTls, name, tasks),
+            Port::Ldaps => {
+                self.ldap(listener, posthouse_ldap::ListenerMode::ImplicitTls, name, tasks)
+            }
             Port::Http => {
-                let router = posthouse_http::discovery(&self.host)
+                let router = posthouse_http::autodiscover_router(&self.host)
                     .merge(posthouse_http::redirect_to_https(&self.host, self.https_port));
                 let options = self.options(None);
                 tasks.spawn(async move {
@@ -236,7 +252,7 @@ impl Starter {
                 let (mut router, options) =
                     (self.http.clone(), self.options(Some(self.tls.clone())));
                 if port == Port::Admin {
-                    router = posthouse_http::for_administration(router, self.https_port);
+                    router = posthouse_http::for_admin_port(router, self.https_port);
                 }
                 tasks.spawn(async move {
                     let outcome = posthouse_http::serve(listener, options, router, stop).await;
@@ -252,40 +268,42 @@ impl Starter {
             total: directory.integer(key::SESSIONS_TOTAL),
             per_address: directory.integer(key::SESSIONS_PER_ADDRESS),
         };
-        ServeOptions { tls, gate: self.http_gate.clone(), limits: Arc::new(limits) }
+        ServeOptions { tls, limiter: self.http_limiter.clone(), limits: Arc::new(limits) }
     }
 }
 
 /// Returns the time zone database, with the system time zone as the default for calendars that
 /// specify none.
-fn zones() -> posthouse_groupware::Zones {
-    let zones = posthouse_groupware::Zones::default();
+fn zones() -> posthouse_groupware::TimeZones {
+    let zones = posthouse_groupware::TimeZones::default();
     let here = jiff::tz::TimeZone::system();
-    here.iana_name().and_then(|name| zones.at(name)).unwrap_or(zones)
+    here.iana_name().and_then(|name| zones.with_default(name)).unwrap_or(zones)
 }
 
-impl Starter {
+impl ServiceLauncher {
     fn new(
-        node: &Node<'_>,
-        parts: &Parts,
+        node: &NodeResources<'_>,
+        parts: &NodeState,
         sources: Arc<dyn posthouse_http::SourceControl>,
         (cluster, updates): (
             Arc<dyn posthouse_http::ClusterControl>,
             Arc<dyn posthouse_http::UpdateControl>,
         ),
-        (owner, history, lessons, stop): (
+        (owner, tracking, training, stop): (
             &Arc<cluster::Cluster>,
-            Option<History>,
-            Lessons,
+            Option<MessageTracker>,
+            TrainingQueue,
             CancellationToken,
         ),
-    ) -> Result<(Self, Mail)> {
-        let Parts { directory, auth, stores, env, .. } = parts.clone();
+    ) -> Result<(Self, MailService)> {
+        let NodeState { directory, auth, stores, env, .. } = parts.clone();
         let (host, tls) = (node.config.host.clone(), node.tls.clone());
-        auth.follow_with(tls.clone());
+        auth.register_tls_listener(tls.clone());
         let resolver = resolver(node.config)?;
-        let web = Arc::new(super::web::Web(posthouse_smtp::Web::new(resolver.clone())));
-        let mut smtp = posthouse_smtp::Context::new(
+        let image_client = Arc::new(super::remote_images::RemoteImageFetcher(
+            posthouse_smtp::HttpClient::new(resolver.clone()),
+        ));
+        let mut smtp = posthouse_smtp::SmtpContext::new(
             stores.clone(),
             directory.clone(),
             auth.clone(),
@@ -294,8 +312,8 @@ impl Starter {
             env.clone(),
         )
         .with_resolver(resolver.clone())
-        .with_lessons(lessons);
-        let mut sender = posthouse_smtp::SenderContext::new(
+        .with_trainer(training);
+        let mut queue = posthouse_smtp::QueueContext::new(
             stores.clone(),
             directory.clone(),
             resolver,
@@ -304,81 +322,85 @@ impl Starter {
         )?
         .with_auth(auth.clone())
         .with_zones(zones());
-        if let Some(history) = history {
-            smtp = smtp.with_history(history.clone());
-            sender = sender.with_history(history);
+        if let Some(tracking) = tracking {
+            smtp = smtp.with_tracker(tracking.clone());
+            queue = queue.with_tracker(tracking);
         }
         let smtp = Arc::new(smtp);
-        let mail = Mail::new(smtp.clone(), owner.clone());
-        let imap = posthouse_imap::Context::new(posthouse_imap::Services {
+        let mail = MailService::new(smtp.clone(), owner.clone());
+        let imap = posthouse_imap::ImapContext::new(posthouse_imap::ImapServices {
             directory: directory.clone(),
             auth: auth.clone(),
             stores: stores.clone(),
             tls: tls.clone(),
-            gate: Gate::new(),
+            limiter: ConnectionLimiter::new(),
             env: env.clone(),
             host: host.clone(),
-            source: SOURCE.to_owned(),
+            source_url: SOURCE_CODE_NOTICE.to_owned(),
         });
-        let pop3 = posthouse_pop3::Context::new(posthouse_pop3::Services {
+        let pop3 = posthouse_pop3::Pop3Context::new(posthouse_pop3::Pop3Services {
             directory: directory.clone(),
             auth: auth.clone(),
             stores: stores.clone(),
             tls: tls.clone(),
-            gate: Gate::new(),
+            limiter: ConnectionLimiter::new(),
             env: env.clone(),
             host: host.clone(),
         });
-        let ldap =
-            posthouse_ldap::Context::new(directory.clone(), auth.clone(), tls.clone(), Gate::new())
-                .with_stores(stores.clone());
-        let sieve = posthouse_managesieve::Context {
+        let ldap = posthouse_ldap::LdapContext::new(
+            directory.clone(),
+            auth.clone(),
+            tls.clone(),
+            ConnectionLimiter::new(),
+        )
+        .with_stores(stores.clone());
+        let sieve = posthouse_managesieve::ManageSieveContext {
             directory: directory.clone(),
             auth: auth.clone(),
             tls: tls.clone(),
-            gate: Gate::new(),
+            limiter: ConnectionLimiter::new(),
         };
         let token =
             LocalToken::create(&node.layout.data).context("the data folder cannot be written")?;
         let (metrics, groups) = (node.metrics.clone(), groups(parts));
         let ready = ready(except_directory_on_full_disk(groups.clone()));
-        let silent = node.open.silent.clone();
-        let shown = tls.clone();
-        let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
+        let unbound = node.open.unbound.clone();
+        let metrics_tls = tls.clone();
+        let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
         let backups = posthouse_http::Backups::new(Arc::new(backups));
         let writer = smtp.clone();
-        let planner = Arc::new(posthouse_calendar::Planner {
-            may_write: Box::new(move |account, to| {
+        let calendar = Arc::new(posthouse_calendar::CalendarService {
+            send_policy: Box::new(move |account, to| {
                 let writer = writer.clone();
-                Box::pin(async move { writer.may_write(&account, &to).await })
+                Box::pin(async move { writer.check_invitation_recipients(&account, &to).await })
             }),
-            memory: posthouse_calendar::Memory::default(),
+            state: posthouse_calendar::CalendarServiceState::default(),
             directory: directory.clone(),
             stores: stores.clone(),
             env: env.clone(),
             host: host.clone(),
             zones: zones(),
         });
-        let shared = posthouse_dav::Shared::default();
-        let dav = posthouse_dav::Context { planner: planner.clone(), shared };
-        let jmap = posthouse_jmap::Context {
+        let shared = posthouse_dav::DavState::default();
+        let dav = posthouse_dav::DavContext { service: calendar.clone(), shared };
+        let jmap = posthouse_jmap::JmapContext {
             directory: directory.clone(),
             stores: stores.clone(),
             env: env.clone(),
             host: host.clone(),
-            planner,
-            post: smtp.clone(),
-            shared: posthouse_jmap::Shared::default(),
-            web,
+            calendar_service: calendar,
+            submission_service: smtp.clone(),
+            shared: posthouse_jmap::JmapSharedState::default(),
+            image_client,
         };
-        let http = posthouse_http::Context {
+        let http = posthouse_http::HttpContext {
             directory,
             auth,
             stores,
             tls: tls.clone(),
             host: host.clone(),
             version: VERSION.to_owned(),
-            data_folder: node.layout.data.clone(),
+            data_dir: node.layout.data.clone(),
             started: env.clock.now(),
             env,
             token,
@@ -389,57 +411,57 @@ impl Starter {
             mail: Arc::new(mail.clone()),
             groups,
             metrics: Arc::new(move || {
-                tell_end(&shown);
+                record_certificate_expiry(&metrics_tls);
                 metrics.render()
             }),
             ready,
-            silent: Arc::new(move || silent.told()),
+            unbound_ports: Arc::new(move || unbound.problems()),
         };
         let http = Arc::new(http);
-        let pages = posthouse_http::router(http.clone());
-        let pages =
-            posthouse_http::with_jmap(pages, posthouse_jmap::router(Arc::new(jmap)), http.clone());
-        let starter = Self {
+        let router = posthouse_http::router(http.clone());
+        let router =
+            posthouse_http::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), http.clone());
+        let launcher = Self {
             smtp,
-            sender: Arc::new(sender),
+            queue: Arc::new(queue),
             imap,
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
-            http: posthouse_http::beside(pages, posthouse_dav::router(Arc::new(dav)), http),
-            http_gate: Gate::new(),
+            http: posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), http),
+            http_limiter: ConnectionLimiter::new(),
             parts: parts.clone(),
             host,
             https_port: https_port(node.config),
             tls,
             stop,
         };
-        Ok((starter, mail))
+        Ok((launcher, mail))
     }
 
     fn smtp(
         &self,
         listener: TcpListener,
-        mode: posthouse_smtp::session::Mode,
+        mode: posthouse_smtp::session::ListenerMode,
         name: &'static str,
-        tasks: &mut JoinSet<Ended>,
+        tasks: &mut JoinSet<TaskResult>,
     ) {
-        tasks.spawn(named(
+        tasks.spawn(named_task(
             name,
             posthouse_smtp::serve(listener, mode, self.smtp.clone(), self.stop.clone()),
         ));
     }
 }
 
-impl Starter {
+impl ServiceLauncher {
     fn imap(
         &self,
         listener: TcpListener,
-        mode: posthouse_imap::Mode,
+        mode: posthouse_imap::TlsMode,
         name: &'static str,
-        tasks: &mut JoinSet<Ended>,
+        tasks: &mut JoinSet<TaskResult>,
     ) {
-        tasks.spawn(named(
+        tasks.spawn(named_task(
             name,
             posthouse_imap::serve(listener, mode, self.imap.clone(), self.stop.clone()),
         ));
@@ -448,53 +470,54 @@ impl Starter {
     fn pop3(
         &self,
         listener: TcpListener,
-        mode: posthouse_pop3::Mode,
+        mode: posthouse_pop3::TlsMode,
         name: &'static str,
-        tasks: &mut JoinSet<Ended>,
+        tasks: &mut JoinSet<TaskResult>,
     ) {
         let task = posthouse_pop3::serve(listener, mode, self.pop3.clone(), self.stop.clone());
-        tasks.spawn(named(name, task));
+        tasks.spawn(named_task(name, task));
     }
 
     fn ldap(
         &self,
         listener: TcpListener,
-        mode: posthouse_ldap::Mode,
+        mode: posthouse_ldap::ListenerMode,
         name: &'static str,
-        tasks: &mut JoinSet<Ended>,
+        tasks: &mut JoinSet<TaskResult>,
     ) {
         let task = posthouse_ldap::serve(listener, mode, self.ldap.clone(), self.stop.clone());
-        tasks.spawn(named(name, task));
+        tasks.spawn(named_task(name, task));
     }
 
-    fn start_sender(&self, tasks: &mut JoinSet<Ended>) {
-        tasks.spawn(named(
+    fn start_queue(&self, tasks: &mut JoinSet<TaskResult>) {
+        tasks.spawn(named_task(
             "queue",
-            posthouse_smtp::run_sender(self.sender.clone(), self.stop.clone()),
+            posthouse_smtp::run_queue(self.queue.clone(), self.stop.clone()),
         ));
     }
 }
 
 /// Exports the expiry time of the node's primary certificate as a metric.
-fn tell_end(tls: &ServerTls) {
-    if let Some(shown) = tls.presented() {
-        metrics::gauge!("posthouse_certificate_end_timestamp_seconds").set(shown.valid.1 as f64);
+fn record_certificate_expiry(tls: &ServerTls) {
+    if let Some(certificate) = tls.certificate_info() {
+        metrics::gauge!("posthouse_certificate_end_timestamp_seconds")
+            .set(certificate.validity.1 as f64);
     }
 }
 
 /// Returns a resolver that uses the DNS server from `node.toml`, or the system configuration.
 fn resolver(config: &NodeConfig) -> Result<posthouse_smtp::Resolver> {
     let resolver = match config.dns {
-        Some(server) => posthouse_smtp::Resolver::at(server),
+        Some(server) => posthouse_smtp::Resolver::with_server(server),
         None => posthouse_smtp::Resolver::system(),
     };
     resolver.map_err(|error| anyhow::anyhow!("the DNS configuration cannot be used: {error}"))
 }
 
-type Groups = Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>;
+type GroupStatusFn = Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>;
 
 /// Returns a function that reports the status of all groups on this node.
-fn groups(parts: &Parts) -> Groups {
+fn groups(parts: &NodeState) -> GroupStatusFn {
     let (directory, stores) = (parts.directory.clone(), parts.stores.clone());
     Arc::new(move || {
         let local = stores.local();
@@ -505,14 +528,14 @@ fn groups(parts: &Parts) -> Groups {
 
 /// Omits the directory if a full disk has stopped it, because it can still be read, unlike a mail store.
 /// The HTTP service reports the full disk separately, so that `/readyz?exclude=disk` can ignore it.
-fn except_directory_on_full_disk(groups: Groups) -> Groups {
+fn except_directory_on_full_disk(groups: GroupStatusFn) -> GroupStatusFn {
     let omitted = |group: &GroupStatus| group.id == GroupId::DOMAIN && group.stopped_by_full_disk;
     Arc::new(move || groups().into_iter().filter(|group| !omitted(group)).collect())
 }
 
 /// Returns the readiness check. It fails if a group has no leader or cannot acknowledge writes
 /// because of its disk.
-fn ready(groups: Groups) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
+fn ready(groups: GroupStatusFn) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
     Arc::new(move || {
         for group in groups() {
             if let Some(reason) = group.failed {
@@ -534,36 +557,36 @@ fn https_port(config: &NodeConfig) -> u16 {
 
 /// Returns whether a group was stopped by a full disk that now has free space again. A failed sync
 /// is never retried automatically, because the state that it left on disk is unknown.
-fn has_room_again(node: &Node<'_>, parts: &Parts) -> bool {
+fn has_disk_space_again(node: &NodeResources<'_>, parts: &NodeState) -> bool {
     let was_full = |status: GroupStatus| status.stopped_by_full_disk;
     let free = || parts.env.disk.free_space(&node.layout.data).unwrap_or(0);
-    groups(parts)().into_iter().any(was_full) && free() >= Rules::default().room
+    groups(parts)().into_iter().any(was_full) && free() >= PlacementRules::default().enough_disk
 }
 
 /// Generates the RSA key for certificates of the built-in CA. This is CPU-intensive, so it waits
 /// for `RSA_KEYGEN_DELAY` or for a failed TLS handshake.
 #[derive(Default)]
-struct RsaKey {
-    making: Option<JoinHandle<()>>,
+struct RsaKeygen {
+    task: Option<JoinHandle<()>>,
     /// Whether generation has succeeded or failed.
-    over: bool,
+    finished: bool,
 }
 
-impl RsaKey {
+impl RsaKeygen {
     /// Starts key generation when it is due. Returns true once, when generation has finished and
     /// the key is not in use yet.
-    fn is_new(&mut self, folder: &Path, tls: &ServerTls, settled: bool) -> bool {
-        if self.over || tls.kinds().contains(&"RSA") {
+    fn poll_new_key(&mut self, folder: &Path, tls: &ServerTls, delay_elapsed: bool) -> bool {
+        if self.finished || tls.key_types().contains(&"RSA") {
             return false;
         }
-        if let Some(making) = &self.making {
-            self.over = making.is_finished();
-            return self.over;
+        if let Some(task) = &self.task {
+            self.finished = task.is_finished();
+            return self.finished;
         }
-        if settled || !tls.misfits().is_empty() {
+        if delay_elapsed || !tls.handshake_failures().is_empty() {
             let folder = folder.to_owned();
-            self.making = Some(spawn_blocking(move || {
-                if let Err(error) = certificates::make_rsa(&folder) {
+            self.task = Some(spawn_blocking(move || {
+                if let Err(error) = certificates::ensure_rsa_key(&folder) {
                     tracing::error!(target: "error", "{error:#}");
                 }
             }));
@@ -574,36 +597,36 @@ impl RsaKey {
 
 /// Monitors the certificate files and the health of the groups. Returns when the node should
 /// restart.
-async fn watch(node: &Node<'_>, parts: &Parts) {
-    let Ok(mut hangup) = wait::reload_signal() else { return std::future::pending().await };
+async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
+    let Ok(mut hangup) = signals::reload_signal() else { return std::future::pending().await };
     let folder = node.layout.tls();
-    let mut seen = certificates::custom_changed(&folder);
-    let mut certificate = Certificate::new(parts.clone(), folder.clone());
+    let mut last_modified = certificates::custom_files_modified(&folder);
+    let mut certificate = CertificateSync::new(parts.clone(), folder.clone());
     let groups = groups(parts);
     let ready = ready(groups);
     let mut healthy = true;
     // The initial value forces an update of whatever an earlier run reported to the console.
-    let mut told = Err(String::new());
-    let (began, mut rsa) = (parts.env.clock.monotonic(), RsaKey::default());
-    let mut looked = began;
+    let mut last_reported = Err(String::new());
+    let (started, mut rsa) = (parts.env.clock.monotonic(), RsaKeygen::default());
+    let mut last_reload = started;
     loop {
-        let asked = tokio::select! {
+        let got_sighup = tokio::select! {
             _ = hangup.recv() => true,
-            () = parts.env.clock.sleep(WATCH) => false,
+            () = parts.env.clock.sleep(WATCH_INTERVAL) => false,
         };
-        let now = certificates::custom_changed(&folder);
-        let due = parts.env.clock.monotonic().saturating_sub(looked) >= RENEWAL;
-        let settled = parts.env.clock.monotonic().saturating_sub(began) >= SETTLED;
-        let made = rsa.is_new(&folder, &node.tls, settled);
-        if certificate.follow().await || asked || due || made || now != seen {
-            (seen, looked) = (now, parts.env.clock.monotonic());
+        let now = certificates::custom_files_modified(&folder);
+        let due = parts.env.clock.monotonic().saturating_sub(last_reload) >= RENEWAL_CHECK_INTERVAL;
+        let delay_elapsed = parts.env.clock.monotonic().saturating_sub(started) >= RSA_KEYGEN_DELAY;
+        let has_new_key = rsa.poll_new_key(&folder, &node.tls, delay_elapsed);
+        if certificate.sync().await || got_sighup || due || has_new_key || now != last_modified {
+            (last_modified, last_reload) = (now, parts.env.clock.monotonic());
             let names = certificate.names();
             match certificates::reload(&folder, &node.config.host, &names, &node.tls) {
                 Ok(()) => tracing::info!(target: "config", "certificate loaded again"),
                 Err(error) => tracing::error!(target: "error", "{error:#}"),
             }
         }
-        let state = ready().and_then(|()| match node.open.silent.told().first() {
+        let state = ready().and_then(|()| match node.open.unbound.problems().first() {
             Some(port) => Err(port.to_string()),
             None => Ok(()),
         });
@@ -615,19 +638,19 @@ async fn watch(node: &Node<'_>, parts: &Parts) {
             _ => {}
         }
         healthy = state.is_ok();
-        if state != told {
-            tell_not_ready(state.as_ref().err().map(String::as_str));
-            told = state;
+        if state != last_reported {
+            publish_not_ready(state.as_ref().err().map(String::as_str));
+            last_reported = state;
         }
-        if parts.directory.group().has_other_history() {
-            match given_up::mark_void(&node.open.node, node.layout.domain()).await {
+        if parts.directory.group().has_diverged() {
+            match replica_removal::mark_for_reset(&node.open.node, node.layout.domain()).await {
                 Ok(()) => return,
                 Err(error) => {
                     tracing::error!(target: "error", "the directory cannot begin anew: {error:#}");
                 }
             }
         }
-        if !healthy && has_room_again(node, parts) {
+        if !healthy && has_disk_space_again(node, parts) {
             tracing::warn!(target: "warning", "the disk was full and has room again: starting anew");
             return;
         }

@@ -8,21 +8,21 @@ use posthouse_http::{
     SourceControl, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,
     SourcePreviewEntry, SourceReport,
 };
-use posthouse_provisioning::Parts;
+use posthouse_provisioning::NodeState;
 use posthouse_sources::{
-    EntryPreview, Preview, PreviewEntry, SourceOptions, SourceStatus, Syncer, SyncerOptions,
-    Understood, preview, preview_entry,
+    EntryPreview, PreviewRow, PreviewStatistic, SourceOptions, SourceStatus, SyncPreview, Syncer,
+    SyncerOptions, preview, preview_entry,
 };
 
 /// The synchronisers of all sources. They stop when this value is dropped.
-pub(super) struct Sources {
-    parts: Parts,
+pub(super) struct LocalSources {
+    parts: NodeState,
     syncer: Syncer,
 }
 
-impl Sources {
+impl LocalSources {
     /// Starts synchronising the sources that the directory lists.
-    pub(super) fn start(parts: &Parts) -> Arc<Self> {
+    pub(super) fn start(parts: &NodeState) -> Arc<Self> {
         let auth = parts.auth.clone();
         let unseal = move |spec: &SourceSpec| {
             let secret = auth.unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)?;
@@ -40,7 +40,7 @@ impl Sources {
     }
 }
 
-impl SourceControl for Sources {
+impl SourceControl for LocalSources {
     fn preview(
         &self,
         spec: SourceSpec,
@@ -50,7 +50,7 @@ impl SourceControl for Sources {
         let domain = self.mail_domain(&spec);
         Box::pin(async move {
             match preview(&spec, &options, &domain, &password).await {
-                Ok(preview) => Ok(shown(preview)),
+                Ok(preview) => Ok(to_source_preview(preview)),
                 Err(error) => Err(format!("{error}. {}", error.remedy())),
             }
         })
@@ -66,27 +66,27 @@ impl SourceControl for Sources {
         let domain = self.mail_domain(&spec);
         Box::pin(async move {
             let found = preview_entry(&spec, &options, &domain, &password, &entry).await;
-            found.map(|found| found.map(shown_entry)).map_err(|error| error.explain())
+            found.map(|found| found.map(to_entry_preview)).map_err(|error| error.explain())
         })
     }
 
     fn sync(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>> {
         let syncer = self.syncer.clone();
-        Box::pin(async move { Ok(report(syncer.sync_now(id).await?)) })
+        Box::pin(async move { Ok(to_source_report(syncer.sync_now(id).await?)) })
     }
 
     fn confirm_removals(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>> {
         let syncer = self.syncer.clone();
-        Box::pin(async move { Ok(report(syncer.confirm_removals(id).await?)) })
+        Box::pin(async move { Ok(to_source_report(syncer.confirm_removals(id).await?)) })
     }
 }
 
-fn report(status: SourceStatus) -> SourceReport {
+fn to_source_report(status: SourceStatus) -> SourceReport {
     let mut notes = status.warnings;
     let mut missing = 0;
     if let Some(withheld) = status.withheld {
         missing = withheld.missing;
-        let of = withheld.of;
+        let of = withheld.total;
         notes.push(format!(
             "{missing} of {of} accounts are no longer in the directory; they stay until you confirm it"
         ));
@@ -94,7 +94,7 @@ fn report(status: SourceStatus) -> SourceReport {
     SourceReport { changed: status.changed, disabled: status.disabled, withheld: missing, notes }
 }
 
-fn shown(preview: Preview) -> SourcePreview {
+fn to_source_preview(preview: SyncPreview) -> SourcePreview {
     let count = |kind: &str| preview.counts.get(kind).copied().unwrap_or(0);
     SourcePreview {
         controller: preview.controller.clone(),
@@ -102,17 +102,17 @@ fn shown(preview: Preview) -> SourcePreview {
         groups: count("groups"),
         contacts: count("contacts"),
         resources: count("resources"),
-        understood: preview.understood.into_iter().map(found).collect(),
-        sample: preview.entries.iter().take(SourcePreview::SAMPLE).map(shown_line).collect(),
+        understood: preview.statistics.into_iter().map(to_finding).collect(),
+        sample: preview.entries.iter().take(SourcePreview::SAMPLE).map(to_preview_row).collect(),
         warnings: preview.warnings,
     }
 }
 
-fn found(one: Understood) -> SourceFinding {
+fn to_finding(one: PreviewStatistic) -> SourceFinding {
     SourceFinding { what: one.what.to_owned(), count: one.count }
 }
 
-fn shown_line(entry: &PreviewEntry) -> SourcePreviewEntry {
+fn to_preview_row(entry: &PreviewRow) -> SourcePreviewEntry {
     SourcePreviewEntry {
         kind: entry.kind.to_owned(),
         name: entry.name.clone(),
@@ -122,7 +122,7 @@ fn shown_line(entry: &PreviewEntry) -> SourcePreviewEntry {
     }
 }
 
-fn shown_entry(preview: EntryPreview) -> SourceEntryPreview {
+fn to_entry_preview(preview: EntryPreview) -> SourceEntryPreview {
     let fields = preview.fields.into_iter().map(|field| SourceFieldPreview {
         field: field.field.to_owned(),
         attributes: field.attributes,
@@ -131,7 +131,7 @@ fn shown_entry(preview: EntryPreview) -> SourceEntryPreview {
     SourceEntryPreview {
         dn: preview.dn,
         key: preview.account.as_ref().map(|account| account.key.clone()).unwrap_or_default(),
-        account: preview.account.as_ref().map(shown_line),
+        account: preview.account.as_ref().map(to_preview_row),
         fields: fields.collect(),
         login_names: preview.login_names,
         principals: preview.principals,

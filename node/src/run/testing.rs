@@ -2,25 +2,25 @@
 
 use std::path::Path;
 
-use posthouse_datadir::{Layout, NodeConfig, Profile};
+use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{Answers, apply};
 use rcgen::CertificateParams;
 use time::{Duration, OffsetDateTime};
 
-use crate::start::{LazyOpen, Open, SetupOpener, open};
+use crate::start::{LazyNode, OpenNode, SetupOpener, open};
 
 const ANSWERS: &str = "host = 'mail.example.test'\ndomain = 'example.test'\n\
     administrator = { name = 'admin', password = 'a good Passphrase 26' }";
 
 /// Opens the node in `folder`. A new node is set up with the user `admin`.
-pub(super) async fn node(folder: &Path) -> Open {
-    let layout = Layout::create(folder).unwrap();
+pub(super) async fn node(folder: &Path) -> OpenNode {
+    let layout = DataDirectory::create(folder).unwrap();
     let config = NodeConfig::load(folder).unwrap();
     if !config.host.is_empty() {
         return open(&layout, &config).await.unwrap();
     }
-    let config = NodeConfig { profile: Profile::Free, ..config };
-    let lazy = LazyOpen::new(layout, config, None);
+    let config = NodeConfig { profile: PortProfile::Free, ..config };
+    let lazy = LazyNode::new(layout, config, None);
     let answers: Answers = toml::from_str(ANSWERS).unwrap();
     apply(&answers, &SetupOpener(lazy.clone())).await.unwrap();
     lazy.take().await.unwrap()

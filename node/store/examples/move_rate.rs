@@ -14,24 +14,25 @@ use std::{
 };
 
 use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture, network::Alone,
+    Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture, network::NoNetwork,
 };
 use posthouse_store::{
-    Driver, FlagChange, Flags, Folder, Ledger, Locate, MailboxId, Mark, MarkError, Message, MoveId,
-    NewItem, Pace, Quota, Request, Response, Standing, Store, StoreOptions, Stores, UidSet, Wish,
+    FlagChange, Flags, Folder, MailboxId, Message, MoveDriver, MoveId, MoveRateLimit, MoveRegistry,
+    MoveRequest, MoveStatus, MoveTransition, NewItem, Quota, Request, Response, Store,
+    StoreLocator, StoreOptions, Stores, TransitionError, UidSet,
 };
 use uuid::Uuid;
 
 const MAILBOX: MailboxId = MailboxId(Uuid::from_u128(1));
 const MOVE: MoveId = MoveId(1 << 100);
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A directory that tracks a single mailbox. The flag is set once the mailbox has moved.
 #[derive(Clone, Default)]
-struct Directory(Arc<AtomicBool>);
+struct MockDirectory(Arc<AtomicBool>);
 
-impl Locate for Directory {
+impl StoreLocator for MockDirectory {
     fn store_of(&self, _: MailboxId) -> GroupId {
         GroupId(1 + u64::from(self.0.load(Ordering::SeqCst)))
     }
@@ -49,20 +50,24 @@ impl Locate for Directory {
     }
 }
 
-impl Ledger for Directory {
-    fn wishes(&self) -> Vec<Wish> {
+impl MoveRegistry for MockDirectory {
+    fn open_moves(&self) -> Vec<MoveRequest> {
         Vec::new()
     }
 
-    fn standing(&self, _: MoveId) -> Standing {
-        if self.0.load(Ordering::SeqCst) { Standing::Moved } else { Standing::Wanted }
+    fn status(&self, _: MoveId) -> MoveStatus {
+        if self.0.load(Ordering::SeqCst) { MoveStatus::Moved } else { MoveStatus::Pending }
     }
 
-    fn mark(&self, id: MoveId, mark: Mark) -> BoxFuture<Result<Standing, MarkError>> {
-        if mark == Mark::Moved {
+    fn transition(
+        &self,
+        id: MoveId,
+        mark: MoveTransition,
+    ) -> BoxFuture<Result<MoveStatus, TransitionError>> {
+        if mark == MoveTransition::Moved {
             self.0.store(true, Ordering::SeqCst);
         }
-        let standing = self.standing(id);
+        let standing = self.status(id);
         Box::pin(async move { Ok(standing) })
     }
 
@@ -70,7 +75,7 @@ impl Ledger for Directory {
         Some(self.store_of(mailbox))
     }
 
-    fn last_move(&self, _: MailboxId) -> Option<Wish> {
+    fn last_move(&self, _: MailboxId) -> Option<MoveRequest> {
         None
     }
 
@@ -82,22 +87,22 @@ impl Ledger for Directory {
         posthouse_cluster::LEVEL
     }
 
-    fn tell(&self, _: MailboxId, _: String) -> BoxFuture<()> {
+    fn notify_admins(&self, _: MailboxId, _: String) -> BoxFuture<()> {
         Box::pin(async {})
     }
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() -> Result<(), BoxError> {
     let mut arguments = std::env::args().skip(1);
     let folder = PathBuf::from(arguments.next().ok_or("usage: move_rate FOLDER [MIB] [KIB]")?);
     let mib: usize = arguments.next().map_or(Ok(1024), |text| text.parse())?;
     let kib: usize = arguments.next().map_or(Ok(75), |text| text.parse())?;
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let env = Environment::real();
     let node = Node::open(env.clone(), options).await?;
-    let directory = Directory::default();
-    let stores = Stores::new(env.clone(), Arc::new(Alone), Arc::new(directory.clone()));
+    let directory = MockDirectory::default();
+    let stores = Stores::new(env.clone(), Arc::new(NoNetwork), Arc::new(directory.clone()));
     for number in [1, 2] {
         let folder = folder.join(format!("store-{number}"));
         let group = GroupId(number);
@@ -108,26 +113,26 @@ async fn main() -> Result<(), Failure> {
     fill(&stores, mib, kib).await?;
 
     let stop = Arc::new(AtomicBool::new(false));
-    let longest = Arc::new(AtomicU64::new(0));
-    let client = tokio::spawn(work(stores.clone(), stop.clone(), longest.clone()));
-    let wish = Wish { id: MOVE, mailbox: MAILBOX, from: GroupId(1), to: GroupId(2) };
-    let driver = Driver::new(
+    let max_latency_ms = Arc::new(AtomicU64::new(0));
+    let client = tokio::spawn(run_client(stores.clone(), stop.clone(), max_latency_ms.clone()));
+    let move_request = MoveRequest { id: MOVE, mailbox: MAILBOX, from: GroupId(1), to: GroupId(2) };
+    let driver = MoveDriver::new(
         env,
         Arc::new(stores.clone()),
         Arc::new(directory),
-        wish,
-        Pace::default(),
+        move_request,
+        MoveRateLimit::default(),
         Arc::new(|| true),
     );
     let progress = driver.progress();
     let started = Instant::now();
-    let clearing = Arc::new(AtomicU64::new(0));
-    let watch = tokio::spawn(watch(progress.clone(), started, clearing.clone()));
+    let switch_ms = Arc::new(AtomicU64::new(0));
+    let watcher = tokio::spawn(record_switch_time(progress.clone(), started, switch_ms.clone()));
     driver.drive().await?;
-    watch.abort();
+    watcher.abort();
     stop.store(true, Ordering::SeqCst);
     let changes = client.await??;
-    let copied = clearing.load(Ordering::SeqCst) as f64 / 1000.0;
+    let copied = switch_ms.load(Ordering::SeqCst) as f64 / 1000.0;
     let frozen = progress.lock().frozen.unwrap_or_default();
     println!(
         "{{\"mib\":{mib},\"message_kib\":{kib},\"seconds_to_switch\":{copied:.1},\
@@ -136,21 +141,21 @@ async fn main() -> Result<(), Failure> {
         mib as f64 / copied.max(0.001),
         started.elapsed().as_secs_f64(),
         frozen.as_millis(),
-        longest.load(Ordering::SeqCst)
+        max_latency_ms.load(Ordering::SeqCst)
     );
     node.shutdown().await?;
     Ok(())
 }
 
 /// Records the time at which the mailbox switches to the target store.
-async fn watch(
-    progress: Arc<parking_lot::Mutex<posthouse_store::Progress>>,
+async fn record_switch_time(
+    progress: Arc<parking_lot::Mutex<posthouse_store::MoveProgress>>,
     started: Instant,
-    clearing: Arc<AtomicU64>,
+    switch_ms: Arc<AtomicU64>,
 ) {
     loop {
         if progress.lock().frozen.is_some() {
-            clearing.store(started.elapsed().as_millis() as u64, Ordering::SeqCst);
+            switch_ms.store(started.elapsed().as_millis() as u64, Ordering::SeqCst);
             return;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -169,7 +174,7 @@ fn message(number: usize, kib: usize) -> NewItem {
     NewItem { message: Message(text.into_bytes().into()), flags: Flags::default(), received }
 }
 
-async fn fill(stores: &Stores, mib: usize, kib: usize) -> Result<(), Failure> {
+async fn fill(stores: &Stores, mib: usize, kib: usize) -> Result<(), BoxError> {
     let items = mib * 1024 / kib.max(1);
     for first in (0..items).step_by(50) {
         let messages = (first..items.min(first + 50)).map(|number| message(number, kib)).collect();
@@ -183,11 +188,11 @@ async fn fill(stores: &Stores, mib: usize, kib: usize) -> Result<(), Failure> {
 }
 
 /// Appends messages and sets flags until `stop` is set. Returns the number of changes.
-async fn work(
+async fn run_client(
     stores: Stores,
     stop: Arc<AtomicBool>,
-    longest: Arc<AtomicU64>,
-) -> Result<usize, Failure> {
+    max_latency_ms: Arc<AtomicU64>,
+) -> Result<usize, BoxError> {
     let inbox: Folder =
         match stores.request(Request::Folder { mailbox: MAILBOX, name: "INBOX".into() }).await? {
             Response::Folder(folder) => folder,
@@ -209,10 +214,10 @@ async fn work(
                 unchanged_since: None,
             }
         };
-        let began = Instant::now();
+        let started = Instant::now();
         match stores.request(request).await? {
             Response::Refused(refusal) => return Err(refusal.to_string().into()),
-            _ => longest.fetch_max(began.elapsed().as_millis() as u64, Ordering::SeqCst),
+            _ => max_latency_ms.fetch_max(started.elapsed().as_millis() as u64, Ordering::SeqCst),
         };
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

@@ -16,7 +16,7 @@ use std::{
 
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
 use posthouse_store::{
-    DeliveryId, Envelope, FlagChange, Flags, Item, LocalRecipient, MailboxId, Message, Parts,
+    DeliveryId, Envelope, FlagChange, Flags, Item, ItemParts, LocalRecipient, MailboxId, Message,
     Quota, Request, Response, Store, StoreOptions, Stores, UidSet,
 };
 use uuid::Uuid;
@@ -24,19 +24,19 @@ use uuid::Uuid;
 /// The number of writers, of readers and of mailboxes.
 const SESSIONS: u128 = 16;
 /// The size of a message in bytes.
-const SIZE: usize = 20 * 1024;
+const MESSAGE_SIZE: usize = 20 * 1024;
 
 /// An odd multiplier that scatters consecutive ids.
-const SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+const ID_MULTIPLIER: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() -> Result<(), BoxError> {
     let mut arguments = std::env::args().skip(1);
     let folder = PathBuf::from(arguments.next().ok_or("usage: store_rate FOLDER [SECONDS]")?);
     let seconds = arguments.next().map_or(Ok(5), |text| text.parse())?;
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await?;
     let (group, folder) = (GroupId(1), folder.join("store"));
     let options = StoreOptions { group, folder, bootstrap: true, readers: 4 };
@@ -46,23 +46,25 @@ async fn main() -> Result<(), Failure> {
         let mailbox = MailboxId(Uuid::from_u128(session));
         store.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await?;
     }
-    let time = Duration::from_secs(seconds);
+    let duration = Duration::from_secs(seconds);
     let writing = store.clone();
     let deliveries =
-        measure(time, move |session, number| deliver(writing.clone(), session, number)).await?;
+        measure_rate(duration, move |session, number| deliver(writing.clone(), session, number))
+            .await?;
     let mut items = Vec::new();
     for session in 0..SESSIONS {
-        items.push(list(&store, session).await?);
+        items.push(list_items(&store, session).await?);
     }
     let items = Arc::new(items);
     let reading = store.clone();
-    let selects = measure(time, move |session, _| select(reading.clone(), session)).await?;
+    let selects =
+        measure_rate(duration, move |session, _| select(reading.clone(), session)).await?;
     let (marking, marked) = (store.clone(), items.clone());
-    let flags = measure(time, move |session, number| {
-        mark(marking.clone(), marked.clone(), session, number)
+    let flags = measure_rate(duration, move |session, number| {
+        toggle_seen(marking.clone(), marked.clone(), session, number)
     })
     .await?;
-    let fetches = measure(time, move |session, number| {
+    let fetches = measure_rate(duration, move |session, number| {
         let (store, items) = (store.clone(), items.clone());
         async move {
             let items = items.get(session as usize).ok_or("no such session")?;
@@ -85,24 +87,24 @@ async fn main() -> Result<(), Failure> {
 }
 
 /// Runs `operation` in a loop in every session for `duration`. Returns the operations per second.
-async fn measure<F, T>(time: Duration, act: F) -> Result<f64, Failure>
+async fn measure_rate<F, T>(duration: Duration, operation: F) -> Result<f64, BoxError>
 where
     F: Fn(u128, u64) -> T + Clone + Send + Sync + 'static,
-    T: Future<Output = Result<(), Failure>> + Send,
+    T: Future<Output = Result<(), BoxError>> + Send,
 {
     let done = Arc::new(AtomicU64::new(0));
     let started = Instant::now();
     let mut sessions = tokio::task::JoinSet::new();
     for session in 0..SESSIONS {
-        let (act, done) = (act.clone(), done.clone());
+        let (operation, done) = (operation.clone(), done.clone());
         sessions.spawn(async move {
             let mut number = 0;
-            while started.elapsed() < time {
-                act(session, number).await?;
+            while started.elapsed() < duration {
+                operation(session, number).await?;
                 number += 1;
                 done.fetch_add(1, Ordering::Relaxed);
             }
-            Ok::<_, Failure>(())
+            Ok::<_, BoxError>(())
         });
     }
     while let Some(ended) = sessions.join_next().await {
@@ -111,12 +113,12 @@ where
     Ok(done.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64())
 }
 
-async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), Failure> {
+async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), BoxError> {
     let mut text = format!(
         "From: Ada <ada@example.test>\r\nTo: bob@example.test\r\nSubject: {session}/{number}\r\n\
          Date: Mon, 2 Nov 2026 10:00:00 +0000\r\nMessage-ID: <{session}.{number}@example.test>\r\n\r\n"
     );
-    while text.len() < SIZE {
+    while text.len() < MESSAGE_SIZE {
         text.push_str("A line of text as it stands in many a message, of usual length.\r\n");
     }
     let mailbox = MailboxId(Uuid::from_u128(session));
@@ -130,7 +132,7 @@ async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), Failur
     let local = vec![LocalRecipient { mailbox, address: "bob@example.test".into() }];
     let message = Message(text.into_bytes().into());
     // The ids are scattered to resemble random ones.
-    let delivery = DeliveryId(((session << 64) | u128::from(number)).wrapping_mul(SPREAD));
+    let delivery = DeliveryId(((session << 64) | u128::from(number)).wrapping_mul(ID_MULTIPLIER));
     let relay = Vec::new();
     match store.request(Request::DeliverOnce { delivery, envelope, local, relay, message }).await? {
         Response::Accepted { .. } => Ok(()),
@@ -139,7 +141,7 @@ async fn deliver(store: Stores, session: u128, number: u64) -> Result<(), Failur
 }
 
 /// Sends the requests of an IMAP SELECT.
-async fn select(store: Stores, session: u128) -> Result<(), Failure> {
+async fn select(store: Stores, session: u128) -> Result<(), BoxError> {
     let mailbox = MailboxId(Uuid::from_u128(session));
     let inbox = Request::Folder { mailbox, name: "INBOX".into() };
     let Response::Folder(inbox) = store.request(inbox).await? else {
@@ -152,12 +154,12 @@ async fn select(store: Stores, session: u128) -> Result<(), Failure> {
 }
 
 /// Sends the requests of an IMAP STORE on one message.
-async fn mark(
+async fn toggle_seen(
     store: Stores,
     items: Arc<Vec<Vec<Item>>>,
     session: u128,
     number: u64,
-) -> Result<(), Failure> {
+) -> Result<(), BoxError> {
     let items = items.get(session as usize).ok_or("no such session")?;
     let item = items.get(number as usize % items.len().max(1)).ok_or("nothing delivered")?;
     let mailbox = MailboxId(Uuid::from_u128(session));
@@ -183,13 +185,13 @@ async fn mark(
     }
 }
 
-async fn list(store: &Stores, session: u128) -> Result<Vec<Item>, Failure> {
+async fn list_items(store: &Stores, session: u128) -> Result<Vec<Item>, BoxError> {
     let mailbox = MailboxId(Uuid::from_u128(session));
     let inbox = Request::Folder { mailbox, name: "INBOX".into() };
     let Response::Folder(inbox) = store.request(inbox).await? else {
         return Err("no INBOX".into());
     };
-    let (folder, uids, parts) = (inbox.id, UidSet(vec![(1, u32::MAX)]), Parts::default());
+    let (folder, uids, parts) = (inbox.id, UidSet(vec![(1, u32::MAX)]), ItemParts::default());
     match store.request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 }).await? {
         Response::Items { items, .. } => Ok(items),
         other => Err(format!("{other:?}").into()),

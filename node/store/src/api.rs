@@ -25,7 +25,7 @@ impl SpoolId {
     const BITS: u32 = 32;
 
     /// Returns the id just below the first entry of a store's spool.
-    pub fn beginning(store: GroupId) -> Self {
+    pub fn base(store: GroupId) -> Self {
         Self(store.0.saturating_sub(1) << Self::BITS)
     }
 
@@ -115,7 +115,7 @@ pub enum FolderUse {
     Notes,
     /// A hidden folder of recoverable items. Only [`crate::ExportRequest`] returns such folders.
     /// Requires level 12.
-    Bin,
+    Recovery,
 }
 
 /// A folder with its counters, which answer SELECT, STATUS and LIST without reading any item.
@@ -150,7 +150,7 @@ impl Folder {
     /// Returns whether the folder exists. Otherwise this is a placeholder for a deleted folder,
     /// which preserves its subscription (RFC 9051 §6.3.7) and special use. Only
     /// [`crate::Request::Folders`] returns placeholders.
-    pub fn is_there(&self) -> bool {
+    pub fn is_present(&self) -> bool {
         self.uid_validity > 0
     }
 }
@@ -179,7 +179,7 @@ impl Flags {
     /// The maximum number of keywords on one item.
     pub const MAX_KEYWORDS: usize = 64;
     /// The maximum length of a keyword.
-    pub const MAX_KEYWORD: usize = 128;
+    pub const MAX_KEYWORD_BYTES: usize = 128;
 }
 
 /// How [`Request::SetFlags`] changes flags.
@@ -193,7 +193,7 @@ pub enum FlagChange {
 /// Selects the optional data that [`Request::Items`] returns. The message itself is read with
 /// [`Request::Body`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Parts {
+pub struct ItemParts {
     /// Whether to fill in [`Item::structure`].
     pub structure: bool,
 }
@@ -228,24 +228,24 @@ pub struct LocalRecipient {
 /// The folder into which a message is delivered. If the folder does not exist, the message is
 /// delivered to INBOX.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Place {
+pub enum DeliveryFolder {
     /// The first folder with this special use.
-    Use(FolderUse),
+    SpecialUse(FolderUse),
     Folder(FolderId),
 }
 
 /// One copy of a message to be delivered into a folder of a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Placed {
+pub struct FolderDelivery {
     pub recipient: LocalRecipient,
-    pub place: Place,
+    pub destination: DeliveryFolder,
     /// The initial flags.
     pub flags: Flags,
 }
 
-impl Placed {
-    pub fn plain(recipient: LocalRecipient, folder: FolderUse) -> Self {
-        Self { recipient, place: Place::Use(folder), flags: Flags::default() }
+impl FolderDelivery {
+    pub fn without_flags(recipient: LocalRecipient, folder: FolderUse) -> Self {
+        Self { recipient, destination: DeliveryFolder::SpecialUse(folder), flags: Flags::default() }
     }
 }
 
@@ -310,7 +310,7 @@ pub struct SpoolEntry {
 impl SpoolEntry {
     /// The maximum time by which an entry is deferred. An entry that is due later than this was
     /// deferred by a node whose clock differs from ours.
-    pub const LONGEST_PAUSE: Duration = Duration::from_secs(5 * 3600);
+    pub const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 3600);
 
     /// Returns whether delivery may be attempted now. An entry that has never been deferred is
     /// always due, regardless of the clock of the node that accepted it. An entry that is further

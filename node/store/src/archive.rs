@@ -6,7 +6,7 @@
 //! and backups need no special handling for the archive. Only the requests in this module modify a
 //! volume.
 
-mod filing;
+mod capture;
 mod record;
 
 use bytes::Bytes;
@@ -19,27 +19,32 @@ use crate::{
     BodyHash, FolderId, MailboxId, Message, ModSeq, Request, Response, StoreError, Stores, Uid,
     UidSet,
 };
-pub(crate) use filing::Intake;
-pub use filing::{Addressed, Arriving, Filing, Provenance, Reached};
-pub use record::{Direction, Entry, Gap, Party, Recipient, Record, Recorded, Sought};
+pub(crate) use capture::MessageOrigin;
+pub use capture::{
+    ArchiveCapture, IncomingMessage, Provenance, RecipientTarget, ResolvedRecipient,
+};
+pub use record::{
+    ArchiveEnvelope, ArchiveFilter, ArchiveParty, ArchiveRecipient, ArchiveRecord, ChainGap,
+    Direction, RecordContent,
+};
 
 /// The minimum cluster level for the archive.
 pub const ARCHIVE_LEVEL: u32 = 12;
 /// The names of the two folders of a volume.
-pub(crate) const MESSAGES: &str = "INBOX";
-pub(crate) const RECORDS: &str = "Records";
+pub(crate) const MESSAGES_FOLDER: &str = "INBOX";
+pub(crate) const RECORDS_FOLDER: &str = "Records";
 /// The prefix of every volume id. No account id has this prefix.
-const MARK: &[u8; 7] = b"archive";
+const VOLUME_ID_PREFIX: &[u8; 7] = b"archive";
 
 impl MailboxId {
     /// Returns whether this id identifies an archive volume.
     pub fn is_archive(self) -> bool {
-        self.0.as_bytes().starts_with(MARK)
+        self.0.as_bytes().starts_with(VOLUME_ID_PREFIX)
     }
 
     /// Builds the id of a volume.
     pub(crate) fn volume(month: Month, unique: &[u8; 32]) -> Self {
-        let parts = MARK.iter().copied().chain(month.0.to_be_bytes()).chain(*unique);
+        let parts = VOLUME_ID_PREFIX.iter().copied().chain(month.0.to_be_bytes()).chain(*unique);
         let mut id = [0; 16];
         id.iter_mut().zip(parts).for_each(|(to, byte)| *to = byte);
         Self(Uuid::from_bytes(id))
@@ -64,7 +69,7 @@ pub struct Month(pub u16);
 
 impl Month {
     /// Returns the month that contains `at`.
-    pub fn of(at: Timestamp) -> Self {
+    pub fn from_timestamp(at: Timestamp) -> Self {
         // Years are counted from March, which puts the leap day last. 400 years have 146,097 days.
         let days = at.0 / 86_400_000 + 719_468;
         let (era, day) = (days / 146_097, days % 146_097);
@@ -118,7 +123,7 @@ pub struct ArchiveRow {
 
 /// The operations of [`Request::Archive`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum ArchiveQuestion {
+pub enum ArchiveQuery {
     /// Lists the volumes. Returns [`ArchiveResponse::Volumes`].
     Volumes,
     /// Reads a page of records. Returns [`ArchiveResponse::Rows`].
@@ -129,7 +134,7 @@ pub enum ArchiveQuestion {
         /// Whether the oldest record comes first.
         ascending: bool,
         /// Omits records that are known not to match.
-        sought: Option<Box<Sought>>,
+        filter: Option<Box<ArchiveFilter>>,
         /// The maximum number of records, capped at [`Request::MAX_ITEMS`].
         limit: u32,
     },
@@ -145,7 +150,7 @@ pub enum ArchiveChange {
         /// The record numbers, at most [`Request::MAX_ITEMS`].
         numbers: Vec<Uid>,
         /// The gaps that the erasure leaves in the hash chain.
-        gaps: Vec<Gap>,
+        gaps: Vec<ChainGap>,
     },
     /// Appends a [`RecordContent::Sealed`] record to a volume.
     Seal(MailboxId),
@@ -153,7 +158,7 @@ pub enum ArchiveChange {
     Close,
     /// Imports the next chunk of a volume from another store. Records that are already present are
     /// skipped.
-    Take {
+    Import {
         volume: MailboxId,
         /// The [`Volume::modseq`] in the source store.
         modseq: ModSeq,
@@ -164,7 +169,7 @@ pub enum ArchiveChange {
     },
     /// Removes a volume that has been copied to another store. Refused with
     /// [`crate::Refusal::PreconditionFailed`] if the volume is open or has records after `last`.
-    Leave {
+    Remove {
         volume: MailboxId,
         /// The last record that the other store has.
         last: Uid,
@@ -173,7 +178,7 @@ pub enum ArchiveChange {
 
 /// The response to an [`ArchiveQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ArchiveAnswer {
+pub enum ArchiveResponse {
     /// The volumes, sorted by id. Their `store` field is not filled in.
     Volumes(Vec<Volume>),
     Rows {
@@ -188,29 +193,30 @@ impl Stores {
     /// Returns the volumes of all stores, oldest month first. Fails unless every store responds,
     /// except for stores that are permanently lost.
     pub async fn volumes(&self) -> Result<Vec<Volume>, StoreError> {
-        let mut all = self.copies_of_volumes().await?;
+        let mut all = self.volume_copies().await?;
         all.dedup_by_key(|volume| volume.id);
         Ok(all)
     }
 
     /// Like [`Stores::volumes`], but lists both copies of a volume that is being moved to another
     /// store, the more complete copy first.
-    pub async fn copies_of_volumes(&self) -> Result<Vec<Volume>, StoreError> {
+    pub async fn volume_copies(&self) -> Result<Vec<Volume>, StoreError> {
         if self.level() < ARCHIVE_LEVEL {
             return Ok(Vec::new());
         }
-        let ask = async |store: GroupId| match self
-            .request_in(store, Request::Archive(ArchiveQuestion::Volumes))
+        let list_volumes = async |store: GroupId| match self
+            .request_in(store, Request::Archive(ArchiveQuery::Volumes))
             .await?
         {
-            Response::Archive(ArchiveAnswer::Volumes(found)) => {
+            Response::Archive(ArchiveResponse::Volumes(found)) => {
                 Ok(found.into_iter().map(move |volume| Volume { store, ..volume }))
             }
             other => Err(StoreError::Unavailable(format!("a wrong answer: {other:?}"))),
         };
         let mut all = Vec::new();
         for found in
-            join_all(self.all().into_iter().filter(|one| !self.is_lost(*one)).map(ask)).await
+            join_all(self.all().into_iter().filter(|one| !self.is_lost(*one)).map(list_volumes))
+                .await
         {
             all.extend(found?);
         }
@@ -231,9 +237,9 @@ mod tests {
             (1_798_761_600, "2026-12", "2027-01"),
             (4_107_542_400, "2100-02", "2100-03"),
         ] {
-            assert_eq!(Month::of(Timestamp(seconds * 1000 - 1)).to_string(), before);
-            let of = Month::of(Timestamp(seconds * 1000));
-            assert_eq!(MailboxId::volume(of, &[7; 32]).month().to_string(), month);
+            assert_eq!(Month::from_timestamp(Timestamp(seconds * 1000 - 1)).to_string(), before);
+            let computed = Month::from_timestamp(Timestamp(seconds * 1000));
+            assert_eq!(MailboxId::volume(computed, &[7; 32]).month().to_string(), month);
         }
     }
 }

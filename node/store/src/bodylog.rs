@@ -6,8 +6,8 @@
 //! opened. The state machine never depends on the body log, so a body that is missing here is
 //! missing on this node only.
 
-mod collect;
 pub(crate) mod fuzz;
+mod gc;
 mod record;
 mod scan;
 #[cfg(test)]
@@ -28,24 +28,24 @@ use std::{
 use bytes::Bytes;
 use parking_lot::RwLock;
 use posthouse_cluster::{
-    Environment, MachineError, Secret, Timestamp,
-    env::{File, Open},
+    DirSecret, Environment, MachineError, Timestamp,
+    env::{File, OpenMode},
 };
 use tokio::sync::oneshot;
 
 use crate::BodyHash;
-use record::{HEADER, Header, Mark, OLD_MARK};
-use writer::{Job, Queue};
+use record::{HEADER_LEN, LEGACY_MARKER, Marker, RecordHeader};
+use writer::{WriteJob, WriteQueue};
 
 /// The size in bytes at which the log rolls over to a new file.
-const FILE_SIZE: u64 = 256 << 20;
+const MAX_FILE_SIZE: u64 = 256 << 20;
 /// The file name suffix.
 const SUFFIX: &str = ".v2.bodies";
 /// The file name suffix of older releases, whose records have no secret marker. These files are
 /// read but never appended to.
-const OLD_SUFFIX: &str = ".bodies";
+const LEGACY_SUFFIX: &str = ".bodies";
 /// The name of the body log's directory within the store's directory.
-const FOLDER: &str = "bodies";
+const DIRECTORY: &str = "bodies";
 
 /// An error from the body log.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -91,7 +91,7 @@ struct Location {
 struct LogFile {
     handle: Arc<dyn File>,
     path: PathBuf,
-    mark: Mark,
+    marker: Marker,
     length: u64,
 }
 
@@ -107,7 +107,7 @@ struct Index {
 struct Shared {
     env: Environment,
     folder: PathBuf,
-    secret: Secret,
+    secret: DirSecret,
     index: RwLock<Index>,
     /// A sync has failed, so no later write can be trusted to be durable.
     failed: AtomicBool,
@@ -120,14 +120,14 @@ struct Shared {
 #[derive(Clone)]
 pub(crate) struct BodyLog {
     shared: Arc<Shared>,
-    queue: Queue,
+    queue: WriteQueue,
 }
 
 impl BodyLog {
     /// Opens the log in the store's directory. A torn tail is truncated, and corruption before the
     /// tail is an error.
     pub(crate) fn open(env: Environment, folder: &Path) -> Result<Self, BodyLogError> {
-        let folder = folder.join(FOLDER);
+        let folder = folder.join(DIRECTORY);
         env.disk.create_dir_all(&folder)?;
         let (secret, index) = load(&env, &folder)?;
         let opened = env.clock.monotonic();
@@ -138,7 +138,7 @@ impl BodyLog {
             index: RwLock::new(index),
             failed: AtomicBool::new(false),
             opened,
-            file_size: AtomicU64::new(FILE_SIZE),
+            file_size: AtomicU64::new(MAX_FILE_SIZE),
         });
         let queue = writer::start(shared.clone())?;
         Ok(Self { shared, queue })
@@ -155,9 +155,9 @@ impl BodyLog {
             return Ok(());
         }
         let (done, result) = oneshot::channel();
-        let job = Job { hash, body, staged, done: Some(done) };
-        self.queue.send(job).map_err(|_| stopped())?;
-        result.await.map_err(|_| stopped())?
+        let job = WriteJob { hash, body, staged, done: Some(done) };
+        self.queue.send(job).map_err(|_| writer_stopped())?;
+        result.await.map_err(|_| writer_stopped())?
     }
 
     /// Reads a body and verifies its hash. This function blocks.
@@ -167,10 +167,10 @@ impl BodyLog {
 
     /// Reads up to `max` bytes from the start of a body without verifying its hash. This function
     /// blocks.
-    pub(crate) fn beginning(&self, hash: BodyHash, most: usize) -> Result<Bytes, BodyLogError> {
+    pub(crate) fn read_prefix(&self, hash: BodyHash, max: usize) -> Result<Bytes, BodyLogError> {
         let (file, location) = self.shared.locate(hash)?;
-        let mut bytes = vec![0; most.min(location.length as usize)];
-        let read = file.handle.read_at(&mut bytes, location.offset + HEADER as u64)?;
+        let mut bytes = vec![0; max.min(location.length as usize)];
+        let read = file.handle.read_at(&mut bytes, location.offset + HEADER_LEN as u64)?;
         bytes.truncate(read);
         Ok(bytes.into())
     }
@@ -181,7 +181,7 @@ impl BodyLog {
     }
 
     /// Returns whether the body is stored and is not known to be corrupt.
-    pub(crate) fn has(&self, hash: &BodyHash) -> bool {
+    pub(crate) fn contains(&self, hash: &BodyHash) -> bool {
         self.shared.index.read().bodies.get(hash).is_some_and(|location| !location.damaged)
     }
 
@@ -189,21 +189,21 @@ impl BodyLog {
     #[cfg(test)]
     pub(crate) fn stage(&self, hash: BodyHash, body: Bytes) -> Result<(), BodyLogError> {
         self.shared.touch(&hash);
-        self.put_blocking(Job { hash, body, staged: Timestamp(1), done: None })
+        self.put_blocking(WriteJob { hash, body, staged: Timestamp(1), done: None })
     }
 
     /// Makes every subsequent write start a new file.
     #[cfg(test)]
-    fn begin_file(&self) {
+    fn force_rollover(&self) {
         self.shared.file_size.store(0, Ordering::Relaxed);
     }
 
     /// The blocking variant of [`BodyLog::put`].
-    fn put_blocking(&self, mut job: Job) -> Result<(), BodyLogError> {
+    fn put_blocking(&self, mut job: WriteJob) -> Result<(), BodyLogError> {
         let (done, result) = oneshot::channel();
         job.done = Some(done);
-        self.queue.send(job).map_err(|_| stopped())?;
-        result.blocking_recv().map_err(|_| stopped())?
+        self.queue.send(job).map_err(|_| writer_stopped())?;
+        result.blocking_recv().map_err(|_| writer_stopped())?
     }
 }
 
@@ -212,9 +212,9 @@ impl Shared {
     /// is stored.
     fn touch(&self, hash: &BodyHash) -> bool {
         let mut index = self.index.write();
-        let there = index.bodies.get(hash).is_some_and(|location| !location.damaged);
+        let is_stored = index.bodies.get(hash).is_some_and(|location| !location.damaged);
         index.touched.insert(*hash, self.env.clock.monotonic());
-        there
+        is_stored
     }
 
     fn locate(&self, hash: BodyHash) -> Result<(LogFile, Location), BodyLogError> {
@@ -250,27 +250,27 @@ impl Shared {
     }
 }
 
-fn stopped() -> BodyLogError {
+fn writer_stopped() -> BodyLogError {
     BodyLogError::Storage("the writer has stopped".into())
 }
 
 /// Returns the path of the file with this number.
-fn path_of(folder: &Path, number: u32) -> PathBuf {
+fn file_path(folder: &Path, number: u32) -> PathBuf {
     folder.join(format!("{number:08}{SUFFIX}"))
 }
 
 /// Returns the number of a file and whether it has the legacy format.
-fn number_of(path: &Path) -> Option<(u32, bool)> {
+fn parse_file_name(path: &Path) -> Option<(u32, bool)> {
     let name = path.file_name()?.to_str()?;
     let (number, old) = match name.strip_suffix(SUFFIX) {
         Some(number) => (number, false),
-        None => (name.strip_suffix(OLD_SUFFIX)?, true),
+        None => (name.strip_suffix(LEGACY_SUFFIX)?, true),
     };
     Some((number.parse().ok()?, old))
 }
 
-fn secret_of(env: &Environment, folder: &Path, used: bool) -> Result<Secret, BodyLogError> {
-    Secret::open(env, folder, used).map_err(|error| match error.kind() {
+fn open_secret(env: &Environment, folder: &Path, used: bool) -> Result<DirSecret, BodyLogError> {
+    DirSecret::open(env, folder, used).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => BodyLogError::Damaged(error.to_string()),
         _ => error.into(),
     })
@@ -278,19 +278,20 @@ fn secret_of(env: &Environment, folder: &Path, used: bool) -> Result<Secret, Bod
 
 /// Builds the index from the record headers of all files. Every indexed body is durable on return,
 /// even if a killed process wrote it without syncing.
-fn load(env: &Environment, folder: &Path) -> Result<(Secret, Index), BodyLogError> {
+fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index), BodyLogError> {
     let mut index = Index::default();
-    let with_number = |path: PathBuf| number_of(&path).map(|(number, old)| (number, old, path));
+    let with_number =
+        |path: PathBuf| parse_file_name(&path).map(|(number, old)| (number, old, path));
     let mut files: Vec<_> = env.disk.list(folder)?.into_iter().filter_map(with_number).collect();
     files.sort_unstable();
-    let secret = secret_of(env, folder, files.iter().any(|(_, old, _)| !old))?;
+    let secret = open_secret(env, folder, files.iter().any(|(_, old, _)| !old))?;
     let count = files.len();
     for (position, (number, old, path)) in files.into_iter().enumerate() {
-        let mark = if old { OLD_MARK } else { secret.mark(u64::from(number)) };
+        let marker = if old { LEGACY_MARKER } else { secret.tag(u64::from(number)) };
         let last = position + 1 == count;
-        let handle = env.disk.open(&path, Open::Write)?;
+        let handle = env.disk.open(&path, OpenMode::Write)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let scan = scan::scan(&*handle, &mark, &name, last)?;
+        let scan = scan::scan(&*handle, &marker, &name, last)?;
         if scan.end < handle.len()? {
             tracing::warn!(target: "warning", file = %name, at = scan.end,
                 "torn tail of the body log cut");
@@ -300,10 +301,10 @@ fn load(env: &Environment, folder: &Path) -> Result<(Secret, Index), BodyLogErro
             handle.sync_data()?;
         }
         for (offset, header) in scan.records {
-            let Header { hash, length, .. } = header;
+            let RecordHeader { hash, length, .. } = header;
             index.bodies.insert(hash, Location { file: number, offset, length, damaged: false });
         }
-        index.files.insert(number, LogFile { handle, path, mark, length: scan.end });
+        index.files.insert(number, LogFile { handle, path, marker, length: scan.end });
     }
     env.disk.sync_dir(folder)?;
     Ok((secret, index))
@@ -311,7 +312,7 @@ fn load(env: &Environment, folder: &Path) -> Result<(Secret, Index), BodyLogErro
 
 fn read_from(file: &LogFile, hash: BodyHash, location: Location) -> Result<Bytes, BodyLogError> {
     let mut body = vec![0; location.length as usize];
-    let read = file.handle.read_at(&mut body, location.offset + HEADER as u64)?;
+    let read = file.handle.read_at(&mut body, location.offset + HEADER_LEN as u64)?;
     if read < body.len() || blake3::hash(&body).as_bytes() != &hash.0 {
         let name = file.path.file_name().unwrap_or_default().to_string_lossy();
         return Err(BodyLogError::Damaged(format!(

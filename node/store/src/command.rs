@@ -72,10 +72,10 @@ pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
 }
 
 /// Encodes a response as the state machine returns and caches it.
-pub(crate) fn encode_answer(answer: &Response) -> Result<Vec<u8>, postcard::Error> {
-    postcard::to_stdvec(answer)
+pub(crate) fn encode_response(response: &Response) -> Result<Vec<u8>, postcard::Error> {
+    postcard::to_stdvec(response)
 }
 
-pub(crate) fn decode_answer(bytes: &[u8]) -> Result<Response, postcard::Error> {
+pub(crate) fn decode_response(bytes: &[u8]) -> Result<Response, postcard::Error> {
     postcard::from_bytes(bytes)
 }

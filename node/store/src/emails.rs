@@ -5,18 +5,18 @@
 //! Ids are assigned to items when emails are first requested, not on delivery
 //! (docs/decisions/0023). Items with \Deleted are treated as absent.
 
-mod calls;
-mod moved;
+mod client;
+mod export;
 mod query;
 
-pub use calls::{EmailError, Emails};
-pub use moved::*;
+pub use client::{EmailError, Emails};
+pub use export::*;
 pub use query::*;
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{BodyHash, Flags, Folder, FolderId, Message, ModSeq, Structure, Uid};
+use crate::{BodyHash, Flags, Folder, FolderId, Message, MessageStructure, ModSeq, Uid};
 
 /// Identifies an email within a mailbox. An id is never 0 and is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -30,15 +30,15 @@ pub struct ThreadId(pub u64);
 /// The folders that a user may see or modify. Changes are reported as if the scope had always been
 /// the same, so the caller must invalidate state strings that it issued for a different scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Among {
+pub enum FolderScope {
     /// All mail folders.
     #[default]
     All,
     Only(Vec<FolderId>),
 }
 
-impl Among {
-    pub fn has(&self, folder: FolderId) -> bool {
+impl FolderScope {
+    pub fn contains(&self, folder: FolderId) -> bool {
         match self {
             Self::All => true,
             Self::Only(folders) => folders.contains(&folder),
@@ -48,7 +48,7 @@ impl Among {
 
 /// A response with the states at which it was valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AsOf<T> {
+pub struct WithState<T> {
     pub value: T,
     /// The state of emails and threads, which is the mailbox's modseq at their last change.
     pub state: ModSeq,
@@ -81,16 +81,16 @@ pub struct Email {
     /// The message has a part that is neither its text nor an inline image of its HTML.
     pub has_attachment: bool,
     /// The MIME structure, if requested.
-    pub structure: Option<Structure>,
+    pub structure: Option<MessageStructure>,
 }
 
 impl Email {
     /// The maximum length of a preview in characters.
     pub const MAX_PREVIEW: usize = 256;
     /// The maximum number of emails or threads that one request reads or modifies.
-    pub const MAX: usize = 500;
+    pub const MAX_PER_REQUEST: usize = 500;
     /// The maximum number of emails in a thread. The next email starts a new thread.
-    pub const MAX_THREAD: usize = 100;
+    pub const MAX_THREAD_SIZE: usize = 100;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,14 +122,14 @@ pub struct EmailCounts {
 
 /// A position in the change log of a mailbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Cursor {
+pub struct ChangeCursor {
     pub modseq: ModSeq,
     /// If set, the position covers only those changes at `modseq` that concern emails up to this
     /// id. `None` covers all of them.
     pub within: Option<EmailId>,
 }
 
-impl From<ModSeq> for Cursor {
+impl From<ModSeq> for ChangeCursor {
     fn from(modseq: ModSeq) -> Self {
         Self { modseq, within: None }
     }
@@ -137,13 +137,13 @@ impl From<ModSeq> for Cursor {
 
 /// The changes to emails, threads or folders since a state. No id appears in more than one list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Changed<Id> {
+pub struct ChangeSet<Id> {
     pub created: Vec<Id>,
     pub updated: Vec<Id>,
     pub destroyed: Vec<Id>,
     /// The position up to which the lists are complete. It is the current state unless `more` is
     /// set.
-    pub upto: Cursor,
+    pub upto: ChangeCursor,
     /// More changes follow.
     pub more: bool,
     /// For folders: only the counters of the updated folders have changed.
@@ -153,7 +153,7 @@ pub struct Changed<Id> {
 /// The operations of [`crate::Request::Emails`]. A request for changes since a state that is too
 /// old or unknown is refused with [`crate::Refusal::StateTooOld`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum EmailQuestion {
+pub enum EmailRequest {
     /// Returns only the states.
     State,
     /// Lists the mail folders, sorted by name.
@@ -172,13 +172,13 @@ pub enum EmailQuestion {
     Query(Box<EmailQuery>),
     /// Returns the changes to emails.
     Changes {
-        since: Cursor,
+        since: ChangeCursor,
         /// The maximum number of ids, which is at least 1.
         limit: u32,
     },
     /// Returns the changes to threads.
     ThreadChanges {
-        since: Cursor,
+        since: ChangeCursor,
         /// The maximum number of ids, which is at least 1.
         limit: u32,
     },
@@ -191,18 +191,18 @@ pub enum EmailQuestion {
 
 /// The payload of [`crate::Response::Emails`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EmailAnswer {
+pub enum EmailResponse {
     /// The response carries only the states.
     State,
     Folders(Vec<EmailFolder>),
     Emails(Vec<Email>),
     Threads(Vec<EmailThread>),
-    Listed(Listed),
-    Changes(Changed<EmailId>),
-    ThreadChanges(Changed<ThreadId>),
-    FolderChanges(Changed<FolderId>),
-    Edited(Edited),
-    Created(Created),
+    Query(EmailQueryResult),
+    Changes(ChangeSet<EmailId>),
+    ThreadChanges(ChangeSet<ThreadId>),
+    FolderChanges(ChangeSet<FolderId>),
+    Edited(EditResult),
+    Created(CreatedEmail),
     Uploaded(BodyHash),
 }
 
@@ -212,55 +212,55 @@ pub enum EmailChange {
     /// Modifies emails. Each edit is atomic.
     Edit {
         /// The edits, which are applied in order. At most [`Email::MAX_PER_REQUEST`] are allowed.
-        edits: Vec<(EmailId, Edit)>,
+        edits: Vec<(EmailId, EmailEdit)>,
         /// If set, the request is refused with [`crate::Refusal::PreconditionFailed`] unless this
         /// is the current [`WithState::state`].
-        only_in: Option<ModSeq>,
-        may: May,
+        if_in_state: Option<ModSeq>,
+        rights: EmailRights,
     },
     /// Creates an email.
     Create {
         new: NewEmail,
         /// If set, the request is refused with [`crate::Refusal::PreconditionFailed`] unless this
         /// is the current [`WithState::state`].
-        only_in: Option<ModSeq>,
+        if_in_state: Option<ModSeq>,
         /// The leader fills in this field.
-        gist: Gist,
+        summary: EmailSummary,
     },
     /// Stores a blob for one day, to be read with [`crate::Request::Body`]. Uploads are exempt from
     /// the quota. Beyond [`EmailChange::MAX_UPLOAD_BYTES`], the oldest are removed early.
     Upload(Message),
     /// Records folder changes and assigns email ids to items. The leader issues this request
     /// itself.
-    Number(Vec<Numbering>),
+    AssignIds(Vec<IdAssignment>),
 }
 
 impl EmailChange {
     /// The maximum total size of the uploads in a mailbox.
-    pub const MAX_UPLOADED: u64 = 512 << 20;
+    pub const MAX_UPLOAD_BYTES: u64 = 512 << 20;
     /// The maximum number of uploads in a mailbox.
     pub const MAX_UPLOADS: u32 = 1000;
 }
 
 /// The folders in which a user has each right. The default allows everything.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct May {
+pub struct EmailRights {
     /// The visible folders. An email in any other folder yields [`EditError::NotFound`], and any
     /// other target yields [`EditError::NoSuchFolder`].
-    pub see: Among,
+    pub read: FolderScope,
     /// The folders in which \Seen may be changed.
-    pub mark_seen: Among,
+    pub set_seen: FolderScope,
     /// The folders in which other flags may be changed.
-    pub flag: Among,
+    pub set_flags: FolderScope,
     /// The folders into which emails may be moved.
-    pub add: Among,
+    pub add: FolderScope,
     /// The folders from which emails may be moved or destroyed.
-    pub remove: Among,
+    pub remove: FolderScope,
 }
 
 /// A modification of one email.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Edit {
+pub enum EmailEdit {
     /// Changes the flags, the folder or both. \Deleted is not affected.
     Update {
         /// The flag changes, which are applied in order.
@@ -274,30 +274,30 @@ pub enum Edit {
 
 /// The result of [`EmailChange::Edit`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Edited {
+pub struct EditResult {
     /// The [`WithState::state`] before the edits.
     pub old_state: ModSeq,
     /// For each edit, the email's new location (`None` if it was destroyed) or the error.
-    pub outcomes: Vec<Result<Option<Whereabouts>, Unedited>>,
+    pub outcomes: Vec<Result<Option<EmailLocation>, EditError>>,
     /// The names of the folders to which emails were moved.
     pub targets: Vec<(FolderId, String)>,
 }
 
 /// The location of an email after an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Whereabouts {
+pub struct EmailLocation {
     /// The folder before the edit.
     pub from: FolderId,
     /// The folder after the edit.
     pub folder: FolderId,
     /// The UID in `folder`.
     pub uid: Uid,
-    pub flagged: bool,
+    pub flags_changed: bool,
 }
 
 /// The reason why an edit was not applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Unedited {
+pub enum EditError {
     /// The email does not exist.
     NotFound,
     /// The target folder does not exist.
@@ -305,9 +305,9 @@ pub enum Unedited {
     /// The [`EmailRights`] do not allow the edit.
     Forbidden,
     /// There are too many keywords, or one is invalid.
-    Keywords,
+    InvalidKeywords,
     /// The target folder has no UIDs left.
-    Full,
+    UidsExhausted,
 }
 
 /// An email to be created.
@@ -322,7 +322,7 @@ pub struct NewEmail {
 
 /// The result of creating an email.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Created {
+pub struct CreatedEmail {
     /// The [`WithState::state`] before the email was created.
     pub old_state: ModSeq,
     pub id: EmailId,
@@ -337,7 +337,7 @@ pub struct Created {
 /// The properties of an email that are derived from its message. The leader computes them, so that
 /// they are identical on every replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Gist {
+pub struct EmailSummary {
     /// The threading keys: a hash of the Message-ID and of each of up to ten references, each
     /// combined with the base subject.
     pub links: Vec<i64>,
@@ -349,10 +349,10 @@ pub struct Gist {
 
 /// A batch of items in one folder that are assigned email ids.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Numbering {
+pub struct IdAssignment {
     pub folder: FolderId,
     /// The inclusive UID range in which all items have ids once this batch is applied.
     pub span: (Uid, Uid),
     /// The items in ascending UID order.
-    pub items: Vec<(Uid, Gist)>,
+    pub items: Vec<(Uid, EmailSummary)>,
 }

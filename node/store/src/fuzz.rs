@@ -28,7 +28,7 @@ pub fn search(message: &[u8]) {
         body: 0,
         keywords: None,
     };
-    crate::words::fuzz::words(message);
+    crate::full_text::fuzz::index_and_query(message);
     let text = |words: &str| Query::Text(words.into());
     let near = Query::SentSince(posthouse_cluster::Timestamp(0));
     for (query, expected) in [
@@ -37,7 +37,7 @@ pub fn search(message: &[u8]) {
         (Query::And(vec![near, Query::Header("subject".into(), "A".into())]), false),
     ] {
         assert_eq!(
-            read::examine(&query, &item, message, &Default::default()),
+            read::matches_message(&query, &item, message, &Default::default()),
             expected,
             "{query:?}"
         );
@@ -47,7 +47,7 @@ pub fn search(message: &[u8]) {
 /// Summarises arbitrary bytes as a message. The summary must be bounded in size and the preview
 /// must be a single line.
 pub fn gist(message: &[u8]) {
-    let gist = crate::read::emails::gist::of(message);
+    let gist = crate::read::emails::summary::summarise(message);
     assert!(gist.links.len() <= 11 && gist.preview.chars().count() <= crate::Email::MAX_PREVIEW);
     assert!(!gist.preview.contains(char::is_control), "{:?}", gist.preview);
 }

@@ -5,63 +5,67 @@
 //! over this API. The crate has no knowledge of sockets, protocols or the directory.
 #![forbid(unsafe_code)]
 
-mod absent;
 mod api;
 mod archive;
-mod arrange;
-mod bin;
+mod audit_log;
 mod bodylog;
 mod command;
+mod default_folders;
 mod emails;
+mod error;
 mod flags;
+mod full_text;
 #[doc(hidden)]
 pub mod fuzz;
-mod journal;
 mod machine;
+mod missing_bodies;
 mod moves;
 mod objects;
-mod outcome;
 mod peer;
 mod prepare;
 mod read;
+mod recoverable_items;
 mod request;
 mod response;
 mod rows;
 mod schema;
-mod sorted;
-mod spelling;
+mod shared_mailbox_audit;
+mod sort;
+mod spam_feedback;
+mod special_use;
 mod store;
 mod stores;
 mod structures;
 mod submissions;
-mod trail;
 mod uids;
-mod uses;
-mod usual;
-mod words;
+mod unicode_names;
 
 #[cfg(test)]
 mod tests;
 
 pub use api::*;
 pub use archive::*;
-pub use arrange::*;
-pub use bin::*;
+pub use audit_log::*;
 pub use command::proposed_at;
+pub use default_folders::{DEFAULT_OBJECT_FOLDERS, PUBLIC_FOLDERS};
 pub use emails::*;
-pub use journal::Deed;
+pub use full_text::{FullTextQuery, SearchField};
 pub use moves::*;
 pub use objects::*;
-pub use posthouse_mime::{Facts, MailAddress, MailEnvelope, ObjectKind, Part, Structure};
+pub use posthouse_mime::{
+    BodyPart, MailAddress, MailEnvelope, MessageStructure, ObjectKind, ObjectMetadata,
+};
+pub use recoverable_items::*;
 pub use request::*;
 pub use response::*;
-pub use sorted::{Sorted, Way};
-pub use store::{Collection, FAIL_POINTS, ReplicaState, Scrub, Store, StoreOptions, Totals};
-pub use stores::{Locate, Stores};
+pub use shared_mailbox_audit::SharedMailboxAuditEntry;
+pub use sort::*;
+pub use spam_feedback::{FeedbackAction, SpamFeedback};
+pub use store::{
+    FAIL_POINTS, GcReport, ReplicaState, ScrubReport, Store, StoreOptions, StoreTotals,
+};
+pub use stores::{StoreLocator, Stores};
 pub use submissions::*;
-pub use trail::*;
-pub use usual::{PUBLIC_FOLDERS, USUAL_FOLDERS};
-pub use words::{Field, Words};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]

@@ -1,34 +1,34 @@
 //! The Raft state machine of a store. It applies commands to the database and returns their
 //! responses.
 
-mod answers;
 mod archive;
-mod bin;
 mod bodies;
 mod deliveries;
 mod emails;
 mod folders;
 pub(crate) mod fuzz;
-mod heir;
 mod items;
 mod mailboxes;
-mod moving;
+mod moves;
 pub(crate) mod names;
 mod objects;
+mod recoverable_items;
+mod response_cache;
 mod spool;
 mod submissions;
 mod sweep;
+mod transfer;
 
-pub(crate) use emails::has_old_uploads;
+pub(crate) use emails::has_expired_uploads;
 #[cfg(test)]
-pub(crate) use emails::{MAX_EVENTS, TOLD};
-#[cfg(test)]
-pub(crate) use heir::PORTION as HANDED_OVER;
-pub(crate) use moving::{absent, export::export};
+pub(crate) use emails::{MAX_EVENTS, MAX_FOLDER_EVENTS};
+pub(crate) use moves::{export::export, missing_mailbox_refusal};
 pub(crate) use submissions::submissions;
 #[cfg(test)]
-pub(crate) use sweep::PORTION;
+pub(crate) use sweep::BATCH_SIZE;
 pub(crate) use sweep::is_swept;
+#[cfg(test)]
+pub(crate) use transfer::BATCH_SIZE as TRANSFER_BATCH_SIZE;
 
 use std::{
     path::{Path, PathBuf},
@@ -37,40 +37,40 @@ use std::{
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    Applied, Command as Entry, CopyWork, GroupId, MachineError, Schema, StateMachine, Timestamp,
-    failpoint, sqlite::Database,
+    AppliedPosition, Command as LogEntry, GroupId, MachineError, SchemaVersion, SnapshotJob,
+    StateMachine, Timestamp, failpoint, sqlite::Database,
 };
 use rusqlite::Connection;
 use tokio::sync::broadcast;
 
-use names::Bounds;
+use names::NameLimits;
 
 use crate::{
     BodyHash, Event, FAIL_POINTS, FolderId, MailboxId, Refusal, Request, Response,
-    absent::Absent,
     bodylog::BodyLog,
-    command::{Command, NewBody, encode_answer},
-    outcome::{Outcome, Stop, settle},
+    command::{Command, NewBody, encode_response},
+    error::{OperationError, OperationResult, into_response},
+    missing_bodies::MissingBodies,
     rows::{FolderRow, MailboxRow, cached, signed},
     schema::MIGRATIONS,
 };
 
 /// The number of prepared statements that are cached.
-const STATEMENTS: usize = 256;
+const STATEMENT_CACHE_SIZE: usize = 256;
 /// The name of the database file in the store's directory and in snapshots.
-pub(crate) const DATABASE: &str = "store.db";
+pub(crate) const DATABASE_FILE: &str = "store.db";
 
 pub(crate) struct StoreMachine {
     database: Database,
     bodies: BodyLog,
-    absent: Arc<Absent>,
+    missing_bodies: Arc<MissingBodies>,
     events: broadcast::Sender<Event>,
     store: GroupId,
 }
 
 /// The context in which one command is applied. Every operation validates before it writes, so that
 /// a refusal has no side effects.
-pub(super) struct Step<'a> {
+pub(super) struct ApplyContext<'a> {
     db: &'a Connection,
     at: Timestamp,
     events: &'a mut Vec<Event>,
@@ -78,7 +78,7 @@ pub(super) struct Step<'a> {
     /// events are logged for them.
     is_copying: bool,
     /// The audit context, if the command is an audited move or deletion.
-    acting: Option<bin::Acting>,
+    audit: Option<recoverable_items::AuditContext>,
 }
 
 impl StoreMachine {
@@ -89,26 +89,26 @@ impl StoreMachine {
         events: broadcast::Sender<Event>,
         store: GroupId,
     ) -> Result<Self, MachineError> {
-        let database = Database::open(&folder.join(DATABASE), MIGRATIONS)?;
-        let mut machine = Self { database, bodies, absent: Arc::default(), events, store };
-        machine.begin()?;
-        machine.database.connection().set_prepared_statement_cache_capacity(STATEMENTS);
+        let database = Database::open(&folder.join(DATABASE_FILE), MIGRATIONS)?;
+        let mut machine = Self { database, bodies, missing_bodies: Arc::default(), events, store };
+        machine.initialise()?;
+        machine.database.connection().set_prepared_statement_cache_capacity(STATEMENT_CACHE_SIZE);
         Ok(machine)
     }
 
     /// Prepares the database for its first command. This also runs after a snapshot is installed,
     /// because the snapshot may come from an older release.
-    fn begin(&mut self) -> Result<(), MachineError> {
+    fn initialise(&mut self) -> Result<(), MachineError> {
         let db = self.database.connection();
-        moving::number_folders(db, self.store)?;
-        spool::number(db, self.store)?;
-        Ok(answers::recount(db)?)
+        moves::init_folder_ids(db, self.store)?;
+        spool::init_spool_ids(db, self.store)?;
+        Ok(response_cache::recount(db)?)
     }
 
     /// Returns the tracker to which the state machine reports bodies that are missing from this
     /// disk.
-    pub(crate) fn absent(&self) -> Arc<Absent> {
-        self.absent.clone()
+    pub(crate) fn missing_bodies(&self) -> Arc<MissingBodies> {
+        self.missing_bodies.clone()
     }
 
     /// Returns the path of the database file.
@@ -118,26 +118,31 @@ impl StoreMachine {
 }
 
 impl StateMachine for StoreMachine {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.database.applied()
     }
 
-    fn apply(&mut self, batch: &[Entry], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
-        let (mut events, mut named) = (Vec::new(), Vec::new());
+    fn apply(
+        &mut self,
+        batch: &[LogEntry],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
+        let (mut events, mut staged_bodies) = (Vec::new(), Vec::new());
         let transaction = self.database.connection().transaction()?;
-        let answers = batch
+        let responses = batch
             .iter()
             .map(|entry| {
-                answer(&transaction, &mut events, &mut named, &entry.data).map(Bytes::from)
+                apply_command(&transaction, &mut events, &mut staged_bodies, &entry.data)
+                    .map(Bytes::from)
             })
             .collect::<Result<Vec<_>, _>>()?;
         Database::set_applied(&transaction, applied)?;
         failpoint::hit(FAIL_POINTS[3]);
         transaction.commit()?;
         failpoint::hit(FAIL_POINTS[4]);
-        for (hash, size) in named {
-            if !self.bodies.has(&hash) {
-                self.absent.add(hash, size);
+        for (hash, size) in staged_bodies {
+            if !self.bodies.contains(&hash) {
+                self.missing_bodies.add(hash, size);
             }
         }
         events.dedup();
@@ -145,10 +150,10 @@ impl StateMachine for StoreMachine {
             // Sending fails only if there are no subscribers.
             let _ = self.events.send(event);
         }
-        Ok(answers)
+        Ok(responses)
     }
 
-    fn schema(&self) -> Schema {
+    fn schema(&self) -> SchemaVersion {
         self.database.schema()
     }
 
@@ -158,28 +163,28 @@ impl StateMachine for StoreMachine {
 
     /// Takes a snapshot of the database only. The receiver fetches the referenced bodies from the
     /// other replicas (`crate::missing_bodies`).
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
-        self.database.snapshot(&into.join(DATABASE))
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
+        self.database.snapshot(&into.join(DATABASE_FILE))
     }
 
     fn install(&mut self, from: &Path) -> Result<(), MachineError> {
-        self.database.install(&from.join(DATABASE))?;
-        self.begin()?;
-        self.absent.look_again();
+        self.database.install(&from.join(DATABASE_FILE))?;
+        self.initialise()?;
+        self.missing_bodies.request_scan();
         let _ = self.events.send(Event::Missed);
         Ok(())
     }
 }
 
 /// Applies one command and returns its encoded response.
-fn answer(
+fn apply_command(
     db: &Connection,
     events: &mut Vec<Event>,
-    named: &mut Vec<(BodyHash, u32)>,
+    staged_bodies: &mut Vec<(BodyHash, u32)>,
     data: &[u8],
 ) -> Result<Vec<u8>, MachineError> {
     let encode = |response: &Response| {
-        encode_answer(response).map_err(|error| MachineError::Corrupt(error.to_string()))
+        encode_response(response).map_err(|error| MachineError::Corrupt(error.to_string()))
     };
     let command = match Command::decode(data) {
         Ok(command) => command,
@@ -189,24 +194,24 @@ fn answer(
         }
     };
     let id = command.call.id;
-    if let Some(first) = answers::remembered(db, id)? {
-        return Ok(first);
+    if let Some(cached_response) = response_cache::lookup(db, id)? {
+        return Ok(cached_response);
     }
     let staged = command.bodies.iter().filter(|body| body.inline.is_none());
-    named.extend(staged.map(|body| (body.hash, body.size)));
+    staged_bodies.extend(staged.map(|body| (body.hash, body.size)));
     let is_copying = matches!(command.call.request, Request::Moving(_));
-    let mut step = Step { db, at: command.call.at, events, is_copying, acting: None };
-    let owner = answers::owner(&command.call.request);
-    let response = settle(step.run(command.call.request, command.bodies))?;
+    let mut step = ApplyContext { db, at: command.call.at, events, is_copying, audit: None };
+    let owner = response_cache::owner(&command.call.request);
+    let response = into_response(step.dispatch(command.call.request, command.bodies))?;
     let encoded = encode(&response)?;
-    if !matches!(&response, Response::Refused(refusal) if refusal.is_passing()) {
-        answers::remember(db, id, owner, &encoded)?;
+    if !matches!(&response, Response::Refused(refusal) if refusal.is_transient()) {
+        response_cache::insert(db, id, owner, &encoded)?;
     }
     Ok(encoded)
 }
 
-impl Step<'_> {
-    fn run(&mut self, request: Request, bodies: Vec<NewBody>) -> Outcome {
+impl ApplyContext<'_> {
+    fn dispatch(&mut self, request: Request, bodies: Vec<NewBody>) -> OperationResult {
         use Request::*;
         match request {
             CreateMailbox { mailbox, quota } => self.create_mailbox(mailbox, quota, 1),
@@ -214,18 +219,20 @@ impl Step<'_> {
             RemoveMailbox { mailbox } => self.remove_mailbox(mailbox),
             DiscardMailbox { mailbox } => self.discard_mailbox(mailbox),
             CreateFolder { mailbox, name, purpose } => {
-                self.create_folder(mailbox, &name, purpose, Bounds::OLD)
+                self.create_folder(mailbox, &name, purpose, NameLimits::LEGACY)
             }
             RenameFolder { mailbox, from, to } => {
-                self.rename_folder(mailbox, &from, &to, Bounds::OLD)
+                self.rename_folder(mailbox, &from, &to, NameLimits::LEGACY)
             }
             ChangeFolder { mailbox, change } => self.change_folder(mailbox, change),
             RemoveFolder { mailbox, name } => {
                 self.remove_folder(mailbox, &name, Self::erase_folder)
             }
-            DiscardFolder { mailbox, name } => self.remove_folder(mailbox, &name, Self::throw_away),
+            DiscardFolder { mailbox, name } => {
+                self.remove_folder(mailbox, &name, Self::soft_delete_folder)
+            }
             Sweep => self.sweep(),
-            HandOver { mailbox, to, under } => self.hand_over(mailbox, to, &under),
+            TransferMailbox { mailbox, to, under } => self.transfer_mailbox(mailbox, to, &under),
             Subscribe { mailbox, name, subscribed } => self.subscribe(mailbox, &name, subscribed),
             Append { mailbox, folder, messages } => {
                 self.append(mailbox, &folder, messages, &bodies)
@@ -234,10 +241,10 @@ impl Step<'_> {
                 self.set_flags(mailbox, folder, &uids, change, &flags, unchanged_since)
             }
             Copy { mailbox, folder, uids, to } => {
-                self.copy(mailbox, folder, &uids, &to, Self::check_size)
+                self.copy(mailbox, folder, &uids, &to, Self::check_items_quota)
             }
             CopyWithin { mailbox, folder, uids, to } => {
-                self.copy(mailbox, folder, &uids, &to, Self::check_copies)
+                self.copy(mailbox, folder, &uids, &to, Self::check_copy_quota)
             }
             Move { mailbox, folder, uids, to } => self.move_items(mailbox, folder, &uids, &to),
             Expunge { mailbox, folder, uids } => self
@@ -252,20 +259,22 @@ impl Step<'_> {
                 self.deliver(Some(delivery), envelope, spool::to_inboxes(&local), relay, &bodies)
             }
             DeliverTo { delivery, envelope, local, relay, message: _ } => {
-                self.deliver(Some(delivery), envelope, spool::placed(local)?, relay, &bodies)
+                self.deliver(Some(delivery), envelope, spool::to_folders(local)?, relay, &bodies)
             }
-            SpoolUpdate { id, outcomes, due, report } => {
-                self.spool_update(id, outcomes, due, report.map(|report| *report), &bodies)
+            SpoolUpdate { id, outcomes, due, dsn } => {
+                self.spool_update(id, outcomes, due, dsn.map(|dsn| *dsn), &bodies)
             }
             ChangeSubmission(change) => self.change_submission(change, &bodies),
             SpoolRetry { id } => self.spool_retry(id),
             SpoolRemove { id } => self.spool_remove(id),
             ChangeObjects { mailbox, change } => self.change_objects(mailbox, change, &bodies),
             ChangeEmails { mailbox, change } => self.change_emails(mailbox, change, &bodies),
-            Act { by, keep, request } => self.act((*by, keep), *request, bodies),
-            ChangeBin { mailbox, change } => self.change_bin(mailbox, change),
+            Audited { by, retention, request } => {
+                self.run_audited((*by, retention), *request, bodies)
+            }
+            ChangeRecoverable { mailbox, change } => self.change_recoverable(mailbox, change),
             Moving(step) => self.move_step(step, &bodies),
-            Archived { request, filings } => self.run_archived(*request, filings, bodies),
+            Archived { request, captures } => self.run_archived(*request, captures, bodies),
             ChangeArchive(change) => self.change_archive(change, &bodies),
             Folders { .. }
             | Folder { .. }
@@ -281,8 +290,8 @@ impl Step<'_> {
             | Submissions(_)
             | Archive(_)
             | Request::Export(_)
-            | Bin { .. }
-            | Marks { .. }
+            | Recoverable { .. }
+            | FetchFlags { .. }
             | Sort { .. }
             | Thread { .. }
             | Request::Emails { .. }
@@ -296,33 +305,33 @@ impl Step<'_> {
 
     /// Loads a mailbox for writing. Frozen mailboxes and, outside moves, archive volumes are
     /// refused.
-    fn mailbox(&self, id: MailboxId) -> Result<MailboxRow, Stop> {
+    fn mailbox(&self, id: MailboxId) -> Result<MailboxRow, OperationError> {
         match MailboxRow::load(self.db, id)? {
             Some(_) if id.is_archive() && !self.is_copying => {
                 Err(Refusal::NoSuchMailbox(id).into())
             }
             Some(mailbox) if mailbox.frozen => Err(Refusal::Moving(id).into()),
             Some(mailbox) => Ok(mailbox),
-            None => Err(moving::absent(self.db, id)?.into()),
+            None => Err(moves::missing_mailbox_refusal(self.db, id)?.into()),
         }
     }
 
     /// Loads a mail folder.
-    fn folder(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
+    fn folder(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, OperationError> {
         let found = self.any_folder(mailbox, id)?;
         Ok(Some(found).filter(|row| row.folder.purpose.is_mail()).ok_or(Refusal::NoSuchFolder)?)
     }
 
-    fn any_folder(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
+    fn any_folder(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, OperationError> {
         Ok(FolderRow::by_id(self.db, mailbox, id)?.ok_or(Refusal::NoSuchFolder)?)
     }
 
-    fn folder_named(&self, mailbox: &MailboxRow, name: &str) -> Result<FolderRow, Stop> {
-        let name = names::normal(name).ok_or(Refusal::NoSuchFolder)?;
+    fn folder_named(&self, mailbox: &MailboxRow, name: &str) -> Result<FolderRow, OperationError> {
+        let name = names::normalise(name).ok_or(Refusal::NoSuchFolder)?;
         Ok(FolderRow::by_name(self.db, mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?)
     }
 
-    fn changed(&mut self, mailbox: &MailboxRow, folder: &FolderRow) {
+    fn notify_folder_changed(&mut self, mailbox: &MailboxRow, folder: &FolderRow) {
         self.events.push(Event::Folder {
             mailbox: mailbox.id,
             folder: folder.folder.id,
@@ -331,7 +340,7 @@ impl Step<'_> {
     }
 
     /// Increments a monotonic counter and returns its new value.
-    fn next(&self, counter: &str) -> Result<u64, Stop> {
+    fn next_counter(&self, counter: &str) -> Result<u64, OperationError> {
         let value: i64 = cached(
             self.db,
             "INSERT INTO counters (name, value) VALUES (?, 1)
@@ -343,7 +352,7 @@ impl Step<'_> {
 }
 
 /// Returns the body of a command that carries exactly one message.
-fn only(bodies: &[NewBody]) -> Result<&NewBody, Stop> {
+fn single_body(bodies: &[NewBody]) -> Result<&NewBody, OperationError> {
     bodies.first().ok_or_else(|| Refusal::Limit("a message is missing".into()).into())
 }
 

@@ -10,29 +10,32 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    BodyHash, Cursor, DeliveryId, EmailEvent, EmailsState, Flags, Folder, FolderId, MailboxId,
-    Message, ModSeq, MovedEmail, ObjectRow, Property, Quota, RequestId, Uid, UidSet, Usage,
+    BodyHash, ChangeCursor, DeliveryId, EmailEvent, EmailsState, Flags, Folder, FolderId,
+    MailboxId, Message, ModSeq, MovedEmail, ObjectRow, Property, Quota, RequestId, Uid, UidSet,
+    Usage,
 };
 
-mod drive;
+mod audit_log;
+mod context;
+mod copy;
+mod driver;
 mod emails;
-mod ledger;
-mod link;
+mod lost_store;
 mod progress;
 mod reclaim;
-mod round;
+mod registry;
 mod runner;
-mod survivor;
-mod trail;
 
-pub use drive::{Driver, MoveEnd, MoveError, Pace};
-pub use ledger::{Ledger, Mark, MarkError, Places, Standing, Wish};
-pub use progress::{Phase, Progress};
-pub use reclaim::Reclaim;
-pub use runner::{Led, MoveRunner, RunnerOptions};
+pub use driver::{MoveDriver, MoveError, MoveOutcome, MoveRateLimit};
+pub use progress::{MovePhase, MoveProgress};
+pub use reclaim::MailboxReclaimer;
+pub use registry::{
+    MoveRegistry, MoveRequest, MoveStatus, MoveTransition, StoreClient, TransitionError,
+};
+pub use runner::{LedStores, MoveRunner, MoveRunnerOptions};
 
 /// The minimum cluster level for mailbox moves.
-pub const LEVEL: u32 = 3;
+pub const MOVES_LEVEL: u32 = 3;
 
 /// Identifies a move. The id is random and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -51,7 +54,7 @@ impl MoveId {
 pub enum MoveStep {
     /// On the source: starts the move. The mailbox remains fully usable. Returns
     /// [`crate::Response::Departure`].
-    Leave {
+    BeginExport {
         mailbox: MailboxId,
         id: MoveId,
         /// The target store.
@@ -71,16 +74,16 @@ pub enum MoveStep {
     },
     /// On the source: ends the move without a switch and keeps the mailbox in use. It has no effect
     /// after [`MoveStep::Detach`].
-    Abandon { id: MoveId },
+    Abort { id: MoveId },
     /// On the source: records that an aborted move has left nothing in the target store.
     Close { id: MoveId },
     /// On the source: records that the mailbox is in the target store, and stops serving it.
-    Part { id: MoveId },
+    Detach { id: MoveId },
     /// On the source, after [`MoveStep::Detach`]: erases a batch of the old copy. Returns
     /// [`crate::Response::More`].
     Erase { id: MoveId },
     /// On the target: creates the mailbox, which stays hidden until it is activated.
-    Arrive {
+    BeginImport {
         mailbox: MailboxId,
         id: MoveId,
         /// The source store.
@@ -93,7 +96,7 @@ pub enum MoveStep {
         /// The sequence number of the step, starting at 1.
         step: u64,
         /// The chunks, which are applied in order.
-        parts: Vec<Portion>,
+        chunks: Vec<MoveChunk>,
     },
     /// On the target: erases a batch of the imported data. It is refused after
     /// [`MoveStep::Activate`]. Returns [`crate::Response::More`].
@@ -105,7 +108,7 @@ pub enum MoveStep {
     /// On either store, when the other is permanently lost and the directory assigns the mailbox to
     /// this one: activates the remaining data as the mailbox, with new UIDVALIDITY values. It has
     /// no effect if no data remains or the mailbox already exists.
-    Inherit {
+    Salvage {
         mailbox: MailboxId,
         /// The lost store.
         lost: GroupId,
@@ -114,29 +117,29 @@ pub enum MoveStep {
 
 impl MoveStep {
     /// The minimum cluster level for [`MoveStep::Salvage`] and [`ExportRequest::Arrivals`].
-    pub const INHERIT_LEVEL: u32 = 6;
+    pub const SALVAGE_LEVEL: u32 = 6;
     /// The maximum number of items that one [`MoveStep::Erase`] or [`MoveStep::Drop`] removes.
-    pub const ERASED: usize = 2000;
+    pub const ERASE_BATCH_SIZE: usize = 2000;
     /// The maximum number of items, tombstones, folders or responses in one [`MoveChunk`].
-    pub const PORTION: usize = 500;
+    pub const CHUNK_SIZE: usize = 500;
     /// The maximum number of deliveries in one [`MoveChunk`].
-    pub const DELIVERIES: usize = 10_000;
+    pub const DELIVERIES_CHUNK_SIZE: usize = 10_000;
 }
 
 /// A chunk of mailbox data that is copied to the target store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Portion {
+pub enum MoveChunk {
     /// The mailbox-wide state.
     Mailbox(MailboxState),
     /// New or changed folders.
     Folders(Vec<FolderState>),
-    FoldersGone(Vec<FolderId>),
+    DeletedFolders(Vec<FolderId>),
     /// New or changed items of a folder, ordered by (modseq, UID).
     Items {
         folder: FolderId,
         items: Vec<MovedItem>,
         /// All items up to this position have been copied.
-        until: Position,
+        until: SyncPosition,
         /// The bodies that the target may lack, in any order.
         messages: Vec<Message>,
     },
@@ -146,7 +149,7 @@ pub enum Portion {
         /// The modseq of each expunge, with its first and last UID.
         ranges: Vec<(ModSeq, Uid, Uid)>,
         /// All tombstones up to this position have been copied.
-        until: Position,
+        until: SyncPosition,
     },
     /// Removes all items except these. It is used when the source has pruned tombstones that the
     /// target has not seen.
@@ -158,9 +161,9 @@ pub enum Portion {
         horizon: ModSeq,
     },
     /// The source's cached responses to requests for this mailbox.
-    Answers {
+    Responses {
         /// The request ids with their encoded responses, in order.
-        answers: Vec<(RequestId, Bytes)>,
+        responses: Vec<(RequestId, Bytes)>,
         /// All entries up to this number in the source's cache have been copied.
         until: u64,
     },
@@ -201,14 +204,14 @@ pub enum Portion {
 
     // --- level 12 ---
     /// Audit log rows in ascending order.
-    Trail(Vec<crate::TrailRow>),
+    AuditLog(Vec<crate::AuditLogRow>),
 }
 
 /// A position in the order of (modseq, UID).
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Position {
+pub struct SyncPosition {
     pub modseq: ModSeq,
     pub uid: Uid,
 }
@@ -251,7 +254,7 @@ pub struct MovedItem {
 
 /// The read requests of a move.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Export {
+pub enum ExportRequest {
     /// Lists the unfinished outgoing moves. Returns [`ExportResponse::Departures`].
     Departures,
     /// Reads the progress of an incoming move. Returns [`ExportResponse::Arrival`].
@@ -263,19 +266,19 @@ pub enum Export {
         mailbox: MailboxId,
         folder: FolderId,
         /// The exclusive start position.
-        after: Position,
+        after: SyncPosition,
     },
     /// Reads a chunk of a folder's tombstones. Returns [`ExportResponse::Tombstones`].
     Tombstones {
         mailbox: MailboxId,
         folder: FolderId,
         /// The exclusive start position. Its UID is the first UID of a range.
-        after: Position,
+        after: SyncPosition,
     },
     /// Finds out which of these bodies the store lacks. Returns [`ExportResponse::MissingBodies`].
-    Unknown { bodies: Vec<BodyHash> },
+    MissingBodies { bodies: Vec<BodyHash> },
     /// Reads a chunk of the cached responses. Returns [`ExportResponse::Responses`].
-    Answers {
+    Responses {
         mailbox: MailboxId,
         /// The exclusive start number.
         after: u64,
@@ -310,7 +313,7 @@ pub enum Export {
         mailbox: MailboxId,
         folder: FolderId,
         /// The exclusive start position.
-        after: Position,
+        after: SyncPosition,
         /// Emails that entered the folder after this modseq are omitted.
         upto: ModSeq,
     },
@@ -318,7 +321,7 @@ pub enum Export {
     EmailEvents {
         mailbox: MailboxId,
         /// The exclusive start position.
-        after: Cursor,
+        after: ChangeCursor,
     },
     /// Reads the mailbox-wide email state. Returns [`ExportResponse::EmailsState`].
     EmailsState { mailbox: MailboxId },
@@ -334,7 +337,7 @@ pub enum Export {
         after: MailboxId,
     },
     /// Reads a chunk of the audit log. Returns [`ExportResponse::AuditLog`].
-    Trail {
+    AuditLog {
         mailbox: MailboxId,
         /// The exclusive start number.
         after: u64,
@@ -343,7 +346,7 @@ pub enum Export {
 
 /// The response to an [`ExportRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Exported {
+pub enum ExportResponse {
     /// The unfinished outgoing moves.
     Departures(Vec<Departure>),
     /// The progress of an incoming move.
@@ -363,11 +366,11 @@ pub enum Exported {
         horizon: ModSeq,
     },
     /// The bodies that this store lacks.
-    Unknown(Vec<BodyHash>),
+    MissingBodies(Vec<BodyHash>),
     /// Cached responses.
-    Answers {
+    Responses {
         /// The request ids with their encoded responses, in order.
-        answers: Vec<(RequestId, Bytes)>,
+        responses: Vec<(RequestId, Bytes)>,
         /// The list is complete up to this number.
         until: u64,
         /// More responses follow.
@@ -390,13 +393,13 @@ pub enum Exported {
     /// The mailbox-wide email state. Requires level 11.
     EmailsState(EmailsState),
     /// The folders with the positions of their last emails. Requires level 11.
-    LastEmails(Vec<(FolderId, Position)>),
+    LastEmails(Vec<(FolderId, SyncPosition)>),
     /// Mailbox ids in ascending order. An empty list marks the end. Requires level 12.
     Mailboxes(Vec<MailboxId>),
     /// A chunk of the audit log. Requires level 12.
-    Trail {
+    AuditLog {
         /// The rows in ascending order. An empty list marks the end.
-        rows: Vec<crate::TrailRow>,
+        rows: Vec<crate::AuditLogRow>,
         /// The number of the last row in the whole log.
         last: u64,
     },
@@ -406,15 +409,15 @@ pub enum Exported {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DepartureState {
     /// The mailbox is being copied while it is in use.
-    Leaving,
+    Copying,
     /// The mailbox is read-only.
     Frozen,
     /// The move was aborted. The target store may still hold a partial copy.
-    Abandoned,
+    Aborted,
     /// The mailbox is in the target store, and the old copy has not been fully erased.
-    Parted,
+    Detached,
     /// The mailbox is in the target store, and the old copy has been erased.
-    Gone,
+    Erased,
     /// The move was aborted and has been cleaned up.
     Closed,
     /// The mailbox was in the target store and has since returned.
@@ -424,7 +427,7 @@ pub enum DepartureState {
 impl DepartureState {
     /// Returns whether the move has steps left.
     pub fn is_open(self) -> bool {
-        matches!(self, Self::Leaving | Self::Frozen | Self::Abandoned | Self::Parted)
+        matches!(self, Self::Copying | Self::Frozen | Self::Aborted | Self::Detached)
     }
 }
 
@@ -442,7 +445,7 @@ pub struct Departure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ArrivalState {
     /// The mailbox is being copied.
-    Arriving,
+    Importing,
     /// The imported data is being erased.
     Dropping,
     /// The imported data has been erased.
@@ -458,8 +461,8 @@ pub struct Arrival {
     /// The sequence number of the last import step.
     pub step: u64,
     /// The source's cached responses have been imported up to this number.
-    pub answers: u64,
+    pub responses: u64,
     /// The folders, each with the positions up to which its items and its tombstones have been
     /// imported.
-    pub folders: Vec<(FolderId, Position, Position)>,
+    pub folders: Vec<(FolderId, SyncPosition, SyncPosition)>,
 }

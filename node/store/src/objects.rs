@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_mime::{Facts, ObjectKind};
+use posthouse_mime::{ObjectKind, ObjectMetadata};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -67,7 +67,7 @@ impl ObjectFolder {
     }
 
     /// Returns whether the folder accepts objects of this kind.
-    pub fn takes(&self, kind: ObjectKind) -> bool {
+    pub fn accepts(&self, kind: ObjectKind) -> bool {
         let component = match kind {
             ObjectKind::Event => "VEVENT",
             ObjectKind::Task => "VTODO",
@@ -109,16 +109,16 @@ pub struct ObjectRow {
     pub name: String,
     /// The UID of the item that holds the current version, or 0 for a tombstone.
     pub uid: Uid,
-    pub facts: Facts,
+    pub facts: ObjectMetadata,
     /// The modseq at which the object was created.
-    pub born: ModSeq,
+    pub created: ModSeq,
     /// The modseq of the last change.
     pub modseq: ModSeq,
     /// The modseq of the last change that is relevant to attendees, used as the schedule tag
     /// (RFC 6638 §3.2.10).
     pub schedule: ModSeq,
     /// The device that created the object in this folder, if known.
-    pub made_by: Option<DeviceId>,
+    pub created_by: Option<DeviceId>,
     /// The device that made the last change, if known.
     pub changed_by: Option<DeviceId>,
 }
@@ -138,15 +138,15 @@ pub struct Object {
 
 /// Selects objects in a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Which {
+pub enum ObjectSelector {
     All,
     /// The objects with these names, at most [`ObjectSelector::MAX_KEYS`]. Unknown names are
     /// omitted.
     Names(Vec<String>),
     /// The object with this UID.
-    Ident(String),
+    Uid(String),
     /// The objects that may have an occurrence in the range, given in seconds since the Unix epoch.
-    Span {
+    TimeRange {
         /// The inclusive start.
         from: i64,
         /// The exclusive end.
@@ -157,26 +157,26 @@ pub enum Which {
     Ids(Vec<ObjectId>),
     /// The tombstones of objects that were deleted or moved away after a modseq. A moved object
     /// leaves a tombstone with a different id and the same `created`. Requires level 11.
-    Gone(ModSeq),
+    DeletedSince(ModSeq),
 }
 
 /// Returns the last path segment that a leaver's calendar or address book has in the transfer
 /// target.
-pub fn inherited(folder: u64) -> String {
+pub fn transferred_slug(folder: u64) -> String {
     format!("of-{folder}")
 }
 
-impl Which {
+impl ObjectSelector {
     /// The maximum number of names or ids in one request.
-    pub const MAX: usize = 1000;
+    pub const MAX_KEYS: usize = 1000;
 }
 
 /// A condition that must hold for a change to be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Only {
-    Always,
+pub enum Precondition {
+    None,
     /// No object with the name exists.
-    New,
+    NotExists,
     /// The object's content has this hash.
     Body(BodyHash),
     /// The folder has not changed since this modseq.
@@ -185,7 +185,7 @@ pub enum Only {
 
 /// A message, such as an invitation, that is spooled atomically with a change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Outgoing {
+pub struct OutgoingMessage {
     /// The id by which the message is deduplicated.
     pub delivery: DeliveryId,
     pub envelope: Envelope,
@@ -193,7 +193,7 @@ pub struct Outgoing {
     pub message: Message,
 }
 
-impl Outgoing {
+impl OutgoingMessage {
     /// Creates a message from a local user or a room that requests a DSN only on failure. The id
     /// must be unique.
     pub fn new(id: u128, from: &str, to: &[String], message: Vec<u8>) -> Self {
@@ -218,7 +218,7 @@ impl Outgoing {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ObjectChange {
     /// Creates a folder and returns it in [`crate::Response::ObjectFolders`].
-    Make {
+    CreateFolder {
         /// The kind of folder, which must not be a mail use.
         purpose: FolderUse,
         /// The last segment of the folder's path.
@@ -226,35 +226,35 @@ pub enum ObjectChange {
         properties: Vec<Property>,
     },
     /// Sets or removes properties of a folder.
-    Describe {
+    SetProperties {
         folder: FolderId,
         /// The properties to change. All others are kept.
         properties: Vec<Property>,
     },
     /// Deletes a folder.
-    Discard { folder: FolderId },
+    DiscardFolder { folder: FolderId },
     /// Stores an object. Refused if another object in the folder has the same UID. Returns
     /// [`crate::Response::Stored`].
     Put {
         folder: FolderId,
         name: String,
         object: Message,
-        facts: Facts,
+        facts: ObjectMetadata,
         /// The change is not relevant to attendees.
-        quiet: bool,
+        keep_schedule_tag: bool,
         /// The device that already has exactly this content.
         by: Option<DeviceId>,
-        only: Only,
+        precondition: Precondition,
         /// The messages to send with the change.
-        mail: Vec<Outgoing>,
+        mail: Vec<OutgoingMessage>,
     },
     /// Deletes an object.
     Remove {
         folder: FolderId,
         name: String,
-        only: Only,
+        precondition: Precondition,
         /// The messages to send with the change.
-        mail: Vec<Outgoing>,
+        mail: Vec<OutgoingMessage>,
     },
     /// Moves an object to another folder of the mailbox, or renames it. Returns
     /// [`crate::Response::Stored`].
@@ -267,13 +267,16 @@ pub enum ObjectChange {
         new_name: String,
         /// Whether an existing object with the new name is replaced.
         replace: bool,
-        only: Only,
+        precondition: Precondition,
     },
 }
 
 impl FolderUse {
     /// Returns whether folders with this use hold mail.
     pub fn is_mail(self) -> bool {
-        !matches!(self, Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes | Self::Bin)
+        !matches!(
+            self,
+            Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes | Self::Recovery
+        )
     }
 }

@@ -4,13 +4,13 @@
 //! is sent as a chunked transfer over the bulk connections, so that it never delays a small
 //! request.
 
+mod chunked_transfer;
 mod client;
-mod parcel;
 mod wire;
 
-pub(crate) use client::Peers;
-pub(crate) use parcel::Parcels;
+pub(crate) use chunked_transfer::ChunkedTransfers;
+pub(crate) use client::PeerClient;
 pub(crate) use wire::{
-    BulkAnswer, BulkQuestion, EventsAnswer, EventsQuestion, FRAME, Parcel, StoreAnswer,
-    StoreQuestion, decode, encode,
+    BulkRequest, BulkResponse, EventsRequest, EventsResponse, MAX_FRAME_BYTES, StoreRequest,
+    StoreResponse, TransferHandle, decode, encode,
 };

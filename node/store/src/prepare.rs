@@ -7,17 +7,17 @@ use bytes::Bytes;
 use posthouse_cluster::Group;
 
 use crate::{
-    BodyHash, Call, EmailChange, Message, MoveStep, ObjectChange, Portion, Refusal, Request, Store,
-    Structure,
+    BodyHash, Call, EmailChange, Message, MessageStructure, MoveChunk, MoveStep, ObjectChange,
+    Refusal, Request, Store,
     command::{Command, NewBody},
     read, structures,
 };
 
 /// The maximum total size of the bodies that are embedded in one command.
-const MAX_INLINE: usize = 1 << 20;
+const MAX_INLINE_BYTES: usize = 1 << 20;
 
 /// A command that can be proposed once its large bodies are staged.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedCommand {
     /// The encoded command for the Raft log.
     pub command: Bytes,
     /// The bodies for the body log.
@@ -42,33 +42,34 @@ impl Message {
     /// Returns the message as [`Request::Append`] stores it, which differs only if it contains NUL
     /// bytes.
     pub fn as_stored(&self) -> Self {
-        Self(binary::encoded(self.0.clone()))
+        Self(binary::encode_nul_parts(self.0.clone()))
     }
 }
 
 /// Builds the command for a call, in time proportional to the size of its messages.
-pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
+pub(crate) fn prepare(mut call: Call) -> Result<PreparedCommand, PrepareError> {
     let mut messages = take_messages(call.request.inner_mut());
     if matches!(
         call.request,
         Request::Append { .. } | Request::ChangeEmails { change: EmailChange::Create { .. }, .. }
     ) {
-        messages = messages.into_iter().map(|new| Message(binary::encoded(new.0))).collect();
+        messages =
+            messages.into_iter().map(|new| Message(binary::encode_nul_parts(new.0))).collect();
     }
-    check(&messages)?;
-    if let Request::ChangeEmails { change: EmailChange::Create { gist, .. }, .. } =
+    check_limits(&messages)?;
+    if let Request::ChangeEmails { change: EmailChange::Create { summary, .. }, .. } =
         &mut call.request
         && let Some(message) = messages.first()
     {
-        *gist = read::emails::gist::of(&message.0);
+        *summary = read::emails::summary::summarise(&message.0);
     }
-    let mut room = MAX_INLINE;
+    let mut inline_budget = MAX_INLINE_BYTES;
     let mut staged = Vec::new();
     let mut bodies = Vec::with_capacity(messages.len());
     for Message(bytes) in messages {
         let mut body = describe(&bytes)?;
-        if bytes.len() <= Store::INLINE_BODY && bytes.len() <= room {
-            room -= bytes.len();
+        if bytes.len() <= Store::INLINE_BODY && bytes.len() <= inline_budget {
+            inline_budget -= bytes.len();
             body.inline = Some(bytes);
         } else {
             staged.push((body.hash, bytes));
@@ -80,7 +81,7 @@ pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
     if command.len() > Group::MAX_COMMAND {
         return Err(Refusal::Limit(format!("{} bytes in a request", Group::MAX_COMMAND)).into());
     }
-    Ok(Prepared { command, staged })
+    Ok(PreparedCommand { command, staged })
 }
 
 /// Takes the messages out of a request, in the order in which the state machine expects them.
@@ -94,8 +95,10 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         | Request::DeliverOnce { message, .. }
         | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
         | Request::DeliverTo { message, .. } => vec![take(message)],
-        Request::ChangeArchive(crate::ArchiveChange::Take { bodies, .. }) => std::mem::take(bodies),
-        Request::SpoolUpdate { report: Some(report), .. } => vec![take(&mut report.message)],
+        Request::ChangeArchive(crate::ArchiveChange::Import { bodies, .. }) => {
+            std::mem::take(bodies)
+        }
+        Request::SpoolUpdate { dsn: Some(report), .. } => vec![take(&mut report.message)],
         Request::ChangeObjects { change, .. } => {
             let (object, mail) = match change {
                 ObjectChange::Put { object, mail, .. } => (Some(take(object)), mail),
@@ -109,19 +112,19 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
             vec![take(&mut new.message)]
         }
         Request::ChangeEmails { change: EmailChange::Upload(bytes), .. } => vec![take(bytes)],
-        Request::Moving(MoveStep::Import { parts, .. }) => {
-            let messages = |part: &mut Portion| match part {
-                Portion::Items { messages, .. } => std::mem::take(messages),
-                Portion::Upload { message, .. } => vec![take(message)],
+        Request::Moving(MoveStep::Import { chunks, .. }) => {
+            let messages = |part: &mut MoveChunk| match part {
+                MoveChunk::Items { messages, .. } => std::mem::take(messages),
+                MoveChunk::Upload { message, .. } => vec![take(message)],
                 _ => Vec::new(),
             };
-            parts.iter_mut().flat_map(messages).collect()
+            chunks.iter_mut().flat_map(messages).collect()
         }
         _ => Vec::new(),
     }
 }
 
-fn check(messages: &[Message]) -> Result<(), Refusal> {
+fn check_limits(messages: &[Message]) -> Result<(), Refusal> {
     if messages.len() > Request::MAX_MESSAGES {
         return Err(Refusal::Limit(format!("{} messages at once", Request::MAX_MESSAGES)));
     }
@@ -132,7 +135,7 @@ fn check(messages: &[Message]) -> Result<(), Refusal> {
 }
 
 fn describe(bytes: &[u8]) -> Result<NewBody, PrepareError> {
-    let structure = Structure::parse(bytes);
+    let structure = MessageStructure::parse(bytes);
     let encoded = structures::encode(&structure)
         .map_err(|error| PrepareError::Encoding(error.to_string()))?;
     Ok(NewBody {

@@ -1,59 +1,60 @@
 //! Executes read requests, each on one snapshot of the database.
 
 pub(crate) mod archive;
-pub(crate) mod bin;
-mod cache;
+pub(crate) mod audit_log;
 pub(crate) mod emails;
+mod envelope_search;
+mod flag_cache;
 pub(crate) mod fold;
+pub(crate) mod header_cache;
 mod keywords;
-mod marks;
+mod lru;
 mod objects;
-mod one_text;
-mod order;
+pub(crate) mod recoverable_items;
 mod references;
 mod search;
-mod shelf;
+mod sort;
 mod subject;
 pub(crate) mod text;
-pub(crate) mod texts;
 mod thread;
-pub(crate) mod trail;
+mod uid_cache;
 
 use bytes::Bytes;
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use crate::{
-    BodyHash, DeliveryId, Folder, FolderId, Item, MailboxId, ModSeq, Parts, Refusal, Request,
+    BodyHash, DeliveryId, Folder, FolderId, Item, ItemParts, MailboxId, ModSeq, Refusal, Request,
     Response, SpoolEntry, SpoolId, UidSet,
-    machine::absent,
-    outcome::Stop,
+    error::OperationError,
+    machine::missing_mailbox_refusal,
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed, unsigned},
-    spelling,
+    unicode_names,
 };
-use cache::UidCache;
+use flag_cache::FlagCache;
+pub(crate) use header_cache::{FolderHeaders, HeaderCache};
 pub(crate) use keywords::keywords;
-use marks::Marks;
+pub(crate) use lru::LruCache;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
-pub(crate) use order::{sorted, texts_of as texts_of_order, texts_of_threads, threaded};
 pub(crate) use search::{
-    Candidates, candidates, examine, open_item, pieces_of, prepared, texts_of,
+    Candidates, body_substrings, candidates, fields_for_query, load_undecided, matches_message,
+    prepare_query,
 };
-pub(crate) use shelf::Shelf;
-pub(crate) use texts::{Columns, Texts};
+pub(crate) use sort::{fields_for_sort as sort_fields, fields_for_threading, sorted, threaded};
+use uid_cache::UidCache;
 
 /// The total size of the structures at which a response is cut off and sets `more`.
-const MAX_STRUCTURES: usize = 8 << 20;
+const MAX_STRUCTURE_BYTES: usize = 8 << 20;
 /// The maximum number of spool entries in one response.
-const MAX_SPOOL: u32 = 1000;
+const MAX_SPOOL_ENTRIES: u32 = 1000;
 
 /// The in-memory caches of the database. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Memory {
+pub(crate) struct ReadCaches {
     pub(crate) uids: UidCache,
-    pub(crate) marks: Marks,
-    pub(crate) texts: Texts,
-    pub(crate) lists: emails::Lists,
+    pub(crate) flags: FlagCache,
+    pub(crate) headers: HeaderCache,
+    pub(crate) queries: emails::QueryCache,
 }
 
 /// A body as the database stores it.
@@ -65,17 +66,21 @@ pub(crate) enum StoredBody {
     Logged(BodyHash),
 }
 
-pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, Stop> {
+pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, OperationError> {
     match MailboxRow::load(db, id)? {
         Some(mailbox) => Ok(mailbox),
-        None => Err(absent(db, id)?.into()),
+        None => Err(missing_mailbox_refusal(db, id)?.into()),
     }
 }
 
 /// Loads a folder of the mailbox by id, excluding recovery folders.
-pub(crate) fn folder(db: &Connection, mailbox: MailboxId, id: FolderId) -> Result<FolderRow, Stop> {
+pub(crate) fn folder(
+    db: &Connection,
+    mailbox: MailboxId,
+    id: FolderId,
+) -> Result<FolderRow, OperationError> {
     let found = any_folder(db, mailbox, id)?;
-    Ok(Some(found).filter(|row| !row.is_sack()).ok_or(Refusal::NoSuchFolder)?)
+    Ok(Some(found).filter(|row| !row.is_recovery_folder()).ok_or(Refusal::NoSuchFolder)?)
 }
 
 /// Loads a folder including recovery folders, for callers that copy a whole mailbox.
@@ -83,29 +88,36 @@ pub(crate) fn any_folder(
     db: &Connection,
     mailbox_id: MailboxId,
     id: FolderId,
-) -> Result<FolderRow, Stop> {
+) -> Result<FolderRow, OperationError> {
     let mailbox = mailbox(db, mailbox_id)?;
     Ok(FolderRow::by_id(db, &mailbox, id)?.ok_or(Refusal::NoSuchFolder)?)
 }
 
-pub(crate) fn folders(db: &Connection, id: MailboxId) -> Result<Response, Stop> {
+pub(crate) fn folders(db: &Connection, id: MailboxId) -> Result<Response, OperationError> {
     let rows = FolderRow::all(db, &mailbox(db, id)?)?;
     let folders = rows.into_iter().map(|row| row.folder);
     Ok(Response::Folders(folders.filter(|folder| folder.purpose.is_mail()).collect()))
 }
 
 /// Returns the existing mail folders, sorted by name.
-pub(crate) fn mail_folders(db: &Connection, mailbox: &MailboxRow) -> Result<Vec<Folder>, Stop> {
+pub(crate) fn mail_folders(
+    db: &Connection,
+    mailbox: &MailboxRow,
+) -> Result<Vec<Folder>, OperationError> {
     let folders = FolderRow::all(db, mailbox)?.into_iter().map(|row| row.folder);
-    Ok(folders.filter(|folder| folder.purpose.is_mail() && folder.is_there()).collect())
+    Ok(folders.filter(|folder| folder.purpose.is_mail() && folder.is_present()).collect())
 }
 
-pub(crate) fn folder_named(db: &Connection, id: MailboxId, name: &str) -> Result<Response, Stop> {
-    let row = spelling::find(db, &mailbox(db, id)?, name)?.ok_or(Refusal::NoSuchFolder)?;
+pub(crate) fn folder_named(
+    db: &Connection,
+    id: MailboxId,
+    name: &str,
+) -> Result<Response, OperationError> {
+    let row = unicode_names::find(db, &mailbox(db, id)?, name)?.ok_or(Refusal::NoSuchFolder)?;
     Ok(Response::Folder(row.folder))
 }
 
-pub(crate) fn quota(db: &Connection, id: MailboxId) -> Result<Response, Stop> {
+pub(crate) fn quota(db: &Connection, id: MailboxId) -> Result<Response, OperationError> {
     let mailbox = mailbox(db, id)?;
     Ok(Response::Quota { usage: mailbox.usage, quota: mailbox.quota })
 }
@@ -115,13 +127,13 @@ pub(crate) fn items(
     db: &Connection,
     folder: &FolderRow,
     uids: &UidSet,
-    parts: Parts,
+    parts: ItemParts,
     changed_since: ModSeq,
-) -> Result<Response, Stop> {
+) -> Result<Response, OperationError> {
     let uids = UidSet::from_ranges(uids.0.iter().copied());
     let uids =
         if changed_since > 0 { changed_among(db, folder, &uids, changed_since)? } else { uids };
-    let mut page = Page::default();
+    let mut page = ItemPage::default();
     let mut statement =
         cached(db, &select_items("i.folder = ?1 AND i.uid BETWEEN ?2 AND ?3", parts))?;
     'all: for (first, last) in uids.0 {
@@ -138,15 +150,15 @@ pub(crate) fn items(
 }
 
 #[derive(Default)]
-struct Page {
+struct ItemPage {
     items: Vec<Item>,
     structures: usize,
     more: bool,
 }
 
-impl Page {
+impl ItemPage {
     fn is_full(&self) -> bool {
-        self.items.len() >= Request::MAX_ITEMS || self.structures > MAX_STRUCTURES
+        self.items.len() >= Request::MAX_ITEMS || self.structures > MAX_STRUCTURE_BYTES
     }
 
     fn add(&mut self, item: Item) {
@@ -155,7 +167,7 @@ impl Page {
     }
 }
 
-fn select_items(condition: &str, parts: Parts) -> String {
+fn select_items(condition: &str, parts: ItemParts) -> String {
     let (column, join) = match parts.structure {
         true => (", s.bytes", "LEFT JOIN structures s ON s.body = i.body"),
         false => (", NULL", ""),
@@ -179,7 +191,7 @@ fn changed_among(
     folder: &FolderRow,
     uids: &UidSet,
     since: ModSeq,
-) -> Result<UidSet, Stop> {
+) -> Result<UidSet, OperationError> {
     let mut statement = cached(db, "SELECT uid FROM items WHERE folder = ? AND modseq > ?")?;
     let changed = statement
         .query_map([signed(folder.folder.id.0), signed(since)], |row| row.get(0))?
@@ -193,11 +205,11 @@ pub(crate) fn changes(
     db: &Connection,
     folder: &FolderRow,
     since: ModSeq,
-    present: impl FnOnce() -> Result<UidSet, Stop>,
-) -> Result<Response, Stop> {
+    present: impl FnOnce() -> Result<UidSet, OperationError>,
+) -> Result<Response, OperationError> {
     let (modseq, uids) = changed_page(db, folder, since)?;
     let mut changed = Vec::new();
-    let by_uid = select_items("i.folder = ?1 AND i.uid = ?2", Parts::default());
+    let by_uid = select_items("i.folder = ?1 AND i.uid = ?2", ItemParts::default());
     let mut statement = cached(db, &by_uid)?;
     for uid in uids.iter() {
         changed.extend(
@@ -209,7 +221,7 @@ pub(crate) fn changes(
             folder.folder.uid_next.checked_sub(1).filter(|last| *last > 0).map(|last| (1, last)),
         )
         .minus(&present()?),
-        false => buried(db, folder, since, modseq)?,
+        false => expunged_uids(db, folder, since, modseq)?,
     };
     Ok(Response::Changes { changed, vanished, modseq })
 }
@@ -219,7 +231,7 @@ fn changed_page(
     db: &Connection,
     folder: &FolderRow,
     since: ModSeq,
-) -> Result<(ModSeq, UidSet), Stop> {
+) -> Result<(ModSeq, UidSet), OperationError> {
     let mut uids = Vec::new();
     let mut last = since;
     let mut statement = cached(
@@ -239,12 +251,12 @@ fn changed_page(
 }
 
 /// Returns the UIDs that were expunged after `since` and up to `until`.
-pub(crate) fn buried(
+pub(crate) fn expunged_uids(
     db: &Connection,
     folder: &FolderRow,
     since: ModSeq,
     until: ModSeq,
-) -> Result<UidSet, Stop> {
+) -> Result<UidSet, OperationError> {
     let mut statement = cached(
         db,
         "SELECT first, last FROM tombstones WHERE folder = ? AND modseq > ? AND modseq <= ?",
@@ -258,7 +270,11 @@ pub(crate) fn buried(
 }
 
 /// Returns a body, provided that an item of the mailbox references it.
-pub(crate) fn body(db: &Connection, id: MailboxId, hash: BodyHash) -> Result<StoredBody, Stop> {
+pub(crate) fn body(
+    db: &Connection,
+    id: MailboxId,
+    hash: BodyHash,
+) -> Result<StoredBody, OperationError> {
     let mailbox = mailbox(db, id)?;
     let row: i64 = cached(
         db,
@@ -268,20 +284,20 @@ pub(crate) fn body(db: &Connection, id: MailboxId, hash: BodyHash) -> Result<Sto
     .query_row(params![&hash.0, mailbox.row], |row| row.get(0))
     .optional()?
     .ok_or(Refusal::NotFound)?;
-    stored(db, row)
+    stored_body(db, row)
 }
 
 /// Returns the body of a spool entry.
-pub(crate) fn spool_body(db: &Connection, id: SpoolId) -> Result<StoredBody, Stop> {
+pub(crate) fn spool_body(db: &Connection, id: SpoolId) -> Result<StoredBody, OperationError> {
     let row: i64 = cached(db, "SELECT body FROM spool WHERE id = ?")?
         .query_row([signed(id.0)], |row| row.get(0))
         .optional()?
         .ok_or(Refusal::NotFound)?;
-    stored(db, row)
+    stored_body(db, row)
 }
 
 /// Returns a body by its row id.
-pub(crate) fn stored(db: &Connection, body: i64) -> Result<StoredBody, Stop> {
+pub(crate) fn stored_body(db: &Connection, body: i64) -> Result<StoredBody, OperationError> {
     let (hash, bytes): (_, Option<Vec<u8>>) = cached(
         db,
         "SELECT b.hash, s.bytes FROM bodies b LEFT JOIN small_bodies s ON s.body = b.id
@@ -302,9 +318,9 @@ pub(crate) fn spool(
     after: SpoolId,
     limit: u32,
     due: Option<Timestamp>,
-) -> Result<Response, Stop> {
+) -> Result<Response, OperationError> {
     let now = due.unwrap_or(Timestamp(u64::MAX));
-    let far = now.after(SpoolEntry::LONGEST_PAUSE);
+    let far = now.after(SpoolEntry::MAX_RETRY_DELAY);
     let mut statement = cached(
         db,
         "SELECT s.id, s.accepted, s.due, s.envelope, s.recipients, b.hash, b.size,
@@ -313,7 +329,7 @@ pub(crate) fn spool(
          WHERE s.id > ? AND (s.due <= ? OR s.due = s.accepted OR s.due > ?)
          ORDER BY s.id LIMIT ?",
     )?;
-    let limit = limit.min(MAX_SPOOL);
+    let limit = limit.min(MAX_SPOOL_ENTRIES);
     let mut rows =
         statement.query(params![signed(after.0), signed(now.0), signed(far.0), limit])?;
     let mut entries = Vec::new();
@@ -349,7 +365,7 @@ pub(crate) fn logged_bodies_with_size(
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-pub(crate) fn names_body(db: &Connection, hash: BodyHash) -> Result<bool, MachineError> {
+pub(crate) fn is_body_referenced(db: &Connection, hash: BodyHash) -> Result<bool, MachineError> {
     let mut statement = cached(db, "SELECT 1 FROM bodies WHERE hash = ?")?;
     Ok(statement.exists([&hash.0])?)
 }
@@ -388,8 +404,8 @@ pub(crate) fn inline_bodies(
 }
 
 /// Returns the totals of the whole store.
-pub(crate) fn totals(db: &Connection) -> Result<crate::Totals, MachineError> {
-    let mut totals = crate::Totals::default();
+pub(crate) fn totals(db: &Connection) -> Result<crate::StoreTotals, MachineError> {
+    let mut totals = crate::StoreTotals::default();
     let sql = "SELECT count(*), coalesce(sum(used_bytes), 0) FROM mailboxes";
     (totals.mailboxes, totals.bytes) =
         cached(db, sql)?.query_row([], |row| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?))))?;

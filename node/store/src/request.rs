@@ -4,10 +4,10 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Among, BodyHash, DeliveryId, EmailChange, EmailQuestion, Envelope, Export, FlagChange, Flags,
-    FolderId, FolderUse, LocalRecipient, MailboxId, Message, ModSeq, MoveStep, ObjectChange, Parts,
-    Placed, Query, Quota, RelayRecipient, RequestId, SortKey, SpoolId, SpoolOutcome, Threading,
-    UidSet, Which,
+    BodyHash, DeliveryId, EmailChange, EmailRequest, Envelope, ExportRequest, FlagChange, Flags,
+    FolderDelivery, FolderId, FolderScope, FolderUse, ItemParts, LocalRecipient, MailboxId,
+    Message, ModSeq, MoveStep, ObjectChange, ObjectSelector, Query, Quota, RelayRecipient,
+    RequestId, SortKey, SpoolId, SpoolOutcome, ThreadAlgorithm, UidSet,
 };
 
 /// A request with the data that makes it idempotent and deterministic.
@@ -45,7 +45,7 @@ pub enum Request {
         mailbox: MailboxId,
         folder: FolderId,
         uids: UidSet,
-        parts: Parts,
+        parts: ItemParts,
         /// Returns only items with a higher modseq (CHANGEDSINCE). 0 returns all items.
         changed_since: ModSeq,
     },
@@ -180,7 +180,7 @@ pub enum Request {
         /// The earliest time of the next attempt.
         due: Timestamp,
         /// A DSN for the sender, which is delivered like [`Request::Deliver`].
-        report: Option<Box<Report>>,
+        dsn: Option<Box<DsnMessage>>,
     },
     /// Makes spool entries due at the time of the request.
     SpoolRetry {
@@ -207,7 +207,7 @@ pub enum Request {
     /// Applies one step of a mailbox move. This is a write request.
     Moving(MoveStep),
     /// Reads data for a mailbox move. Returns [`Response::Exported`].
-    Export(Export),
+    Export(ExportRequest),
 
     // --- level 4 ---
     /// Expunges items atomically, regardless of their flags, and ignores UIDs that do not exist. It
@@ -241,7 +241,7 @@ pub enum Request {
     /// Transfers a batch of a mailbox's items to another mailbox in the same store, preserving
     /// flags and dates and ignoring the target's quota. The last batch deletes the source, which
     /// can then never be created again in this store. Returns [`Response::More`].
-    HandOver {
+    TransferMailbox {
         /// The source mailbox.
         mailbox: MailboxId,
         /// The transfer target.
@@ -255,7 +255,7 @@ pub enum Request {
     /// UID order. If `more` is set, the caller continues after the last UID. Returns
     /// [`Response::Flags`]. Below [`Request::SORT_LEVEL`], [`crate::Stores`] downgrades the request
     /// to [`Request::Items`], so the response may be [`Response::Items`].
-    Marks {
+    FetchFlags {
         mailbox: MailboxId,
         folder: FolderId,
         /// The items to fetch. UIDs that do not exist are omitted.
@@ -277,7 +277,7 @@ pub enum Request {
         folder: FolderId,
         /// The items to thread. UIDs that do not exist are omitted.
         uids: UidSet,
-        how: Threading,
+        algorithm: ThreadAlgorithm,
     },
     /// Lists the keywords in use in a folder, sorted. It must not be sent while
     /// [`crate::Stores::level`] is below [`Request::FOLDERS_LEVEL`]. Returns
@@ -309,7 +309,7 @@ pub enum Request {
         delivery: DeliveryId,
         envelope: Envelope,
         /// The recipients in this store. Each folder of a mailbox receives one copy.
-        local: Vec<Placed>,
+        local: Vec<FolderDelivery>,
         /// The recipients for whom the message is spooled.
         relay: Vec<RelayRecipient>,
         /// The message as it is to be stored, including Received and Return-Path.
@@ -328,7 +328,7 @@ pub enum Request {
     Objects {
         mailbox: MailboxId,
         folder: FolderId,
-        which: Which,
+        selector: ObjectSelector,
         /// The exclusive start name. An empty string starts at the first object.
         after: String,
         /// Whether to include the content of the objects.
@@ -353,15 +353,15 @@ pub enum Request {
     Emails {
         mailbox: MailboxId,
         /// The visible folders. The response reveals nothing about other folders.
-        among: Among,
-        question: EmailQuestion,
+        folder_scope: FolderScope,
+        query: EmailRequest,
     },
     /// Modifies emails. Returns [`Response::Emails`].
     ChangeEmails { mailbox: MailboxId, change: EmailChange },
 
     // --- level 11, addressed to a specific store: must not be sent below `Submission::LEVEL` ---
     /// Lists submissions. Returns [`Response::Submissions`].
-    Submissions(crate::WhichSubmissions),
+    Submissions(crate::SubmissionQuery),
     /// Adds, releases or cancels a submission. Returns [`Response::Submissions`].
     ChangeSubmission(crate::SubmissionChange),
 
@@ -372,26 +372,26 @@ pub enum Request {
         /// The request that accepts the messages.
         request: Box<Request>,
         /// The messages to archive.
-        filings: Vec<crate::Filing>,
+        captures: Vec<crate::ArchiveCapture>,
     },
     /// Reads the archive. Returns [`Response::Archive`].
-    Archive(crate::ArchiveQuestion),
+    Archive(crate::ArchiveQuery),
     /// Erases from the archive, or seals, closes or moves a volume.
     ChangeArchive(crate::ArchiveChange),
 
     // --- level 12: must not be sent below `Request::RECOVERABLE_ITEMS_LEVEL` ---
     /// Wraps a request that moves or deletes, so that it is recorded in the audit log and its
     /// deleted items become recoverable. [`crate::Stores`] adds this wrapper.
-    Act {
+    Audited {
         by: Box<crate::Actor>,
-        keep: crate::Keep,
+        retention: crate::DeletedItemRetention,
         /// The wrapped request, whose response is returned.
         request: Box<Request>,
     },
     /// Reads recoverable items or the audit log. Returns [`Response::Recoverable`].
-    Bin { mailbox: MailboxId, question: crate::BinQuestion },
+    Recoverable { mailbox: MailboxId, query: crate::RecoverableQuery },
     /// Recovers or purges recoverable items, or performs their maintenance.
-    ChangeBin { mailbox: MailboxId, change: crate::BinChange },
+    ChangeRecoverable { mailbox: MailboxId, change: crate::RecoverableChange },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -446,7 +446,7 @@ impl Request {
             | Self::Move { mailbox, .. }
             | Self::Expunge { mailbox, .. }
             | Self::Remove { mailbox, .. }
-            | Self::Marks { mailbox, .. }
+            | Self::FetchFlags { mailbox, .. }
             | Self::Sort { mailbox, .. }
             | Self::Thread { mailbox, .. }
             | Self::Keywords { mailbox, .. }
@@ -457,18 +457,18 @@ impl Request {
             | Self::ObjectFolders { mailbox, .. }
             | Self::Objects { mailbox, .. }
             | Self::ObjectChanges { mailbox, .. }
-            | Self::Bin { mailbox, .. }
-            | Self::ChangeBin { mailbox, .. }
+            | Self::Recoverable { mailbox, .. }
+            | Self::ChangeRecoverable { mailbox, .. }
             | Self::ChangeObjects { mailbox, .. } => vec![*mailbox],
-            Self::Act { request, .. } => request.mailboxes(),
+            Self::Audited { request, .. } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
             }
             Self::DeliverTo { local, .. } => {
-                local.iter().map(|placed| placed.recipient.mailbox).collect()
+                local.iter().map(|delivery| delivery.recipient.mailbox).collect()
             }
             Self::Archived { request, .. } => request.mailboxes(),
-            Self::HandOver { mailbox, to, .. } => vec![*mailbox, *to],
+            Self::TransferMailbox { mailbox, to, .. } => vec![*mailbox, *to],
             Self::Spool { .. }
             | Self::SpoolBody { .. }
             | Self::SpoolUpdate { .. }
@@ -497,12 +497,12 @@ impl Request {
     /// [`Request::Thread`].
     pub const SORT_LEVEL: u32 = 7;
     /// The maximum number of items in one [`Response::Flags`].
-    pub const MAX_MARKS: usize = 20_000;
+    pub const MAX_FLAG_ITEMS: usize = 20_000;
     /// The minimum cluster level for [`Request::ChangeFolder`], [`Request::CopyWithin`] and
     /// [`Request::Keywords`].
     pub const FOLDERS_LEVEL: u32 = 7;
     /// The minimum cluster level for [`Request::DeliverTo`].
-    pub const PLACES_LEVEL: u32 = 9;
+    pub const DELIVER_TO_LEVEL: u32 = 9;
     /// The minimum cluster level for events, tasks, notes and contacts.
     pub const OBJECTS_LEVEL: u32 = 10;
     /// The minimum cluster level for emails, threads and uploads.
@@ -512,7 +512,7 @@ impl Request {
     pub const MAX_OBJECTS: usize = 5000;
     /// The maximum size of the content in one [`Response::Objects`]. A larger object is returned
     /// alone.
-    pub const MAX_CONTENT: usize = 4 << 20;
+    pub const MAX_CONTENT_BYTES: usize = 4 << 20;
     /// The maximum number of instances of one message that copying may create in a mailbox that is
     /// over quota.
     pub const MAX_COPIES: u32 = 4;
@@ -520,7 +520,7 @@ impl Request {
     pub const MAX_ITEMS: usize = 1000;
     /// The maximum number of items that one request may flag, copy, move or expunge. A larger
     /// request is refused with [`Refusal::Limit`], so the caller must split it into batches.
-    pub const MAX_CHANGED: usize = 20_000;
+    pub const MAX_ITEMS_PER_WRITE: usize = 20_000;
     /// The maximum number of messages in one [`Request::Append`].
     pub const MAX_MESSAGES: usize = 1000;
     /// The number of changed items after which [`Response::Changes`] stops at a modseq boundary,
@@ -539,7 +539,7 @@ pub struct NewItem {
 
 /// A DSN that is sent with a [`Request::SpoolUpdate`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Report {
+pub struct DsnMessage {
     /// The recipients in this store.
     pub local: Vec<LocalRecipient>,
     /// The recipients for whom the DSN is spooled with the null sender.

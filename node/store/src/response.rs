@@ -7,8 +7,8 @@ use posthouse_cluster::GroupId;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AsOf, Departure, EmailAnswer, Exported, Folder, FolderId, Item, MailboxId, MarkedItem, ModSeq,
-    Object, ObjectFolder, ObjectId, Quota, SpoolEntry, SpoolId, Uid, UidSet, Usage,
+    Departure, EmailResponse, ExportResponse, Folder, FolderId, Item, ItemFlags, MailboxId, ModSeq,
+    Object, ObjectFolder, ObjectId, Quota, SpoolEntry, SpoolId, Uid, UidSet, Usage, WithState,
 };
 
 /// The response to a request. Each request documents the variant that it returns.
@@ -93,13 +93,13 @@ pub enum Response {
     /// Whether more work remains, in which case the caller repeats the request. Requires level 2.
     More(bool),
     /// Data read for a mailbox move. Requires level 2.
-    Exported(Exported),
+    Exported(ExportResponse),
     /// The flags of items. Requires level 7.
-    Marks {
+    Flags {
         /// The items in ascending UID order.
-        marks: Vec<MarkedItem>,
+        items: Vec<ItemFlags>,
         /// The table of keyword sets that [`ItemFlags::keyword_set`] indexes.
-        words: Arc<Vec<Vec<String>>>,
+        keyword_sets: Arc<Vec<Vec<String>>>,
         /// More items follow.
         more: bool,
     },
@@ -140,13 +140,13 @@ pub enum Response {
         is_new: bool,
     },
     /// The response to a request about emails. Requires level 11.
-    Emails(Box<AsOf<EmailAnswer>>),
+    Emails(Box<WithState<EmailResponse>>),
     /// Submissions. Requires level 11.
     Submissions(Vec<crate::Submission>),
     /// The response to an archive query. Requires level 12.
-    Archive(crate::ArchiveAnswer),
+    Archive(crate::ArchiveResponse),
     /// The response to a request about recoverable items or the audit log. Requires level 12.
-    Bin(crate::BinAnswer),
+    Recoverable(crate::RecoverableResponse),
 }
 
 /// The reason why a request was refused.
@@ -190,25 +190,25 @@ pub enum Refusal {
     /// An import step does not directly follow the last one, whose number is given. Requires
     /// level 2.
     #[error("a portion after {0} is expected")]
-    OutOfStep(u64),
+    OutOfSequence(u64),
     /// The move has ended or is not in a state that allows this step. Requires level 2.
     #[error("this move is over")]
-    MoveOver,
+    MoveFinished,
     /// The precondition of a change does not hold. Requires level 10.
     #[error("it has changed meanwhile")]
-    Changed,
+    PreconditionFailed,
     /// The object with this name has the same UID. Requires level 10.
     #[error("{0} has the same UID")]
-    SameIdent(String),
+    UidConflict(String),
     /// The changes since the given state are not available. Requires level 10.
     #[error("what has changed since then is forgotten")]
-    Forgotten,
+    StateTooOld,
 }
 
 impl Refusal {
     /// Returns whether the same request may succeed later or in another store. Such a refusal is
     /// not cached.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         matches!(self, Self::Moving(_) | Self::Moved { .. })
     }
 
@@ -222,7 +222,7 @@ impl Refusal {
 
     /// Returns whether this is the refusal from [`Self::unfinished`].
     pub fn is_unfinished(&self) -> bool {
-        matches!(self, Self::Limit(what) if what == Self::UNFINISHED)
+        matches!(self, Self::Limit(text) if text == Self::UNFINISHED)
     }
 }
 
@@ -235,7 +235,7 @@ pub enum StoreError {
     Unavailable(String),
     /// No node that could execute the call was reached, so it certainly has not taken effect.
     #[error("{0}")]
-    OutOfReach(String),
+    Unreachable(String),
     /// The disk is full or has failed. Reads may still work.
     #[error("the store's disk failed: {0}")]
     Storage(String),

@@ -2,7 +2,7 @@
 
 pub(crate) mod email;
 pub(crate) mod object;
-pub(crate) mod sack;
+pub(crate) mod recovery_folder;
 
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{CachedStatement, Connection, OptionalExtension, Row, params};
@@ -64,23 +64,23 @@ impl MailboxRow {
     }
 
     /// Adds items of a folder to the quota usage, unless it is a recovery folder.
-    pub(crate) fn count(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_sack() {
+    pub(crate) fn add_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
+        if !folder.is_recovery_folder() {
             self.usage.bytes += bytes;
             self.usage.items += items;
         }
     }
 
     /// Subtracts items of a folder from the quota usage, unless it is a recovery folder.
-    pub(crate) fn discount(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_sack() {
+    pub(crate) fn subtract_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
+        if !folder.is_recovery_folder() {
             self.usage.bytes = self.usage.bytes.saturating_sub(bytes);
             self.usage.items = self.usage.items.saturating_sub(items);
         }
     }
 
     /// Returns whether the additional bytes and items would exceed the quota.
-    pub(crate) fn is_full(&self, bytes: u64, items: u64) -> bool {
+    pub(crate) fn would_exceed_quota(&self, bytes: u64, items: u64) -> bool {
         let above = |limit: Option<u64>, sum: u64| limit.is_some_and(|limit| sum > limit);
         above(self.quota.bytes, self.usage.bytes.saturating_add(bytes))
             || above(self.quota.items, self.usage.items.saturating_add(items))
@@ -113,8 +113,8 @@ impl FolderRow {
         mailbox: &MailboxRow,
         name: &str,
     ) -> rusqlite::Result<Option<Self>> {
-        let row = Self::of_name(db, mailbox, name)?;
-        Ok(row.filter(|row| row.folder.is_there()))
+        let row = Self::row_by_name(db, mailbox, name)?;
+        Ok(row.filter(|row| row.folder.is_present()))
     }
 
     /// Returns the first folder with this special use.
@@ -131,20 +131,20 @@ impl FolderRow {
         let rows = statement
             .query_map(params![mailbox.row, purpose_number(purpose)], Self::read)?
             .collect::<rusqlite::Result<Vec<_>>>()?;
-        Ok(rows.into_iter().find(|row| row.folder.is_there()))
+        Ok(rows.into_iter().find(|row| row.folder.is_present()))
     }
 
     /// Returns the placeholder that a deleted folder with this name has left.
-    pub(crate) fn left_of(
+    pub(crate) fn placeholder(
         db: &Connection,
         mailbox: &MailboxRow,
         name: &str,
     ) -> rusqlite::Result<Option<Self>> {
-        let row = Self::of_name(db, mailbox, name)?;
-        Ok(row.filter(|row| !row.folder.is_there()))
+        let row = Self::row_by_name(db, mailbox, name)?;
+        Ok(row.filter(|row| !row.folder.is_present()))
     }
 
-    fn of_name(
+    fn row_by_name(
         db: &Connection,
         mailbox: &MailboxRow,
         name: &str,
@@ -161,7 +161,7 @@ impl FolderRow {
 
     /// Returns a discarded folder that has not been erased yet, with the row id of its former
     /// mailbox.
-    pub(crate) fn discarded(db: &Connection) -> rusqlite::Result<Option<(i64, Self)>> {
+    pub(crate) fn next_discarded(db: &Connection) -> rusqlite::Result<Option<(i64, Self)>> {
         let sql = format!(
             "SELECT {}, -mailbox FROM folders WHERE mailbox < 0 ORDER BY mailbox, name LIMIT 1",
             Self::COLUMNS
@@ -213,11 +213,11 @@ impl FolderRow {
     }
 
     /// Returns whether the folder holds recoverable items, which are exempt from the quota.
-    pub(crate) fn is_sack(&self) -> bool {
-        self.folder.purpose == FolderUse::Bin
+    pub(crate) fn is_recovery_folder(&self) -> bool {
+        self.folder.purpose == FolderUse::Recovery
     }
 
-    pub(crate) fn count(&mut self, item: &ItemRow) {
+    pub(crate) fn add_to_counters(&mut self, item: &ItemRow) {
         let folder = &mut self.folder;
         folder.exists += 1;
         folder.unseen += u32::from(!item.has(Flags::SEEN));
@@ -225,7 +225,7 @@ impl FolderRow {
         folder.size += u64::from(item.size);
     }
 
-    pub(crate) fn discount(&mut self, item: &ItemRow) {
+    pub(crate) fn subtract_from_counters(&mut self, item: &ItemRow) {
         let folder = &mut self.folder;
         folder.exists = folder.exists.saturating_sub(1);
         folder.unseen = folder.unseen.saturating_sub(u32::from(!item.has(Flags::SEEN)));
@@ -346,7 +346,7 @@ const PURPOSES: [FolderUse; 12] = [
     FolderUse::Tasks,
     FolderUse::Contacts,
     FolderUse::Notes,
-    FolderUse::Bin,
+    FolderUse::Recovery,
 ];
 
 /// Returns the database value of a special use.

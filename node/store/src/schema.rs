@@ -6,13 +6,13 @@ use posthouse_cluster::sqlite::Migration;
 
 /// The schema migrations. A released migration is never edited, and new ones are only appended.
 pub(crate) const MIGRATIONS: &[Migration] = &[
-    Migration::Changes(STEP_1),
-    Migration::Changes(STEP_2),
-    Migration::Changes(STEP_3),
-    Migration::Adds(STEP_4),
-    Migration::Adds(STEP_5),
-    Migration::Adds(STEP_6),
-    Migration::Adds(STEP_7),
+    Migration::Breaking(STEP_1),
+    Migration::Breaking(STEP_2),
+    Migration::Breaking(STEP_3),
+    Migration::Compatible(STEP_4),
+    Migration::Compatible(STEP_5),
+    Migration::Compatible(STEP_6),
+    Migration::Compatible(STEP_7),
 ];
 
 const STEP_1: &str = "

@@ -2,7 +2,8 @@
 
 mod emails;
 mod fetch;
-mod maintain;
+mod full_text;
+mod maintenance;
 mod objects;
 pub(crate) mod query;
 mod replicate;
@@ -10,7 +11,6 @@ mod search;
 mod structures;
 mod sweep;
 mod totals;
-mod words;
 
 use std::{
     path::PathBuf,
@@ -21,34 +21,34 @@ use std::{
 };
 
 use posthouse_cluster::{
-    CopyRate, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId, OpenError,
-    ProposeError, failpoint, sqlite::Readers,
+    CopyRateLimiter, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId, OpenError,
+    ProposeError, failpoint, sqlite::ReaderPool,
 };
 use tokio::sync::{Notify, Semaphore, broadcast};
 
 use crate::{
     Call, EmailChange, Event, FolderChange, MoveStep, ObjectChange, Refusal, Request, RequestId,
     Response, StoreError,
-    absent::Absent,
     bodylog::{BodyLog, BodyLogError},
-    command::decode_answer,
+    command::decode_response,
+    full_text::FullTextIndexes,
     machine::StoreMachine,
-    peer::Peers,
-    prepare::{PrepareError, Prepared, prepare},
-    read::Memory,
+    missing_bodies::MissingBodies,
+    peer::PeerClient,
+    prepare::{PrepareError, PreparedCommand, prepare},
+    read::ReadCaches,
     rows::MailboxRow,
-    spelling,
-    words::Indexes,
+    unicode_names,
 };
 pub use fetch::ReplicaState;
-pub use maintain::{Collection, Scrub};
-use structures::Renewed;
-pub use totals::Totals;
-use words::FullText;
-pub(crate) use words::Neighbours;
+use full_text::FullText;
+pub(crate) use full_text::IndexingCoordinator;
+pub use maintenance::{GcReport, ScrubReport};
+use structures::StructureCache;
+pub use totals::StoreTotals;
 
 /// The number of change events by which a receiver may lag.
-pub(crate) const EVENTS: usize = 4096;
+pub(crate) const EVENT_CHANNEL_CAPACITY: usize = 4096;
 
 /// The fail points at which tests terminate the process, in the order in which a delivery passes
 /// them.
@@ -81,14 +81,14 @@ pub struct Store {
 }
 
 /// An error from attempting a call on this node.
-pub(crate) enum Miss {
+pub(crate) enum AttemptError {
     /// This node is not the leader, so the call has not taken effect. The value is the leader, if
     /// known.
     NotLeader(Option<NodeId>),
     Failed(StoreError),
 }
 
-impl From<ProposeError> for Miss {
+impl From<ProposeError> for AttemptError {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::NotLeader { leader } => Self::NotLeader(leader),
@@ -97,7 +97,7 @@ impl From<ProposeError> for Miss {
     }
 }
 
-impl From<StoreError> for Miss {
+impl From<StoreError> for AttemptError {
     fn from(error: StoreError) -> Self {
         Self::Failed(error)
     }
@@ -107,24 +107,24 @@ struct Inner {
     id: GroupId,
     node: NodeId,
     group: Group,
-    readers: Readers,
+    readers: ReaderPool,
     bodies: BodyLog,
-    absent: Arc<Absent>,
-    peers: Peers,
+    missing_bodies: Arc<MissingBodies>,
+    peers: PeerClient,
     /// The rate limit for fetching missing bodies.
-    rate: CopyRate,
-    memory: Memory,
-    renewed: Renewed,
-    numberers: emails::Numberers,
-    words: FullText,
+    rate: CopyRateLimiter,
+    caches: ReadCaches,
+    reparsed: StructureCache,
+    id_assigner: emails::IdAssigner,
+    full_text: FullText,
     /// Limits the number of searches that read messages concurrently, to leave processors for other
     /// work.
-    searches: Semaphore,
+    search_permits: Semaphore,
     env: Environment,
     events: broadcast::Sender<Event>,
     folder: PathBuf,
     /// The free disk space at the last check.
-    free: AtomicU64,
+    free_bytes: AtomicU64,
     /// Wakes the sweep task after data has been discarded.
     discarded: Arc<Notify>,
     /// The corruption that the integrity check found in the database.
@@ -138,7 +138,7 @@ impl Store {
     pub const MAX_MESSAGE: usize = 256 << 20;
     /// With less free disk space than this, writes fail with [`StoreError::Storage`], so that there
     /// is still space to maintain the data that has been accepted.
-    pub const RESERVE: u64 = 16 << 20;
+    pub const MIN_FREE_BYTES: u64 = 16 << 20;
 
     /// Opens the store and starts its group.
     pub async fn open(node: &Node, options: StoreOptions) -> Result<Self, OpenError> {
@@ -153,7 +153,7 @@ impl Store {
         others: &[NodeId],
     ) -> Result<Self, OpenError> {
         let env = node.environment().clone();
-        let (events, _) = broadcast::channel(EVENTS);
+        let (events, _) = broadcast::channel(EVENT_CHANNEL_CAPACITY);
         let opening = (env.clone(), options.folder.clone(), events.clone(), options.group);
         let opened = env.blocking(move || {
             let (env, folder, events, group) = opening;
@@ -163,47 +163,47 @@ impl Store {
             Ok::<_, MachineError>((machine, bodies))
         });
         let (machine, bodies) = opened.await.map_err(OpenError::Storage)??;
-        let (database, absent) = (machine.path(), machine.absent());
-        let peers = Peers::new(node.network().clone(), env.clone());
+        let (database, missing_bodies) = (machine.path(), machine.missing_bodies());
+        let peers = PeerClient::new(node.network().clone(), env.clone());
         let spec = GroupSpec {
             id: options.group,
             name: format!("store-{}", options.group.0),
             bootstrap: options.bootstrap,
         };
         let group = node.start_group_from(spec, Box::new(machine), others).await?;
-        let readers = Readers::open(&env, &database, options.readers)?;
+        let readers = ReaderPool::open(&env, &database, options.readers)?;
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let searches = Semaphore::new((processors / 2).max(1));
-        let free = AtomicU64::new(u64::MAX);
+        let search_permits = Semaphore::new((processors / 2).max(1));
+        let free_bytes = AtomicU64::new(u64::MAX);
         let folder = options.folder;
         let (id, rate, node) = (options.group, node.copy_rate().clone(), node.id());
-        let words = FullText::new(Indexes::new(&folder, bodies.clone()));
+        let full_text = FullText::new(FullTextIndexes::new(&folder, bodies.clone()));
         let inner = Inner {
             id,
             node,
             group,
             readers,
             bodies,
-            absent,
+            missing_bodies,
             peers,
             rate,
-            memory: Memory::default(),
-            renewed: Renewed::default(),
-            numberers: emails::Numberers::default(),
-            words,
-            searches,
+            caches: ReadCaches::default(),
+            reparsed: StructureCache::default(),
+            id_assigner: emails::IdAssigner::default(),
+            full_text,
+            search_permits,
             env,
             events,
             folder,
-            free,
+            free_bytes,
             discarded: Arc::default(),
             damage: OnceLock::new(),
         };
         let store = Self { inner: Arc::new(inner) };
         fetch::start(&store);
-        maintain::start(&store);
+        maintenance::start(&store);
         sweep::start(&store);
-        words::start(&store);
+        full_text::start(&store);
         Ok(store)
     }
 
@@ -211,38 +211,39 @@ impl Store {
     ///
     /// This node must be the leader. [`crate::Stores`] routes calls to the leader.
     pub async fn call(&self, call: Call) -> Result<Response, StoreError> {
-        self.attempt(call).await.map_err(|miss| match miss {
-            Miss::NotLeader(_) => {
-                StoreError::OutOfReach(format!("this node does not lead store {}", self.inner.id.0))
-            }
-            Miss::Failed(error) => error,
+        self.attempt(call).await.map_err(|failure| match failure {
+            AttemptError::NotLeader(_) => StoreError::Unreachable(format!(
+                "this node does not lead store {}",
+                self.inner.id.0
+            )),
+            AttemptError::Failed(error) => error,
         })
     }
 
     /// Like [`Store::call`], but the error identifies the leader.
-    pub(crate) async fn attempt(&self, call: Call) -> Result<Response, Miss> {
-        if call.request.is_change() {
+    pub(crate) async fn attempt(&self, call: Call) -> Result<Response, AttemptError> {
+        if call.request.is_write() {
             return self.change(call).await;
         }
         if !self.inner.group.leads() {
-            self.lead_or_miss().await?;
+            self.confirm_leadership().await?;
         }
         match call.request {
-            Request::Emails { mailbox, among, question } => {
-                Box::pin(self.emails(mailbox, among, question)).await
+            Request::Emails { mailbox, folder_scope, query } => {
+                Box::pin(self.emails(mailbox, folder_scope, query)).await
             }
-            request => self.read(request).await.map_err(Miss::Failed),
+            request => self.read(request).await.map_err(AttemptError::Failed),
         }
     }
 
     /// Confirms leadership with a quorum. A leader that was just elected, or whose lease has
     /// expired, must do so before it reads.
-    async fn lead_or_miss(&self) -> Result<(), Miss> {
+    async fn confirm_leadership(&self) -> Result<(), AttemptError> {
         let leader = self.inner.group.leader();
         if leader != Some(self.inner.node) {
-            return Err(Miss::NotLeader(leader));
+            return Err(AttemptError::NotLeader(leader));
         }
-        self.inner.group.read_barrier().await.map_err(Miss::from)
+        self.inner.group.read_barrier().await.map_err(AttemptError::from)
     }
 
     /// Like [`Store::call`], with a new request id and the current time.
@@ -295,20 +296,20 @@ impl Store {
         &self.inner.env
     }
 
-    async fn change(&self, call: Call) -> Result<Response, Miss> {
+    async fn change(&self, call: Call) -> Result<Response, AttemptError> {
         let leader = self.inner.group.leader();
         if leader != Some(self.inner.node) {
-            return Err(Miss::NotLeader(leader));
+            return Err(AttemptError::NotLeader(leader));
         }
         let at = call.at;
-        let call = self.spell(call).await?;
+        let call = self.normalise_names(call).await?;
         let discards = matches!(
             call.request.inner(),
             Request::DiscardFolder { .. }
-                | Request::ChangeBin { .. }
+                | Request::ChangeRecoverable { .. }
                 | Request::DiscardMailbox { .. }
                 | Request::ChangeFolder { change: FolderChange::Discard { .. }, .. }
-                | Request::ChangeObjects { change: ObjectChange::Discard { .. }, .. }
+                | Request::ChangeObjects { change: ObjectChange::DiscardFolder { .. }, .. }
         );
         let prepared = match self.prepare(call).await? {
             Ok(prepared) => prepared,
@@ -316,8 +317,8 @@ impl Store {
         };
         self.stage(prepared.staged, at).await?;
         failpoint::hit(FAIL_POINTS[2]);
-        let answer = match self.inner.group.propose(prepared.command).await {
-            Ok(answer) => answer,
+        let response = match self.inner.group.propose(prepared.command).await {
+            Ok(response) => response,
             Err(ProposeError::TooLarge(size)) => {
                 return Ok(Response::Refused(Refusal::Limit(format!("request of {size} bytes"))));
             }
@@ -327,26 +328,26 @@ impl Store {
         if discards {
             self.inner.discarded.notify_one();
         }
-        decode_answer(&answer)
-            .map_err(|error| Miss::Failed(StoreError::Damaged(format!("answer: {error}"))))
+        decode_response(&response)
+            .map_err(|error| AttemptError::Failed(StoreError::Damaged(format!("answer: {error}"))))
     }
 
     /// Replaces the folder names in a call with their stored forms.
-    async fn spell(&self, mut call: Call) -> Result<Call, StoreError> {
-        if !spelling::matters(call.request.inner()) {
+    async fn normalise_names(&self, mut call: Call) -> Result<Call, StoreError> {
+        if !unicode_names::needs_normalising(call.request.inner()) {
             return Ok(call);
         }
         let Some(mailbox) = call.request.mailboxes().first().copied() else { return Ok(call) };
-        let spelled = self.inner.readers.read(move |db| {
+        let normalised = self.inner.readers.read(move |db| {
             if let Some(mailbox) = MailboxRow::load(db, mailbox)? {
-                spelling::settle(db, &mailbox, call.request.inner_mut())?;
+                unicode_names::normalise_request(db, &mailbox, call.request.inner_mut())?;
             }
             Ok(call)
         });
-        Ok(spelled.await?)
+        Ok(normalised.await?)
     }
 
-    async fn prepare(&self, call: Call) -> Result<Result<Prepared, Refusal>, StoreError> {
+    async fn prepare(&self, call: Call) -> Result<Result<PreparedCommand, Refusal>, StoreError> {
         let with_messages = matches!(
             call.request.inner(),
             Request::Append { .. }
@@ -366,14 +367,14 @@ impl Store {
         let prepared = if with_messages {
             let inner = self.inner.clone();
             let work = move || {
-                inner.look_at_disk();
+                inner.refresh_free_space();
                 prepare(call)
             };
             self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?
         } else {
             prepare(call)
         };
-        self.inner.check_room()?;
+        self.inner.check_free_space()?;
         match prepared {
             Ok(prepared) => Ok(Ok(prepared)),
             Err(PrepareError::Refused(refusal)) => Ok(Err(refusal)),
@@ -383,25 +384,25 @@ impl Store {
 }
 
 impl Inner {
-    fn check_room(&self) -> Result<(), StoreError> {
-        let free = self.free.load(Ordering::Relaxed);
-        if free < Store::RESERVE {
-            return Err(StoreError::Storage(format!("the disk is full: {free} bytes left")));
+    fn check_free_space(&self) -> Result<(), StoreError> {
+        let free_bytes = self.free_bytes.load(Ordering::Relaxed);
+        if free_bytes < Store::MIN_FREE_BYTES {
+            return Err(StoreError::Storage(format!("the disk is full: {free_bytes} bytes left")));
         }
         Ok(())
     }
 
-    fn look_at_disk(&self) {
+    fn refresh_free_space(&self) {
         // A failure to determine the free space must not cause writes to be refused.
-        let free = self.env.disk.free_space(&self.folder).unwrap_or(u64::MAX);
-        self.free.store(free, Ordering::Relaxed);
-        metrics::gauge!("posthouse_store_disk_free_bytes").set(free as f64);
+        let free_bytes = self.env.disk.free_space(&self.folder).unwrap_or(u64::MAX);
+        self.free_bytes.store(free_bytes, Ordering::Relaxed);
+        metrics::gauge!("posthouse_store_disk_free_bytes").set(free_bytes as f64);
     }
 }
 
 impl Request {
     /// Returns whether the request modifies the store and therefore goes through the Raft log.
-    pub fn is_change(&self) -> bool {
+    pub fn is_write(&self) -> bool {
         !matches!(
             self,
             Self::Folders { .. }
@@ -418,8 +419,8 @@ impl Request {
                 | Self::Submissions(_)
                 | Self::Archive(_)
                 | Self::Export(_)
-                | Self::Bin { .. }
-                | Self::Marks { .. }
+                | Self::Recoverable { .. }
+                | Self::FetchFlags { .. }
                 | Self::Sort { .. }
                 | Self::Thread { .. }
                 | Self::Emails { .. }

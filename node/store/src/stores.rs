@@ -1,8 +1,8 @@
 //! Presents all stores of the cluster as one. The protocols use this instead of a single [`Store`].
 
-mod bin;
-mod feed;
+mod events;
 mod locate;
+mod recoverable_items;
 mod route;
 mod serve;
 
@@ -16,49 +16,49 @@ use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::{
     Environment, GroupId, NodeId,
-    network::{Alone, LinkError, Network},
+    network::{LinkError, Network, NoNetwork},
 };
 use tokio::sync::broadcast;
 
 use crate::{
-    Call, Event, FolderChange, MailboxId, Parts, Provenance, Refusal, ReplicaState, Request,
-    RequestId, Response, Sorted, Store, StoreError,
-    archive::Intake,
-    peer::{Parcels, Peers, StoreAnswer},
-    store::{EVENTS, Neighbours},
+    Call, Event, FolderChange, ItemParts, MailboxId, Provenance, Refusal, ReplicaState, Request,
+    RequestId, Response, SpamFeedback, Store, StoreError,
+    archive::MessageOrigin,
+    peer::{ChunkedTransfers, PeerClient, StoreResponse},
+    store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},
 };
-use feed::Journal;
-pub use locate::Locate;
+use events::EventBuffer;
+pub use locate::StoreLocator;
 
 /// The time for which a call waits for an unresponsive store, which is longer than a leader
 /// election takes.
-const PATIENCE: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of unprocessed spam feedback events.
-const SORTED: usize = 256;
+const FEEDBACK_CHANNEL_CAPACITY: usize = 256;
 /// The delay before retrying a request for a mailbox that is being moved.
-const MOVING: Duration = Duration::from_millis(50);
+const MOVE_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The timeout for another node to report the state of its replica.
-const STATE_PATIENCE: Duration = Duration::from_secs(3);
+const STATE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The stores of the cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Stores {
     inner: Arc<Inner>,
-    patience: Duration,
-    intake: Intake,
+    timeout: Duration,
+    origin: MessageOrigin,
     /// Whether moves and deletions are audited and deleted items are made recoverable.
-    is_traced: bool,
+    is_audited: bool,
 }
 
 struct Inner {
     env: Environment,
-    peers: Peers,
-    locate: Arc<dyn Locate>,
-    local: RwLock<BTreeMap<GroupId, Local>>,
+    peers: PeerClient,
+    locator: Arc<dyn StoreLocator>,
+    local: RwLock<BTreeMap<GroupId, LocalReplica>>,
     events: broadcast::Sender<Event>,
-    sorted: broadcast::Sender<Sorted>,
-    parcels: Parcels,
-    neighbours: Neighbours,
+    spam_feedback: broadcast::Sender<SpamFeedback>,
+    transfers: ChunkedTransfers,
+    indexing: IndexingCoordinator,
     /// The node that last responded for each store.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// The stores that were unreachable on the last attempt.
@@ -66,76 +66,85 @@ struct Inner {
 }
 
 /// A replica on this node.
-struct Local {
+struct LocalReplica {
     store: Store,
-    journal: Arc<Journal>,
+    event_buffer: Arc<EventBuffer>,
 }
 
 impl Stores {
     /// Creates an instance without local stores (see [`Stores::add`]) and starts serving other
     /// nodes over `network`. It must be called within the async runtime.
-    pub fn new(env: Environment, network: Arc<dyn Network>, locate: Arc<dyn Locate>) -> Self {
-        let ((events, _), (sorted, _)) = (broadcast::channel(EVENTS), broadcast::channel(SORTED));
+    pub fn new(
+        env: Environment,
+        network: Arc<dyn Network>,
+        locator: Arc<dyn StoreLocator>,
+    ) -> Self {
+        let ((events, _), (spam_feedback, _)) = (
+            broadcast::channel(EVENT_CHANNEL_CAPACITY),
+            broadcast::channel(FEEDBACK_CHANNEL_CAPACITY),
+        );
         let inner = Arc::new(Inner {
-            peers: Peers::new(network.clone(), env.clone()),
+            peers: PeerClient::new(network.clone(), env.clone()),
             env,
-            locate,
+            locator,
             local: RwLock::default(),
             events,
-            sorted,
-            parcels: Parcels::default(),
-            neighbours: Neighbours::default(),
+            spam_feedback,
+            transfers: ChunkedTransfers::default(),
+            indexing: IndexingCoordinator::default(),
             leaders: Mutex::default(),
             down: RwLock::default(),
         });
         serve::start(&inner, &*network);
-        feed::start(&inner);
-        Self { inner, patience: PATIENCE, intake: Intake::Own, is_traced: true }
+        events::start(&inner);
+        Self { inner, timeout: DEFAULT_TIMEOUT, origin: MessageOrigin::Generated, is_audited: true }
     }
 
     /// Wraps a single store, for tests and single-node clusters.
     pub fn single(store: Store) -> Self {
-        Self::single_keeping(store, crate::Keep::default())
+        Self::single_with_retention(store, crate::DeletedItemRetention::default())
     }
 
     /// Like [`Self::single`], with the same deleted item retention for every mailbox.
-    pub fn single_keeping(store: Store, keep: crate::Keep) -> Self {
-        let locate = Arc::new(locate::Only(store.id(), keep));
-        let stores = Self::new(store.environment().clone(), Arc::new(Alone), locate);
+    pub fn single_with_retention(store: Store, retention: crate::DeletedItemRetention) -> Self {
+        let locator = Arc::new(locate::SingleStoreLocator(store.id(), retention));
+        let stores = Self::new(store.environment().clone(), Arc::new(NoNetwork), locator);
         stores.add(store);
         stores
     }
 
     /// Returns a handle whose calls wait at most `timeout` for an unresponsive store.
-    pub fn patient(&self, patience: Duration) -> Self {
-        Self { patience, ..self.clone() }
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout, ..self.clone() }
     }
 
     /// Returns a handle for accepting a message, which passes the message's provenance to the
     /// archive.
-    pub fn accepting(&self, provenance: impl FnOnce() -> Provenance) -> Self {
-        match self.inner.locate.archives() {
-            true => Self { intake: Intake::From(Arc::new(provenance())), ..self.clone() },
+    pub fn with_provenance(&self, provenance: impl FnOnce() -> Provenance) -> Self {
+        match self.inner.locator.is_archiving_enabled() {
+            true => {
+                Self { origin: MessageOrigin::Received(Arc::new(provenance())), ..self.clone() }
+            }
             false => self.clone(),
         }
     }
 
     /// Returns a handle for messages that were accepted earlier and must not be archived again.
-    pub fn passing_on(&self) -> Self {
-        Self { intake: Intake::PassedOn, ..self.clone() }
+    pub fn without_archiving(&self) -> Self {
+        Self { origin: MessageOrigin::AlreadyAccepted, ..self.clone() }
     }
 
     pub(crate) fn is_lost(&self, store: GroupId) -> bool {
-        self.inner.locate.is_lost(store)
+        self.inner.locator.is_lost(store)
     }
 
     /// Registers a local replica of a store.
     pub fn add(&self, store: Store) {
-        let journal = Arc::new(Journal::new(self.inner.env.random.u64()));
-        let local = Local { store: store.clone(), journal: journal.clone() };
+        let event_buffer = Arc::new(EventBuffer::new(self.inner.env.random.u64()));
+        let local = LocalReplica { store: store.clone(), event_buffer: event_buffer.clone() };
         self.inner.local.write().insert(store.id(), local);
-        self.inner.neighbours.add(&store);
-        feed::follow(&self.inner, &store, journal);
+        self.inner.indexing.add(&store);
+        events::forward_local_events(&self.inner, &store, event_buffer);
         // Subscribers may have missed events of this store until now.
         let _ = self.inner.events.send(Event::Missed);
     }
@@ -156,39 +165,44 @@ impl Stores {
     }
 
     /// Returns the stores that this node leads, sorted by id.
-    pub fn led_here(&self) -> Vec<GroupId> {
+    pub fn led_stores(&self) -> Vec<GroupId> {
         self.local().iter().filter(|store| store.has_lease()).map(Store::id).collect()
     }
 
     /// Returns all stores of the cluster, sorted by id.
     pub fn all(&self) -> Vec<GroupId> {
-        self.inner.locate.stores()
+        self.inner.locator.stores()
     }
 
     /// Returns the store of a mailbox.
     pub fn store_of(&self, mailbox: MailboxId) -> GroupId {
-        self.inner.locate.store_of(mailbox)
+        self.inner.locator.store_of(mailbox)
     }
 
     /// Returns whether the store responded to the last call from this node, if any, and a node with
     /// a replica is reachable.
-    pub fn answers(&self, store: GroupId) -> bool {
-        let is_lost = || self.inner.peers.are_lost(&self.inner.locate.replicas(store));
-        self.answered_last(store) && (self.store(store).is_some() || !is_lost())
+    pub fn is_reachable(&self, store: GroupId) -> bool {
+        let is_unreachable =
+            || self.inner.peers.all_unreachable(&self.inner.locator.replicas(store));
+        self.last_call_succeeded(store) && (self.store(store).is_some() || !is_unreachable())
     }
 
-    fn answered_last(&self, store: GroupId) -> bool {
+    fn last_call_succeeded(&self, store: GroupId) -> bool {
         !self.inner.down.read().contains(&store)
     }
 
     /// Returns the state of a node's replica of a store, which the leader checks before promoting
     /// it to a voter.
-    pub async fn replica(&self, node: NodeId, store: GroupId) -> Result<ReplicaState, LinkError> {
+    pub async fn replica_state(
+        &self,
+        node: NodeId,
+        store: GroupId,
+    ) -> Result<ReplicaState, LinkError> {
         if let Some(local) = self.store(store).filter(|local| local.node() == node) {
             return Ok(local.state());
         }
-        match self.inner.peers.state(node, store, STATE_PATIENCE).await? {
-            StoreAnswer::State(state) => Ok(state),
+        match self.inner.peers.state(node, store, STATE_TIMEOUT).await? {
+            StoreResponse::State(state) => Ok(state),
             _ => Err(LinkError::Refused(node, "a wrong answer".into())),
         }
     }
@@ -201,49 +215,53 @@ impl Stores {
     /// store.
     pub fn call(&self, call: Call) -> BoxFuture<'_, Result<Response, StoreError>> {
         Box::pin(async move {
-            let by = (self.inner.sorted.receiver_count() > 0)
-                .then(|| Sorted::by(&call.request))
+            let action = (self.inner.spam_feedback.receiver_count() > 0)
+                .then(|| SpamFeedback::action_for_request(&call.request))
                 .flatten();
-            let verdicts = Sorted::verdicts(&call.request);
-            let answer = self.call_there(call).await;
-            if let (Some(verdicts), Ok(answer)) = (verdicts, &answer) {
-                for sorted in Sorted::of_edits(verdicts, answer) {
-                    let _ = self.inner.sorted.send(sorted);
+            let verdicts = SpamFeedback::verdicts(&call.request);
+            let response = self.call_following_moves(call).await;
+            if let (Some(verdicts), Ok(response)) = (verdicts, &response) {
+                for spam_feedback in SpamFeedback::from_edits(verdicts, response) {
+                    let _ = self.inner.spam_feedback.send(spam_feedback);
                 }
             }
-            if let (Some(by), Ok(answer)) = (by, &answer)
-                && let Some(sorted) = Sorted::of(by, answer)
+            if let (Some(action), Ok(response)) = (action, &response)
+                && let Some(spam_feedback) = SpamFeedback::from_response(action, response)
             {
-                let _ = self.inner.sorted.send(sorted);
+                let _ = self.inner.spam_feedback.send(spam_feedback);
             }
-            answer
+            response
         })
     }
 
-    async fn call_there(&self, call: Call) -> Result<Response, StoreError> {
+    async fn call_following_moves(&self, call: Call) -> Result<Response, StoreError> {
         let mut store = match self.route(&call.request) {
             Ok(store) => store,
             Err(refusal) => return Ok(Response::Refused(refusal)),
         };
         let clock = &self.inner.env.clock;
         let started = clock.monotonic();
-        let alone = call.request.mailboxes().len() == 1;
+        let is_single_mailbox = call.request.mailboxes().len() == 1;
         loop {
-            let answer = self.call_in(store, call.clone()).await?;
-            let next = match &answer {
+            let response = self.call_in(store, call.clone()).await?;
+            let next = match &response {
                 Response::Refused(Refusal::Moving(_)) => None,
                 // This node's directory may not reflect the move yet.
-                Response::Refused(Refusal::Moved { to, .. }) if alone && *to != store => Some(*to),
+                Response::Refused(Refusal::Moved { to, .. })
+                    if is_single_mailbox && *to != store =>
+                {
+                    Some(*to)
+                }
                 Response::Refused(Refusal::Moved { .. }) => None,
-                _ => return Ok(answer),
+                _ => return Ok(response),
             };
-            if clock.monotonic().saturating_sub(started) >= self.patience {
-                return Ok(answer);
+            if clock.monotonic().saturating_sub(started) >= self.timeout {
+                return Ok(response);
             }
             match next {
                 Some(next) => store = next,
                 None => {
-                    clock.sleep(MOVING).await;
+                    clock.sleep(MOVE_RETRY_DELAY).await;
                     store = self.route(&call.request).unwrap_or(store);
                 }
             }
@@ -252,7 +270,7 @@ impl Stores {
 
     /// Like [`Stores::call`], with a new request id and the current time.
     pub async fn request(&self, request: Request) -> Result<Response, StoreError> {
-        self.call(self.fresh(request)).await
+        self.call(self.new_call(request)).await
     }
 
     /// Like [`Stores::request`], in a specific store.
@@ -261,7 +279,7 @@ impl Stores {
         store: GroupId,
         request: Request,
     ) -> Result<Response, StoreError> {
-        self.call_in(store, self.fresh(request)).await
+        self.call_in(store, self.new_call(request)).await
     }
 
     /// Subscribes to the change events of all stores. After [`Event::Missed`] or after lagging, a
@@ -271,18 +289,18 @@ impl Stores {
     }
 
     /// Subscribes to the spam feedback from requests made through this node. Events may be dropped.
-    pub fn sorted(&self) -> broadcast::Receiver<Sorted> {
-        self.inner.sorted.subscribe()
+    pub fn spam_feedback(&self) -> broadcast::Receiver<SpamFeedback> {
+        self.inner.spam_feedback.subscribe()
     }
 
-    fn fresh(&self, request: Request) -> Call {
+    fn new_call(&self, request: Request) -> Call {
         let id = RequestId(self.inner.env.random.u128());
         Call { id, at: self.inner.env.clock.now(), request }
     }
 
     /// Returns the cluster level, which all members support.
     pub fn level(&self) -> u32 {
-        self.inner.locate.level()
+        self.inner.locator.level()
     }
 
     /// Returns the single store that a request is addressed to.
@@ -301,8 +319,8 @@ impl Stores {
     }
 
     /// Converts a call to the newest form that all nodes support.
-    fn at_level(&self, call: Call) -> Call {
-        let level = self.inner.locate.level();
+    fn adapt_to_level(&self, call: Call) -> Call {
+        let level = self.inner.locator.level();
         let request = match call.request {
             Request::DeliverOnce { envelope, local, relay, message, .. }
                 if level < Request::DELIVERIES_LEVEL =>
@@ -310,9 +328,9 @@ impl Stores {
                 Request::Deliver { envelope, local, relay, message }
             }
             Request::DeliverTo { delivery, envelope, local, relay, message }
-                if level < Request::PLACES_LEVEL =>
+                if level < Request::DELIVER_TO_LEVEL =>
             {
-                let local = local.into_iter().map(|placed| placed.recipient).collect();
+                let local = local.into_iter().map(|copy| copy.recipient).collect();
                 Request::DeliverOnce { delivery, envelope, local, relay, message }
             }
             Request::CreateMailbox { mailbox, quota } if level >= Request::BEGIN_LEVEL => {
@@ -336,12 +354,12 @@ impl Stores {
             Request::RemoveMailbox { mailbox } if level >= Request::SWEEP_LEVEL => {
                 Request::DiscardMailbox { mailbox }
             }
-            Request::Marks { mailbox, folder, uids } if level < Request::SORT_LEVEL => {
-                let parts = Parts::default();
+            Request::FetchFlags { mailbox, folder, uids } if level < Request::SORT_LEVEL => {
+                let parts = ItemParts::default();
                 Request::Items { mailbox, folder, uids, parts, changed_since: 0 }
             }
             request => request,
         };
-        Call { request: self.acted(request), ..call }
+        Call { request: self.wrap_audited(request), ..call }
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The timeout for stores other than the mailbox's current one.
-const OTHERS: Duration = Duration::from_secs(2);
+const OTHER_STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether a submission can be cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,15 +44,15 @@ pub struct Submission {
     /// The time at which the message is or was released.
     pub send_at: Timestamp,
     /// The value of the store's submission counter at creation.
-    pub made: u64,
+    pub created: u64,
     /// The value of the same counter at the last change.
     pub changed: u64,
     /// The owner has removed the submission from view.
-    pub forgotten: bool,
+    pub hidden: bool,
     /// The [`SubmissionOptions::note`], if requested.
     pub note: String,
     /// The audit entry to be recorded in a shared mailbox on release, if requested.
-    pub deed: String,
+    pub audit_entry: String,
 }
 
 impl Submission {
@@ -63,15 +63,15 @@ impl Submission {
     /// The maximum total size of an owner's held submissions. A single message may be larger.
     pub const MAX_PENDING_BYTES: u64 = 500_000_000;
     /// The maximum number of released or cancelled submissions that are retained per owner.
-    pub const MAX_KEPT: u32 = 400;
+    pub const MAX_RETAINED: u32 = 400;
     /// The time for which released or cancelled submissions are retained.
-    pub const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-    pub const MAX_NOTE: usize = 256 << 10;
+    pub const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
+    pub const MAX_NOTE_BYTES: usize = 256 << 10;
 }
 
 /// The send time of a submission and the key by which duplicates are detected.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Holding {
+pub struct SubmissionOptions {
     /// The user who submits the message.
     pub owner: MailboxId,
     /// A key that is the same for the same message to the same recipients.
@@ -80,16 +80,16 @@ pub struct Holding {
     /// other exists, it is returned instead of creating a new one.
     pub known: Vec<DeliveryId>,
     /// The send time. `None` sends the message immediately.
-    pub until: Option<Timestamp>,
+    pub hold_until: Option<Timestamp>,
     /// Opaque data that is stored for the caller.
     pub note: String,
 }
 
 /// The operations of [`Request::Submissions`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum WhichSubmissions {
+pub enum SubmissionQuery {
     /// Lists the submissions of one owner, oldest first.
-    Of {
+    ByOwner {
         owner: MailboxId,
         /// Restricts the list to submissions with this key.
         key: Option<u128>,
@@ -106,9 +106,9 @@ pub enum SubmissionChange {
     /// Accepts a message.
     Add {
         id: DeliveryId,
-        holding: Box<Holding>,
+        options: Box<SubmissionOptions>,
         /// See [`Submission::audit_entry`].
-        deed: String,
+        audit_entry: String,
         envelope: Envelope,
         recipients: Vec<RelayRecipient>,
         /// The message as it is to be stored.
@@ -121,7 +121,7 @@ pub enum SubmissionChange {
     /// released.
     Cancel(DeliveryId),
     /// Hides the submission from its owner. The message is still sent.
-    Forget(DeliveryId),
+    Hide(DeliveryId),
 }
 
 /// The submissions of one owner.
@@ -130,7 +130,7 @@ pub struct Submissions {
     /// The submissions, each with the store that holds it.
     pub all: Vec<(GroupId, Submission)>,
     /// A store that may have held the mailbox earlier did not respond.
-    pub some_missing: bool,
+    pub is_incomplete: bool,
 }
 
 impl Stores {
@@ -142,24 +142,26 @@ impl Stores {
         key: Option<u128>,
         notes: bool,
     ) -> Result<Submissions, StoreError> {
-        let (home, hasty) = (self.store_of(owner), self.patient(OTHERS));
-        let ask = async |store: GroupId| {
-            let request = Request::Submissions(WhichSubmissions::Of { owner, key, notes });
-            let answer = match store == home {
+        let (home, short_timeout) = (self.store_of(owner), self.with_timeout(OTHER_STORE_TIMEOUT));
+        let query_store = async |store: GroupId| {
+            let request = Request::Submissions(SubmissionQuery::ByOwner { owner, key, notes });
+            let response = match store == home {
                 true => Some(self.request_in(store, request).await),
-                false if self.answers(store) => Some(hasty.request_in(store, request).await),
+                false if self.is_reachable(store) => {
+                    Some(short_timeout.request_in(store, request).await)
+                }
                 false => None,
             };
-            (store, answer)
+            (store, response)
         };
         let mut found = Submissions::default();
-        for (store, answer) in join_all(self.all().into_iter().map(ask)).await {
-            match answer {
+        for (store, response) in join_all(self.all().into_iter().map(query_store)).await {
+            match response {
                 Some(Ok(Response::Submissions(all))) => {
                     found.all.extend(all.into_iter().map(|one| (store, one)));
                 }
                 Some(Err(error)) if store == home => return Err(error),
-                _ => found.some_missing = true,
+                _ => found.is_incomplete = true,
             }
         }
         Ok(found)
@@ -178,10 +180,10 @@ pub struct EnvelopeAddress {
 /// A message submitted by a user who authenticated through a protocol other than SMTP. It has not
 /// been validated yet.
 #[derive(Clone, Debug)]
-pub struct Letter {
-    pub holding: Holding,
+pub struct SubmissionRequest {
+    pub options: SubmissionOptions,
     /// The authenticated user, if that is not the owner of the sending account.
-    pub acting: Option<MailboxId>,
+    pub delegate: Option<MailboxId>,
     /// The client's IP address.
     pub client: IpAddr,
     /// The MAIL FROM address.
@@ -191,12 +193,12 @@ pub struct Letter {
     pub message: Bytes,
     /// The mailbox in which the client saves the sent message itself, so that the server need not
     /// add a copy.
-    pub filed_in: Option<MailboxId>,
+    pub sent_copy_mailbox: Option<MailboxId>,
 }
 
 /// The reason why a [`SubmissionRequest`] is rejected. The texts are shown to the sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unsent {
+pub enum SubmissionError {
     /// The user may not use the envelope sender.
     Sender(String),
     /// The user may not use the From or Sender address.
@@ -204,7 +206,7 @@ pub enum Unsent {
     /// These recipients are rejected, each with the reason.
     Recipients(Vec<(String, String)>),
     /// The number of recipients exceeds this limit.
-    TooMany(usize),
+    TooManyRecipients(usize),
     /// The size in bytes exceeds this limit.
     TooLarge(u64),
     /// The message is malformed.
@@ -217,14 +219,17 @@ pub enum Unsent {
     Forbidden(String),
     /// A service is unavailable. The message may still have been accepted, and it is safe to submit
     /// the same request again.
-    NotNow(String),
+    Unavailable(String),
 }
 
 /// Accepts messages from users under the same rules as SMTP submission.
-pub trait PostOffice: Send + Sync {
+pub trait SubmissionService: Send + Sync {
     /// Accepts or rejects a message. On success, the message is durable on a quorum.
-    fn submit(&self, letter: Letter) -> BoxFuture<'_, Result<Submission, Unsent>>;
+    fn submit(
+        &self,
+        request: SubmissionRequest,
+    ) -> BoxFuture<'_, Result<Submission, SubmissionError>>;
 
     /// Records for administrators that the owner has cancelled a submission.
-    fn note_cancelled(&self, submission: &Submission);
+    fn record_cancellation(&self, submission: &Submission);
 }

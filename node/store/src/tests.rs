@@ -2,40 +2,42 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
-mod arranging;
-mod bin;
-mod changing;
+mod corrupt_input;
 mod deliveries;
 mod emails;
 mod folders;
-mod heirs;
+mod mailbox_move;
+mod mailbox_transfer;
 mod model;
-mod moving;
-mod mutated;
 mod objects;
-mod reading;
-mod remembering;
+mod reads;
+mod recoverable_items;
+mod response_cache;
+mod sort_thread;
 mod submissions;
-mod sweeping;
+mod sweep;
+mod writes;
 
 use bytes::Bytes;
-use posthouse_cluster::{Applied, Command as Entry, Environment, GroupId, StateMachine, Timestamp};
+use posthouse_cluster::{
+    AppliedPosition, Command as Entry, Environment, GroupId, StateMachine, Timestamp,
+};
 use rusqlite::Connection;
 use tempfile::TempDir;
 use tokio::sync::broadcast;
 use uuid::Uuid;
 
 use crate::{
-    Call, Event, Flags, Folder, FolderId, Item, LocalRecipient, MailboxId, Message, NewItem, Parts,
-    Query, Quota, RelayRecipient, Request, RequestId, Response, Uid, UidSet,
+    Call, Event, Flags, Folder, FolderId, Item, ItemParts, LocalRecipient, MailboxId, Message,
+    NewItem, Query, Quota, RelayRecipient, Request, RequestId, Response, Uid, UidSet,
     bodylog::BodyLog,
-    command::decode_answer,
+    command::decode_response,
+    error::{OperationError, into_response},
     machine::StoreMachine,
-    outcome::{Stop, settle},
     prepare::{PrepareError, prepare},
-    read::{self, Memory},
+    read::{self, ReadCaches},
     rows::FolderRow,
-    store::query::{from_index, load},
+    store::query::{load_body, read_from_database},
 };
 
 pub(crate) const ADA: MailboxId = MailboxId(Uuid::from_u128(0xada));
@@ -43,55 +45,55 @@ pub(crate) const BOB: MailboxId = MailboxId(Uuid::from_u128(0xb0b));
 pub(crate) const ALL: (Uid, Uid) = (1, Uid::MAX);
 
 /// A test harness that applies commands directly to an on-disk state machine.
-pub(crate) struct Bench {
+pub(crate) struct TestBench {
     pub machine: StoreMachine,
     pub bodies: BodyLog,
     pub events: broadcast::Receiver<Event>,
     reader: Connection,
-    memory: Memory,
+    memory: ReadCaches,
     index: u64,
-    requests: u128,
+    request_count: u128,
     pub now: Timestamp,
     store: GroupId,
     pub folder: TempDir,
 }
 
-impl Bench {
+impl TestBench {
     pub(crate) fn new() -> Self {
-        Self::of_store(1)
+        Self::for_store(1)
     }
 
     /// Creates a test bench for the store with the given group id.
-    pub(crate) fn of_store(store: u64) -> Self {
+    pub(crate) fn for_store(store: u64) -> Self {
         Self::open(tempfile::tempdir().unwrap(), 0, GroupId(store))
     }
 
     /// Creates a test bench that contains Ada's mailbox.
     pub(crate) fn with_ada() -> Self {
         let mut bench = Self::new();
-        bench.done(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() });
+        bench.request_ok(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() });
         bench
     }
 
-    fn open(folder: TempDir, requests: u128, store: GroupId) -> Self {
+    fn open(folder: TempDir, request_count: u128, store: GroupId) -> Self {
         let bodies = BodyLog::open(Environment::real(), folder.path()).unwrap();
         let (sender, events) = broadcast::channel(100_000);
         let mut machine = StoreMachine::open(folder.path(), bodies.clone(), sender, store).unwrap();
         let index = machine.applied().unwrap().map_or(0, |applied| applied.index);
         let reader = Connection::open(machine.path()).unwrap();
-        let (memory, now) = (Memory::default(), Timestamp(1_700_000_000_000));
-        Self { machine, bodies, events, reader, memory, index, requests, now, store, folder }
+        let (memory, now) = (ReadCaches::default(), Timestamp(1_700_000_000_000));
+        Self { machine, bodies, events, reader, memory, index, request_count, now, store, folder }
     }
 
     /// Closes and reopens the state machine and the body log.
     pub(crate) fn restart(self) -> Self {
-        let Self { machine, folder, requests, store, .. } = self;
+        let Self { machine, folder, request_count, store, .. } = self;
         drop(machine);
-        Self::open(folder, requests, store)
+        Self::open(folder, request_count, store)
     }
 
     /// Copies the current database for [`TestBench::roll_back`].
-    pub(crate) fn copy(&self) -> TempDir {
+    pub(crate) fn copy_database(&self) -> TempDir {
         let folder = tempfile::tempdir().unwrap();
         let to = folder.path().join("copy.db");
         self.reader.execute("VACUUM INTO ?", [to.to_str().unwrap()]).unwrap();
@@ -99,27 +101,27 @@ impl Bench {
     }
 
     /// Restarts from a copy of the database, like a replica that lacks the last log entries.
-    pub(crate) fn go_back(self, copy: &TempDir) -> Self {
+    pub(crate) fn roll_back(self, copy: &TempDir) -> Self {
         let path = self.machine.path();
-        let Self { machine, reader, folder, requests, store, .. } = self;
+        let Self { machine, reader, folder, request_count, store, .. } = self;
         drop((machine, reader));
-        for more in ["-wal", "-shm"] {
-            let _ = std::fs::remove_file(format!("{}{more}", path.display()));
+        for suffix in ["-wal", "-shm"] {
+            let _ = std::fs::remove_file(format!("{}{suffix}", path.display()));
         }
         std::fs::copy(copy.path().join("copy.db"), path).unwrap();
-        Self::open(folder, requests, store)
+        Self::open(folder, request_count, store)
     }
 
     pub(crate) fn request(&mut self, request: Request) -> Response {
-        self.requests += 1;
+        self.request_count += 1;
         // Cached responses move with a mailbox. The request id includes the store id so that the
         // target store does not mistake them for responses to its own requests.
-        let id = RequestId(u128::from(self.store.0) << 96 | self.requests);
+        let id = RequestId(u128::from(self.store.0) << 96 | self.request_count);
         self.call(Call { id, at: self.now, request })
     }
 
     pub(crate) fn call(&mut self, call: Call) -> Response {
-        if !call.request.is_change() {
+        if !call.request.is_write() {
             return self.read(call.request);
         }
         let prepared = match prepare(call) {
@@ -147,9 +149,9 @@ impl Bench {
                 Entry { index: self.index, data }
             })
             .collect();
-        let applied = Applied { index: self.index, opaque: Vec::new() };
-        let answers = self.machine.apply(&batch, &applied).unwrap();
-        answers.iter().map(|answer| decode_answer(answer).unwrap()).collect()
+        let applied = AppliedPosition { index: self.index, opaque: Vec::new() };
+        let responses = self.machine.apply(&batch, &applied).unwrap();
+        responses.iter().map(|response| decode_response(response).unwrap()).collect()
     }
 
     fn read(&mut self, request: Request) -> Response {
@@ -160,33 +162,36 @@ impl Bench {
             Request::Search { mailbox, folder, query } => {
                 return self.search(mailbox, folder, &query);
             }
-            Request::Objects { mailbox, folder, which, after, content } => {
-                let found = read::objects(db, (mailbox, folder), &which, &after, content);
-                let answer = found.map(|(found, more)| {
+            Request::Objects { mailbox, folder, selector, after, content } => {
+                let found = read::objects(db, (mailbox, folder), &selector, &after, content);
+                let response = found.map(|(found, more)| {
                     let objects = found.into_iter().map(|(mut object, body)| {
-                        object.content = body.map(|body| load(&self.bodies, body).unwrap());
+                        object.content = body.map(|body| load_body(&self.bodies, body).unwrap());
                         object
                     });
                     Response::Objects { objects: objects.collect(), more }
                 });
-                return settle(answer).unwrap();
+                return into_response(response).unwrap();
             }
-            order @ (Request::Sort { .. } | Request::Thread { .. }) => return self.arrange(order),
-            other => return settle(from_index(db, &self.memory, other)).unwrap(),
+            order @ (Request::Sort { .. } | Request::Thread { .. }) => {
+                return self.sort_or_thread(order);
+            }
+            other => return into_response(read_from_database(db, &self.memory, other)).unwrap(),
         };
-        let answer = stored.map(|stored| Response::Body(load(&self.bodies, stored).unwrap()));
-        settle(answer).unwrap()
+        let response =
+            stored.map(|stored| Response::Body(load_body(&self.bodies, stored).unwrap()));
+        into_response(response).unwrap()
     }
 
     fn search(&self, mailbox: MailboxId, folder: FolderId, query: &Query) -> Response {
         let search = || {
-            let query = &read::prepared(query)?;
+            let query = &read::prepare_query(query)?;
             let folder = read::folder(&self.reader, mailbox, folder)?;
-            let read::Candidates { mut found, open } = self.find(&folder, query)?;
-            for uid in open {
-                let (item, stored) = read::open_item(&self.reader, &folder, uid)?.unwrap();
-                let message = load(&self.bodies, stored).unwrap();
-                if read::examine(query, &item, &message, &Default::default()) {
+            let read::Candidates { mut found, undecided } = self.find_candidates(&folder, query)?;
+            for uid in undecided {
+                let (item, stored) = read::load_undecided(&self.reader, &folder, uid)?.unwrap();
+                let message = load_body(&self.bodies, stored).unwrap();
+                if read::matches_message(query, &item, &message, &Default::default()) {
                     found.push((item.uid, item.modseq));
                 }
             }
@@ -194,26 +199,30 @@ impl Bench {
             let uids = UidSet::from_uids(found.into_iter().map(|(uid, _)| uid));
             Ok(Response::Found { uids, modseq })
         };
-        settle(search()).unwrap()
+        into_response(search()).unwrap()
     }
 
-    fn texts(
+    fn text_columns(
         &self,
         folder: &FolderRow,
-        texts: Vec<read::texts::Text>,
-    ) -> Result<read::Columns, Stop> {
-        let texts = self.memory.texts.of(folder.folder.id, texts);
+        texts: Vec<read::header_cache::CachedField>,
+    ) -> Result<read::FolderHeaders, OperationError> {
+        let texts = self.memory.headers.columns(folder.folder.id, texts);
         while !texts.fill(&self.reader, &self.bodies, folder)? {}
         Ok(texts)
     }
 
-    fn find(&self, folder: &FolderRow, query: &Query) -> Result<read::Candidates, Stop> {
-        let texts = self.texts(folder, read::texts_of(query))?;
+    fn find_candidates(
+        &self,
+        folder: &FolderRow,
+        query: &Query,
+    ) -> Result<read::Candidates, OperationError> {
+        let texts = self.text_columns(folder, read::fields_for_query(query))?;
         read::candidates(
             &self.reader,
             folder,
             query,
-            &mut texts.open(),
+            &mut texts.lock(),
             (&self.memory, &Default::default()),
         )
     }
@@ -226,31 +235,31 @@ impl Bench {
         query: &Query,
     ) -> read::Candidates {
         let folder = read::folder(&self.reader, mailbox, folder).unwrap();
-        self.find(&folder, &read::prepared(query).unwrap()).unwrap()
+        self.find_candidates(&folder, &read::prepare_query(query).unwrap()).unwrap()
     }
 
-    fn arrange(&self, request: Request) -> Response {
-        let arrange = || match request {
+    fn sort_or_thread(&self, request: Request) -> Response {
+        let run = || match request {
             Request::Sort { mailbox, folder, uids, keys } => {
                 let folder = read::folder(&self.reader, mailbox, folder)?;
-                let texts = self.texts(&folder, read::texts_of_order(&keys))?;
-                read::sorted(&self.reader, &folder, &uids, &keys, &mut texts.open())
+                let texts = self.text_columns(&folder, read::sort_fields(&keys))?;
+                read::sorted(&self.reader, &folder, &uids, &keys, &mut texts.lock())
                     .map(Response::Sorted)
             }
-            Request::Thread { mailbox, folder, uids, how } => {
+            Request::Thread { mailbox, folder, uids, algorithm } => {
                 let folder = read::folder(&self.reader, mailbox, folder)?;
-                let texts = self.texts(&folder, read::texts_of_threads(how))?;
-                read::threaded(&self.reader, &folder, &uids, how, &mut texts.open())
+                let texts = self.text_columns(&folder, read::fields_for_threading(algorithm))?;
+                read::threaded(&self.reader, &folder, &uids, algorithm, &mut texts.lock())
                     .map(Response::Threads)
             }
             other => panic!("{other:?}"),
         };
-        settle(arrange()).unwrap()
+        into_response(run()).unwrap()
     }
 
-    pub(crate) fn done(&mut self, request: Request) {
-        let answer = self.request(request);
-        assert!(!matches!(answer, Response::Refused(_)), "{answer:?}");
+    pub(crate) fn request_ok(&mut self, request: Request) {
+        let response = self.request(request);
+        assert!(!matches!(response, Response::Refused(_)), "{response:?}");
     }
 
     pub(crate) fn folder(&mut self, mailbox: MailboxId, name: &str) -> Folder {
@@ -282,7 +291,7 @@ impl Bench {
 
     pub(crate) fn items(&mut self, mailbox: MailboxId, folder: FolderId) -> Vec<Item> {
         let uids = UidSet(vec![ALL]);
-        let parts = Parts::default();
+        let parts = ItemParts::default();
         match self.request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 }) {
             Response::Items { items, more: false } => items,
             other => panic!("{other:?}"),
@@ -296,7 +305,7 @@ impl Bench {
         }
     }
 
-    pub(crate) fn rows(&self, table: &str) -> i64 {
+    pub(crate) fn row_count(&self, table: &str) -> i64 {
         self.reader
             .query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get(0))
             .unwrap()
@@ -319,7 +328,7 @@ pub(crate) fn flags(system: u8, keywords: &[&str]) -> Flags {
     Flags { system, keywords: keywords.iter().map(|word| word.to_string()).collect() }
 }
 
-pub(crate) fn set(uids: &[Uid]) -> UidSet {
+pub(crate) fn uid_set(uids: &[Uid]) -> UidSet {
     UidSet::from_uids(uids.iter().copied())
 }
 

@@ -59,7 +59,7 @@ impl UidSet {
 
     /// Returns the set difference. Both sets must be normalised.
     pub fn minus(&self, other: &Self) -> Self {
-        let mut left = Self::default();
+        let mut difference = Self::default();
         let mut others = other.0.iter().copied().peekable();
         for &(first, last) in &self.0 {
             let mut from = Some(first);
@@ -72,7 +72,7 @@ impl UidSet {
                     break;
                 }
                 if cut > start {
-                    left.push_range(start, cut - 1);
+                    difference.push_range(start, cut - 1);
                 }
                 from = until.checked_add(1).filter(|next| *next <= last);
                 if until <= last {
@@ -80,10 +80,10 @@ impl UidSet {
                 }
             }
             if let Some(start) = from {
-                left.push_range(start, last);
+                difference.push_range(start, last);
             }
         }
-        left
+        difference
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_brought_into_order() {
+    fn from_ranges_sorts_and_merges() {
         for (ranges, expected) in [
             (vec![], vec![]),
             (vec![(5, 3), (1, 2)], vec![(1, 5)]),

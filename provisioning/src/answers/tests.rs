@@ -1,6 +1,6 @@
 use super::*;
 
-fn good() -> Answers {
+fn valid_answers() -> Answers {
     Answers {
         host: "mail.example.test".into(),
         domain: "example.test".into(),
@@ -10,20 +10,20 @@ fn good() -> Answers {
     }
 }
 
-fn joining_directory() -> DirectoryJoinAnswers {
+fn directory_join() -> DirectoryJoinAnswers {
     let (user, password) = ("Administrator".into(), Password::new("x"));
     DirectoryJoinAnswers { user, password, ..DirectoryJoinAnswers::default() }
 }
 
-fn member(join: DirectoryJoinAnswers) -> DirectoryAnswers {
+fn joined_directory(join: DirectoryJoinAnswers) -> DirectoryAnswers {
     let (domain, join) = ("ad.example.test".into(), Some(join));
     DirectoryAnswers { domain, join, ..DirectoryAnswers::default() }
 }
 
 #[test]
-fn each_wrong_answer_is_named() {
-    type Spoil = fn(&mut Answers);
-    let cases: &[(&str, Spoil)] = &[
+fn each_invalid_answer_is_reported_by_field() {
+    type Mutation = fn(&mut Answers);
+    let cases: &[(&str, Mutation)] = &[
         ("host", |a| a.host = "mail".into()),
         ("host", |a| a.host = "-a.example.test".into()),
         ("domain", |a| a.domain = "exa mple.test".into()),
@@ -42,28 +42,33 @@ fn each_wrong_answer_is_named() {
             });
         }),
         ("directory.join.password", |a| {
-            let join = DirectoryJoinAnswers { user: "Administrator".into(), ..joining_directory() };
-            a.directory =
-                Some(member(DirectoryJoinAnswers { password: Password::default(), ..join }));
+            let join = DirectoryJoinAnswers { user: "Administrator".into(), ..directory_join() };
+            a.directory = Some(joined_directory(DirectoryJoinAnswers {
+                password: Password::default(),
+                ..join
+            }));
         }),
         ("directory.join.user", |a| {
-            a.directory =
-                Some(member(DirectoryJoinAnswers { user: " ".into(), ..joining_directory() }));
+            a.directory = Some(joined_directory(DirectoryJoinAnswers {
+                user: " ".into(),
+                ..directory_join()
+            }));
         }),
         ("directory.join.names", |a| {
             let names = vec!["mail".into()];
-            a.directory = Some(member(DirectoryJoinAnswers { names, ..joining_directory() }));
+            a.directory =
+                Some(joined_directory(DirectoryJoinAnswers { names, ..directory_join() }));
         }),
         ("directory.base", |a| {
-            let member = member(joining_directory());
+            let member = joined_directory(directory_join());
             a.directory = Some(DirectoryAnswers { base: "OU=x,DC=x".into(), ..member });
         }),
         ("directory.user_filter", |a| {
-            let member = member(joining_directory());
+            let member = joined_directory(directory_join());
             a.directory = Some(DirectoryAnswers { user_filter: "(cn=a)".into(), ..member });
         }),
         ("directory.bind_name", |a| {
-            let member = member(joining_directory());
+            let member = joined_directory(directory_join());
             a.directory = Some(DirectoryAnswers { bind_name: "reader".into(), ..member });
         }),
         // Open Directory issues keys, but provides no account for reading.
@@ -71,21 +76,21 @@ fn each_wrong_answer_is_named() {
             a.directory = Some(DirectoryAnswers {
                 kind: DirectoryKind::OpenDirectory,
                 bind_password: Password::new("x"),
-                ..member(joining_directory())
+                ..joined_directory(directory_join())
             });
         }),
     ];
-    assert_eq!(good().problems(), []);
-    for (field, spoil) in cases {
-        let mut answers = good();
-        spoil(&mut answers);
+    assert_eq!(valid_answers().problems(), []);
+    for (field, mutate) in cases {
+        let mut answers = valid_answers();
+        mutate(&mut answers);
         let fields: Vec<_> = answers.problems().into_iter().map(|p| p.field).collect();
         assert_eq!(fields, [*field]);
     }
 }
 
 #[test]
-fn a_broken_answers_file_is_refused_without_quoting_a_password() {
+fn syntax_error_does_not_quote_password() {
     for (key, value) in [
         ("password", "canary"),
         ("password", "['canary']"),
@@ -101,13 +106,13 @@ fn a_broken_answers_file_is_refused_without_quoting_a_password() {
 }
 
 #[test]
-fn an_unknown_key_is_refused_by_name() {
+fn unknown_key_is_reported_by_name() {
     let text = "host = 'mail.example.test'\ndomain = 'example.test'\npasword = 'x'\n[administrator]\nname = 'admin'";
     let error = Answers::from_toml(text).unwrap_err().to_string();
     assert!(error.contains("pasword"), "{error}");
 }
 
-fn joining() -> Answers {
+fn cluster_join_answers() -> Answers {
     Answers {
         join: Some(Password::new(example_code())),
         host: "n2.example.test".into(),
@@ -116,9 +121,9 @@ fn joining() -> Answers {
 }
 
 #[test]
-fn each_wrong_answer_for_joining_is_named() {
-    type Spoil = fn(&mut Answers);
-    let cases: &[(&str, Spoil)] = &[
+fn each_invalid_join_answer_is_reported_by_field() {
+    type Mutation = fn(&mut Answers);
+    let cases: &[(&str, Mutation)] = &[
         ("join", |a| a.join = Some(Password::new(""))),
         ("join", |a| a.join = Some(Password::new(example_code().replacen('0', "1", 1)))),
         ("join", |a| a.join = Some(Password::new(&example_code()[7..]))),
@@ -131,17 +136,17 @@ fn each_wrong_answer_for_joining_is_named() {
         ("administrator", |a| a.administrator.name = "admin".into()),
         ("users", |a| a.users.push(UserAnswers::default())),
     ];
-    assert_eq!(joining().problems(), []);
-    for (field, spoil) in cases {
-        let mut answers = joining();
-        spoil(&mut answers);
+    assert_eq!(cluster_join_answers().problems(), []);
+    for (field, mutate) in cases {
+        let mut answers = cluster_join_answers();
+        mutate(&mut answers);
         let fields: Vec<_> = answers.problems().into_iter().map(|p| p.field).collect();
         assert_eq!(fields, [*field]);
     }
 }
 
 #[test]
-fn an_answers_file_that_joins_needs_a_code_and_a_host_and_nothing_else() {
+fn join_answers_require_only_code_and_host() {
     let code = example_code();
     let text = format!(
         "host = 'n2.example.test'\njoin = '{code}'\nsite = 'hamburg'\nlinks = ['10.1.0.2:4041']"

@@ -2,39 +2,43 @@ use std::collections::VecDeque;
 
 use super::*;
 
-struct Script {
+struct ScriptedConsole {
     answers: VecDeque<&'static str>,
-    shown: String,
+    output: String,
 }
 
-impl Console for Script {
-    fn say(&mut self, line: &str) -> io::Result<()> {
-        self.shown += line;
-        self.shown += "\n";
+impl Console for ScriptedConsole {
+    fn print_line(&mut self, line: &str) -> io::Result<()> {
+        self.output += line;
+        self.output += "\n";
         Ok(())
     }
 
-    fn ask(&mut self, question: &str) -> io::Result<Option<String>> {
-        self.say(question)?;
+    fn prompt(&mut self, question: &str) -> io::Result<Option<String>> {
+        self.print_line(question)?;
         Ok(self.answers.pop_front().map(str::to_owned))
     }
 
-    fn ask_secret(&mut self, question: &str) -> io::Result<Option<String>> {
-        self.ask(question)
+    fn prompt_secret(&mut self, question: &str) -> io::Result<Option<String>> {
+        self.prompt(question)
     }
 }
 
-fn run(answers: &[&'static str]) -> (Result<Answers, Aborted>, String) {
+fn run(answers: &[&'static str]) -> (Result<Answers, SetupAbortedError>, String) {
     run_with(answers, &|_| panic!("no directory is to be joined"))
 }
 
-fn run_with(answers: &[&'static str], look: Look<'_>) -> (Result<Answers, Aborted>, String) {
-    let mut script = Script { answers: answers.iter().copied().collect(), shown: String::new() };
-    (ask(&mut script, "mail.example.test", look), script.shown)
+fn run_with(
+    answers: &[&'static str],
+    probe: DirectoryProbe<'_>,
+) -> (Result<Answers, SetupAbortedError>, String) {
+    let mut script =
+        ScriptedConsole { answers: answers.iter().copied().collect(), output: String::new() };
+    (prompt_answers(&mut script, "mail.example.test", probe), script.output)
 }
 
 #[test]
-fn return_takes_the_suggestions_and_wrong_answers_are_asked_again() {
+fn empty_input_accepts_default_and_invalid_input_prompts_again() {
     let (answers, shown) = run(&[
         "3",
         "1",
@@ -62,7 +66,7 @@ fn return_takes_the_suggestions_and_wrong_answers_are_asked_again() {
 }
 
 #[test]
-fn joining_asks_for_the_code_until_it_is_one() {
+fn join_prompts_until_code_is_valid() {
     let code = crate::answers::example_code();
     let altered = code.replacen('0', "1", 1);
     let (code, altered): (&'static str, &'static str) = (code.leak(), altered.leak());
@@ -91,11 +95,11 @@ fn joining_asks_for_the_code_until_it_is_one() {
 }
 
 #[test]
-fn the_end_of_input_and_a_no_at_the_end_abort() {
+fn end_of_input_and_final_no_abort_setup() {
     for answers in
         [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "n"]]
     {
-        assert!(matches!(run(answers).0, Err(Aborted::EndOfInput)), "{answers:?}");
+        assert!(matches!(run(answers).0, Err(SetupAbortedError::EndOfInput)), "{answers:?}");
     }
 }
 
@@ -106,7 +110,7 @@ fn with_directory(answers: &[&'static str]) -> Vec<&'static str> {
 }
 
 #[test]
-fn a_directory_is_joined_or_only_read() {
+fn directory_can_be_joined_or_only_read() {
     for (last, joins) in
         [(["", "", "admin-secret"], true), (["n", "reader", "reader-secret"], false)]
     {
@@ -124,31 +128,31 @@ fn a_directory_is_joined_or_only_read() {
 }
 
 #[test]
-fn a_directory_is_looked_at_before_anything_is_made_until_it_can_be_joined() {
-    let obstacle = |message: &str, field: &str| Obstacle {
+fn directory_is_probed_until_it_can_be_joined() {
+    let error = |message: &str, field: &str| DirectoryJoinError {
         message: message.to_owned(),
         remedy: "Do this".to_owned(),
         field: field.to_owned(),
         certificate: None,
     };
-    let shown = posthouse_sources::join::Shown {
+    let shown = posthouse_sources::join::CertificateInfo {
         subject: "CN=dc1".to_owned(),
         issuer: "CN=dc1".to_owned(),
         fingerprint: ["AB"; 32].join(":"),
         not_after: 0,
-        authority: false,
+        is_ca: false,
         pem: "the certificate".to_owned(),
     };
-    let look = |answers: &Answers| {
+    let probe = |answers: &Answers| {
         let directory = answers.directory.as_ref().unwrap();
-        let by = directory.join.as_ref().unwrap();
+        let join = directory.join.as_ref().unwrap();
         if directory.ca.is_empty() {
             let certificate = Some(Box::new(shown.clone()));
-            Err(Obstacle { certificate, ..obstacle("nobody knows the certificate", "") })
-        } else if by.password.expose() != "right" {
-            Err(obstacle("the password is wrong", "directory.join.password"))
-        } else if !by.replace {
-            Err(obstacle("there is an account", "directory.join.computer"))
+            Err(DirectoryJoinError { certificate, ..error("nobody knows the certificate", "") })
+        } else if join.password.expose() != "right" {
+            Err(error("the password is wrong", "directory.join.password"))
+        } else if !join.replace {
+            Err(error("there is an account", "directory.join.computer"))
         } else {
             Ok(())
         }
@@ -157,19 +161,19 @@ fn a_directory_is_looked_at_before_anything_is_made_until_it_can_be_joined() {
     // password and takes over the account.
     let first = ["ad.example.test", "", "", "", "wrong", "yes", ""];
     let second = ["", "dc1, dc2", "", "joiner", "right", "y", "y"];
-    let (answers, said) = run_with(&with_directory(&[first, second].concat()), &look);
+    let (answers, output) = run_with(&with_directory(&[first, second].concat()), &probe);
     let directory = answers.unwrap().directory.unwrap();
     assert_eq!((directory.domain.as_str(), directory.controllers.len()), ("ad.example.test", 2));
     assert_eq!(directory.ca, "the certificate");
-    let by = directory.join.unwrap();
-    assert_eq!((by.user.as_str(), by.replace), ("joiner", true));
+    let join = directory.join.unwrap();
+    assert_eq!((join.user.as_str(), join.replace), ("joiner", true));
     for part in ["the password is wrong. Do this", "CN=dc1", "AB:AB"] {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(output.contains(part), "{part}: {output}");
     }
 
     // A certificate is accepted only after an explicit yes.
-    let given_up = ["ad.example.test", "", "", "", "wrong", "", "n"];
-    let (answers, said) = run_with(&with_directory(&given_up), &look);
+    let declined = ["ad.example.test", "", "", "", "wrong", "", "n"];
+    let (answers, output) = run_with(&with_directory(&declined), &probe);
     assert!(answers.unwrap().directory.is_none());
-    assert!(said.contains("posthouse directory join"), "{said}");
+    assert!(output.contains("posthouse directory join"), "{output}");
 }

@@ -18,13 +18,13 @@ use tokio::{
     task::JoinHandle,
 };
 
-use super::{Fetching, Refusal, Shared, WebSetup, admit};
+use super::{RestoreProgress, SetupApiError, SetupState, WebSetup, authorise};
 use crate::Password;
 
 /// The maximum size of a chunk, in bytes.
-const PART: usize = 1 << 20;
+const MAX_CHUNK_SIZE: usize = 1 << 20;
 /// The number of chunks that can wait to be processed.
-const WAITING: usize = 4;
+const MAX_BUFFERED_CHUNKS: usize = 4;
 
 /// Restores a backup as the first node of a domain.
 pub trait Restorer: Send + Sync + 'static {
@@ -33,7 +33,7 @@ pub trait Restorer: Send + Sync + 'static {
     fn restore(
         &self,
         passphrase: Password,
-        parts: mpsc::Receiver<Bytes>,
+        chunks: mpsc::Receiver<Bytes>,
     ) -> BoxFuture<Result<String, String>>;
 
     /// Restores from a restore point, or from the newest one for `None`, and reports to `progress`.
@@ -41,17 +41,17 @@ pub trait Restorer: Send + Sync + 'static {
         &self,
         repository: Repository,
         point: Option<u64>,
-        told: watch::Sender<Fetching>,
+        progress: watch::Sender<RestoreProgress>,
     ) -> BoxFuture<Result<String, String>>;
 }
 
 /// A backup upload in progress.
-pub(super) struct Coming {
+pub(super) struct BackupUpload {
     /// The sender for further chunks, or `None` once the upload is complete.
-    parts: Option<mpsc::Sender<Bytes>>,
+    chunks: Option<mpsc::Sender<Bytes>>,
     received: u64,
     size: u64,
-    work: JoinHandle<Result<String, String>>,
+    task: JoinHandle<Result<String, String>>,
     /// The result of the task, cached after it has been awaited.
     outcome: Option<Result<String, String>>,
 }
@@ -63,12 +63,12 @@ struct BeginRequest {
 }
 
 #[derive(Deserialize)]
-struct Place {
+struct ChunkQuery {
     offset: u64,
 }
 
 #[derive(Serialize)]
-struct Received {
+struct UploadStatus {
     received: u64,
     /// The node's host name, once the restore is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,89 +77,94 @@ struct Received {
 
 /// Returns the routes that start an upload and receive its chunks.
 pub(super) fn routes() -> Router<Arc<WebSetup>> {
-    let part = put(take_part).layer(DefaultBodyLimit::max(PART));
+    let upload = put(upload_chunk).layer(DefaultBodyLimit::max(MAX_CHUNK_SIZE));
     Router::new()
-        .route("/api/v1/setup/restore", post(begin))
-        .route("/api/v1/setup/restore/file", part)
+        .route("/api/v1/setup/restore", post(start_upload))
+        .route("/api/v1/setup/restore/file", upload)
 }
 
-pub(super) fn restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, Refusal> {
+pub(super) fn require_restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, SetupApiError> {
     setup.restorer.get().cloned().ok_or_else(|| {
         let remedy = "use `posthouse backup restore` in a terminal";
         let status = StatusCode::NOT_IMPLEMENTED;
-        Refusal::new(status, "closed", "this page cannot restore a backup", remedy)
+        SetupApiError::new(status, "closed", "this page cannot restore a backup", remedy)
     })
 }
 
 /// Starts an upload and discards any earlier attempt.
-async fn begin(
-    State(setup): Shared,
+async fn start_upload(
+    State(setup): SetupState,
     headers: HeaderMap,
     Json(request): Json<BeginRequest>,
-) -> Result<Json<Received>, Refusal> {
-    admit(&setup, &headers)?;
-    let restorer = restorer(&setup)?;
-    let mut coming = setup.coming.lock().await;
-    if let Some(mut before) = coming.take() {
+) -> Result<Json<UploadStatus>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    let restorer = require_restorer(&setup)?;
+    let mut upload = setup.upload.lock().await;
+    if let Some(mut previous) = upload.take() {
         // Closing the channel ends the earlier restore, which leaves the node blank.
-        before.parts = None;
-        let _ = before.outcome().await;
+        previous.chunks = None;
+        let _ = previous.outcome().await;
     }
     let Ok(applying) = setup.applying.clone().try_lock_owned() else {
-        return Err(Refusal::new(StatusCode::CONFLICT, "in_use", "set-up is running already", ""));
+        return Err(SetupApiError::new(
+            StatusCode::CONFLICT,
+            "in_use",
+            "set-up is running already",
+            "",
+        ));
     };
-    let (parts, receiver) = mpsc::channel(WAITING);
+    let (chunks, receiver) = mpsc::channel(MAX_BUFFERED_CHUNKS);
     let done = setup.clone();
-    let work = tokio::spawn(async move {
+    let task = tokio::spawn(async move {
         let _applying = applying;
         let host = restorer.restore(request.passphrase, receiver).await?;
         done.done.send_replace(Some(host.clone()));
         Ok(host)
     });
-    let (parts, size) = (Some(parts), request.size);
-    *coming = Some(Coming { parts, received: 0, size, work, outcome: None });
-    Ok(Json(Received { received: 0, host: None }))
+    let (chunks, size) = (Some(chunks), request.size);
+    *upload = Some(BackupUpload { chunks, received: 0, size, task, outcome: None });
+    Ok(Json(UploadStatus { received: 0, host: None }))
 }
 
 /// Accepts the next chunk. A chunk may be repeated, because its response may have been lost.
-async fn take_part(
-    State(setup): Shared,
+async fn upload_chunk(
+    State(setup): SetupState,
     headers: HeaderMap,
-    Query(place): Query<Place>,
-    part: Bytes,
-) -> Result<Json<Received>, Refusal> {
+    Query(query): Query<ChunkQuery>,
+    chunk: Bytes,
+) -> Result<Json<UploadStatus>, SetupApiError> {
     // The last chunk may be repeated after it has completed the setup.
     let is_done = setup.done.borrow().is_some();
     if !is_done {
-        admit(&setup, &headers)?;
+        authorise(&setup, &headers)?;
     }
-    let mut slot = setup.coming.lock().await;
-    let Some(coming) = slot.as_mut() else { return Err(lost()) };
-    let end = place.offset.saturating_add(part.len() as u64);
-    if end > coming.received {
-        if place.offset != coming.received || end > coming.size {
-            return Err(lost());
+    let mut slot = setup.upload.lock().await;
+    let Some(upload) = slot.as_mut() else { return Err(unexpected_chunk()) };
+    let end = query.offset.saturating_add(chunk.len() as u64);
+    if end > upload.received {
+        if query.offset != upload.received || end > upload.size {
+            return Err(unexpected_chunk());
         }
-        if let Some(parts) = &coming.parts
-            && let Ok(room) = parts.reserve().await
+        if let Some(chunks) = &upload.chunks
+            && let Ok(permit) = chunks.reserve().await
         {
-            room.send(part);
-            coming.received = end;
+            permit.send(chunk);
+            upload.received = end;
         } else {
-            return Err(coming.failure().await);
+            return Err(upload.failure().await);
         }
     }
     let mut host = None;
-    if coming.received == coming.size {
-        coming.parts = None;
-        host = Some(coming.outcome().await?);
+    if upload.received == upload.size {
+        upload.chunks = None;
+        host = Some(upload.outcome().await?);
     }
-    Ok(Json(Received { received: coming.received, host }))
+    Ok(Json(UploadStatus { received: upload.received, host }))
 }
 
-fn lost() -> Refusal {
+fn unexpected_chunk() -> SetupApiError {
     let remedy = "choose the file again";
-    Refusal::new(
+    SetupApiError::new(
         StatusCode::CONFLICT,
         "begin_again",
         "this is not the part that is expected",
@@ -167,27 +172,27 @@ fn lost() -> Refusal {
     )
 }
 
-pub(super) fn refused(reason: &str) -> Refusal {
+pub(super) fn restore_error(reason: &str) -> SetupApiError {
     let remedy = "nothing was changed: the node is as it was";
-    Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, "restore", reason, remedy)
+    SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "restore", reason, remedy)
 }
 
-impl Coming {
+impl BackupUpload {
     /// Waits until the restore has finished.
-    async fn outcome(&mut self) -> Result<String, Refusal> {
+    async fn outcome(&mut self) -> Result<String, SetupApiError> {
         let outcome = match &self.outcome {
             Some(outcome) => outcome,
             None => {
-                let ended = (&mut self.work).await;
-                self.outcome.insert(ended.unwrap_or_else(|error| Err(error.to_string())))
+                let result = (&mut self.task).await;
+                self.outcome.insert(result.unwrap_or_else(|error| Err(error.to_string())))
             }
         };
-        outcome.clone().map_err(|reason| refused(&reason))
+        outcome.clone().map_err(|reason| restore_error(&reason))
     }
 
-    async fn failure(&mut self) -> Refusal {
+    async fn failure(&mut self) -> SetupApiError {
         match self.outcome().await {
-            Ok(_) => refused("there is more behind the end of the backup"),
+            Ok(_) => restore_error("there is more behind the end of the backup"),
             Err(refusal) => refusal,
         }
     }

@@ -9,21 +9,21 @@ use axum::{
     http::{HeaderMap, StatusCode},
     routing::post,
 };
-use posthouse_backup::{BackupError, PointInfo, Repository};
-use posthouse_remote_storage::Location;
+use posthouse_backup::{BackupError, Repository, RestorePointInfo};
+use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 
-use super::{Refusal, Shared, WebSetup, admit, restore::refused};
+use super::{SetupApiError, SetupState, WebSetup, authorise, restore::restore_error};
 use crate::Password;
 
 /// How long a progress request waits for the restore to finish.
-const WAIT: Duration = Duration::from_secs(2);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the node waits for the browser to see the result before it starts its services.
-const HEARING: Duration = Duration::from_secs(10);
+const FINAL_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
-struct Backups {
-    location: Location,
+struct RestoreRequest {
+    location: StorageLocation,
     secret: Option<Password>,
     passphrase: Password,
     /// The restore point. `None` selects the newest one.
@@ -31,13 +31,13 @@ struct Backups {
 }
 
 #[derive(Serialize)]
-struct Points {
-    items: Vec<PointInfo>,
+struct RestorePointList {
+    items: Vec<RestorePointInfo>,
 }
 
 /// The progress of a restore.
 #[derive(Clone, Default, Serialize)]
-pub struct Fetching {
+pub struct RestoreProgress {
     /// The number of message bytes restored so far.
     pub bytes: u64,
     /// The node's host name, once the restore is complete.
@@ -50,67 +50,81 @@ pub struct Fetching {
 
 pub(super) fn routes() -> Router<Arc<WebSetup>> {
     Router::new()
-        .route("/api/v1/setup/restore/points", post(points))
-        .route("/api/v1/setup/restore/point", post(begin).get(how_far))
+        .route("/api/v1/setup/restore/points", post(list_restore_points))
+        .route("/api/v1/setup/restore/point", post(start_restore).get(get_progress))
 }
 
-fn failed(error: BackupError) -> Refusal {
-    refused(&error.to_string())
+fn backup_error(error: BackupError) -> SetupApiError {
+    restore_error(&error.to_string())
 }
 
-async fn open(backups: &Backups) -> Result<Repository, BackupError> {
-    let place = backups.location.open(backups.secret.as_ref().map_or("", Password::expose))?;
-    Repository::open(place, backups.passphrase.expose()).await
+async fn open_repository(request: &RestoreRequest) -> Result<Repository, BackupError> {
+    let target = request.location.open(request.secret.as_ref().map_or("", Password::expose))?;
+    Repository::open(target, request.passphrase.expose()).await
 }
 
-async fn points(
-    State(setup): Shared,
+async fn list_restore_points(
+    State(setup): SetupState,
     headers: HeaderMap,
-    Json(backups): Json<Backups>,
-) -> Result<Json<Points>, Refusal> {
-    admit(&setup, &headers)?;
-    let items = open(&backups).await.map_err(failed)?.points().await.map_err(failed)?;
-    Ok(Json(Points { items }))
+    Json(request): Json<RestoreRequest>,
+) -> Result<Json<RestorePointList>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    let items = open_repository(&request)
+        .await
+        .map_err(backup_error)?
+        .points()
+        .await
+        .map_err(backup_error)?;
+    Ok(Json(RestorePointList { items }))
 }
 
 /// Starts the restore, which continues even if the browser is closed.
-async fn begin(
-    State(setup): Shared,
+async fn start_restore(
+    State(setup): SetupState,
     headers: HeaderMap,
-    Json(backups): Json<Backups>,
-) -> Result<Json<Fetching>, Refusal> {
-    admit(&setup, &headers)?;
-    let restorer = super::restore::restorer(&setup)?;
+    Json(request): Json<RestoreRequest>,
+) -> Result<Json<RestoreProgress>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    let restorer = super::restore::require_restorer(&setup)?;
     let Ok(applying) = setup.applying.clone().try_lock_owned() else {
-        return Err(Refusal::new(StatusCode::CONFLICT, "in_use", "set-up is running already", ""));
+        return Err(SetupApiError::new(
+            StatusCode::CONFLICT,
+            "in_use",
+            "set-up is running already",
+            "",
+        ));
     };
-    let repository = open(&backups).await.map_err(failed)?;
-    setup.fetching.send_replace(Fetching::default());
+    let repository = open_repository(&request).await.map_err(backup_error)?;
+    setup.restore_progress.send_replace(RestoreProgress::default());
     tokio::spawn(async move {
-        let told = setup.fetching.clone();
-        match restorer.restore_point(repository, backups.point, told).await {
+        let progress = setup.restore_progress.clone();
+        match restorer.restore_point(repository, request.point, progress).await {
             Ok(host) => {
-                setup.fetching.send_modify(|state| state.host = Some(host.clone()));
+                setup.restore_progress.send_modify(|state| state.host = Some(host.clone()));
                 let mut done = setup.done.subscribe();
-                let _ =
-                    tokio::time::timeout(HEARING, done.wait_for(Option::is_some)).await.map(drop);
+                let _ = tokio::time::timeout(FINAL_POLL_TIMEOUT, done.wait_for(Option::is_some))
+                    .await
+                    .map(drop);
                 setup.done.send_replace(Some(host));
             }
-            Err(error) => setup.fetching.send_modify(|state| state.error = Some(error)),
+            Err(error) => setup.restore_progress.send_modify(|state| state.error = Some(error)),
         }
         drop(applying);
     });
-    Ok(Json(Fetching::default()))
+    Ok(Json(RestoreProgress::default()))
 }
 
-async fn how_far(State(setup): Shared, headers: HeaderMap) -> Result<Json<Fetching>, Refusal> {
-    admit(&setup, &headers)?;
-    let mut news = setup.fetching.subscribe();
-    let is_over = |state: &Fetching| state.host.is_some() || state.error.is_some();
-    let _ = tokio::time::timeout(WAIT, news.wait_for(is_over)).await.map(drop);
-    let state = news.borrow().clone();
+async fn get_progress(
+    State(setup): SetupState,
+    headers: HeaderMap,
+) -> Result<Json<RestoreProgress>, SetupApiError> {
+    authorise(&setup, &headers)?;
+    let mut updates = setup.restore_progress.subscribe();
+    let is_finished = |state: &RestoreProgress| state.host.is_some() || state.error.is_some();
+    let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, updates.wait_for(is_finished)).await.map(drop);
+    let state = updates.borrow().clone();
     if let Some(error) = &state.error {
-        return Err(refused(error));
+        return Err(restore_error(error));
     }
     if state.host.is_some() {
         setup.done.send_replace(state.host.clone());

@@ -12,23 +12,23 @@ use serde_json::{Value, json};
 use tower::ServiceExt;
 
 use super::*;
-use crate::{Checker, Parts};
+use crate::{NodeState, PreflightChecker};
 
 const CODE: &str = "abcd-efgh-jkmn";
 const PASSWORD: &str = "canary-Password-1";
 
-struct World {
+struct TestNode {
     _folder: tempfile::TempDir,
-    parts: Parts,
+    parts: NodeState,
     setup: Arc<WebSetup>,
 }
 
-impl World {
+impl TestNode {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         let env = Environment::real();
-        let options = NodeOptions::alone(NodeId(1), path("log"));
+        let options = NodeOptions::standalone(NodeId(1), path("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
         let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
@@ -38,8 +38,8 @@ impl World {
         let options = AuthOptions { folder: path("auth"), host: "mail.example.test".into() };
         std::fs::create_dir_all(&options.folder).unwrap();
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let parts = Parts { directory, auth, stores, env, node: 1 };
-        let checker = Checker { data: folder.path().to_owned(), listen: vec![] };
+        let parts = NodeState { directory, auth, stores, env, node: 1 };
+        let checker = PreflightChecker { data: folder.path().to_owned(), listen: vec![] };
         let opener = Arc::new(parts.clone());
         let host = "mail.example.test".to_owned();
         let setup = WebSetup::new(CODE.into(), checker, opener, "test", host);
@@ -69,7 +69,7 @@ impl World {
     }
 
     /// Submits the setup code and returns the session cookie.
-    async fn enter(&self) -> String {
+    async fn login(&self) -> String {
         let response = self.post("/code", "", json!({ "code": CODE })).await;
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
         let cookie = response.headers()[header::SET_COOKIE].to_str().unwrap();
@@ -94,19 +94,19 @@ fn answers() -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_but_the_stage_is_told_before_the_code() {
-    let world = World::new().await;
-    assert_eq!(world.stage("").await, "code");
+async fn only_stage_is_revealed_before_login() {
+    let node = TestNode::new().await;
+    assert_eq!(node.stage("").await, "code");
     for path in ["/checks", "/directory-test", "/directory-look", "/apply"] {
         let body = match path {
             "/apply" => answers(),
-            "/directory-look" => joined("dc1"),
+            "/directory-look" => directory_join_request("dc1"),
             _ => directory(),
         };
-        let response = world.post(path, "", body).await;
+        let response = node.post(path, "", body).await;
         assert_eq!(response.status(), StatusCode::UNAUTHORIZED, "{path}");
     }
-    assert!(!world.parts.directory.is_set_up());
+    assert!(!node.parts.directory.is_set_up());
 }
 
 fn directory() -> Value {
@@ -117,7 +117,7 @@ fn directory() -> Value {
 }
 
 /// Returns a request to join a directory through this controller.
-fn joined(controller: &str) -> Value {
+fn directory_join_request(controller: &str) -> Value {
     json!({
         "host": "mail.example.test",
         "directory": {
@@ -128,98 +128,100 @@ fn joined(controller: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_that_cannot_be_joined_is_told_and_the_domain_can_be_made_without_it() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
-    let mut nameless = joined("127.0.0.1:1");
+async fn failed_directory_join_is_reported_and_setup_works_without_it() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
+    let mut nameless = directory_join_request("127.0.0.1:1");
     nameless["directory"]["join"]["user"] = json!("");
-    let response = world.post("/directory-look", &cookie, nameless).await;
+    let response = node.post("/directory-look", &cookie, nameless).await;
     assert_eq!(json(response).await["field"], "directory.join.user");
     let mut with_directory = answers();
-    with_directory["directory"] = joined("127.0.0.1:1")["directory"].clone();
-    for (path, body) in [("/directory-look", joined("127.0.0.1:1")), ("/apply", with_directory)] {
-        let response = world.post(path, &cookie, body).await;
+    with_directory["directory"] = directory_join_request("127.0.0.1:1")["directory"].clone();
+    for (path, body) in
+        [("/directory-look", directory_join_request("127.0.0.1:1")), ("/apply", with_directory)]
+    {
+        let response = node.post(path, &cookie, body).await;
         assert_eq!(response.status(), StatusCode::UNPROCESSABLE_ENTITY, "{path}");
         let problem = json(response).await;
         assert_eq!(problem["code"], "directory", "{path}");
         assert!(!problem["remedy"].as_str().unwrap().is_empty(), "{path}: {problem}");
         assert!(!problem.to_string().contains(PASSWORD), "{path}");
-        assert!(!world.parts.directory.is_set_up(), "{path}");
+        assert!(!node.parts.directory.is_set_up(), "{path}");
     }
-    assert_eq!(world.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
+    assert_eq!(node.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_from_another_site_is_refused_even_with_the_cookie() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
+async fn cross_site_request_is_refused_despite_cookie() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
     let request = Request::post("/api/v1/setup/apply")
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::COOKIE, cookie)
         .body(Body::from(answers().to_string()))
         .unwrap();
-    assert_eq!(world.send(request).await.status(), StatusCode::FORBIDDEN);
-    assert!(!world.parts.directory.is_set_up());
+    assert_eq!(node.send(request).await.status(), StatusCode::FORBIDDEN);
+    assert!(!node.parts.directory.is_set_up());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn set_up_makes_the_administrator_and_closes_the_door_for_good() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
-    assert_eq!(world.stage(&cookie).await, "form");
-    let done = json(world.post("/apply", &cookie, answers()).await).await;
+async fn setup_creates_administrator_and_closes_api_permanently() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
+    assert_eq!(node.stage(&cookie).await, "form");
+    let done = json(node.post("/apply", &cookie, answers()).await).await;
     assert_eq!(done["address"], "https://mail.example.test/");
-    assert_eq!(world.setup.finished().await, "mail.example.test");
-    let admin = world.parts.directory.login("admin").unwrap();
-    assert_eq!(world.parts.directory.rights(admin.id), posthouse_directory::Rights::Full);
-    assert_eq!(world.stage("").await, "done");
+    assert_eq!(node.setup.finished().await, "mail.example.test");
+    let admin = node.parts.directory.user_by_login("admin").unwrap();
+    assert_eq!(node.parts.directory.rights(admin.id), posthouse_directory::Rights::Full);
+    assert_eq!(node.stage("").await, "done");
     for (path, body) in [("/code", json!({ "code": CODE })), ("/apply", answers())] {
-        assert_eq!(world.post(path, &cookie, body).await.status(), StatusCode::GONE, "{path}");
+        assert_eq!(node.post(path, &cookie, body).await.status(), StatusCode::GONE, "{path}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_answer_is_named_and_leaves_nothing_half_made() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
+async fn invalid_answer_is_reported_and_creates_nothing() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
     let mut wrong = answers();
     wrong["administrator"]["password"] = json!("short");
-    let response = world.post("/apply", &cookie, wrong).await;
+    let response = node.post("/apply", &cookie, wrong).await;
     assert_eq!(response.status(), StatusCode::UNPROCESSABLE_ENTITY);
     assert_eq!(json(response).await["field"], "administrator.password");
-    assert!(!world.parts.directory.is_set_up());
-    assert!(world.parts.directory.domains().is_empty());
-    assert_eq!(world.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
+    assert!(!node.parts.directory.is_set_up());
+    assert!(node.parts.directory.domains().is_empty());
+    assert_eq!(node.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_browsers_cannot_both_set_the_node_up() {
-    let world = World::new().await;
-    let _first = world.enter().await;
-    let second = world.post("/code", "", json!({ "code": CODE })).await;
+    let node = TestNode::new().await;
+    let _first = node.login().await;
+    let second = node.post("/code", "", json!({ "code": CODE })).await;
     assert_eq!(second.status(), StatusCode::CONFLICT);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applying_to_a_node_that_is_set_up_is_refused() {
-    let world = World::new().await;
+    let node = TestNode::new().await;
     let text = format!(
         "host='mail.example.test'\ndomain='example.test'\n[administrator]\nname='admin'\npassword='{PASSWORD}'"
     );
     let answers = crate::Answers::from_toml(&text).unwrap();
-    crate::apply(&answers, &world.parts).await.unwrap();
-    let again = crate::apply(&answers, &world.parts).await;
+    crate::apply(&answers, &node.parts).await.unwrap();
+    let again = crate::apply(&answers, &node.parts).await;
     assert!(matches!(again, Err(crate::ApplyError::AlreadySetUp)), "{again:?}");
-    assert_eq!(world.parts.directory.domains().len(), 1);
+    assert_eq!(node.parts.directory.domains().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_password_is_in_no_file_of_the_node() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
-    assert_eq!(world.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
+async fn password_is_not_written_to_disk() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
+    assert_eq!(node.post("/apply", &cookie, answers()).await.status(), StatusCode::OK);
     let mut files = 0;
-    let mut folders = vec![world._folder.path().to_owned()];
+    let mut folders = vec![node._folder.path().to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
@@ -240,10 +242,10 @@ async fn the_password_is_in_no_file_of_the_node() {
 #[derive(Default)]
 struct FakeCluster {
     refuses: Option<&'static str>,
-    asked: parking_lot::Mutex<Vec<(String, String, Vec<String>)>>,
+    requests: parking_lot::Mutex<Vec<(String, String, Vec<String>)>>,
 }
 
-impl crate::Joiner for FakeCluster {
+impl crate::ClusterJoiner for FakeCluster {
     fn join(
         &self,
         _: String,
@@ -251,7 +253,7 @@ impl crate::Joiner for FakeCluster {
         site: String,
         links: Vec<String>,
     ) -> posthouse_cluster::env::BoxFuture<Result<crate::JoinOutcome, String>> {
-        self.asked.lock().push((host, site, links));
+        self.requests.lock().push((host, site, links));
         let outcome = match self.refuses {
             Some(reason) => Err(reason.to_owned()),
             None => Ok(crate::JoinOutcome { cluster: "example.test".to_owned(), node: 2 }),
@@ -260,7 +262,7 @@ impl crate::Joiner for FakeCluster {
     }
 }
 
-fn joining() -> Value {
+fn cluster_join_request() -> Value {
     json!({
         "code": crate::answers::example_code(), "host": "N2.example.test ", "site": " hamburg",
         "links": ["10.1.0.2:4041"],
@@ -268,66 +270,68 @@ fn joining() -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn joining_is_behind_the_code_of_the_console_too() {
-    let world = World::new().await;
+async fn joining_requires_setup_code() {
+    let node = TestNode::new().await;
     let cluster = Arc::new(FakeCluster::default());
-    world.setup.join_by(cluster.clone());
-    for (path, body) in [("/join-code", json!({ "code": "x" })), ("/join", joining())] {
-        let response = world.post(path, "", body).await;
+    node.setup.set_joiner(cluster.clone());
+    for (path, body) in [("/join-code", json!({ "code": "x" })), ("/join", cluster_join_request())]
+    {
+        let response = node.post(path, "", body).await;
         assert_eq!(response.status(), StatusCode::UNAUTHORIZED, "{path}");
     }
-    assert!(cluster.asked.lock().is_empty());
+    assert!(cluster.requests.lock().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_altered_code_is_noticed_before_anything_is_sent() {
-    let world = World::new().await;
+async fn corrupted_invite_code_is_detected_before_sending() {
+    let node = TestNode::new().await;
     let cluster = Arc::new(FakeCluster::default());
-    world.setup.join_by(cluster.clone());
-    let cookie = world.enter().await;
+    node.setup.set_joiner(cluster.clone());
+    let cookie = node.login().await;
     let good = json!({ "code": crate::answers::example_code() });
-    let seen = json(world.post("/join-code", &cookie, good).await).await;
+    let seen = json(node.post("/join-code", &cookie, good).await).await;
     assert_eq!(seen, json!({ "addresses": ["192.0.2.1:4041"] }));
     let altered = crate::answers::example_code().replacen('0', "1", 1);
-    let mut wrong = joining();
+    let mut wrong = cluster_join_request();
     wrong["code"] = json!(altered);
     for (path, body) in [("/join-code", json!({ "code": altered })), ("/join", wrong)] {
-        let response = world.post(path, &cookie, body).await;
+        let response = node.post(path, &cookie, body).await;
         assert_eq!(response.status(), StatusCode::UNPROCESSABLE_ENTITY, "{path}");
         let problem = json(response).await;
         assert_eq!(problem["field"], "join", "{path}");
         assert!(problem["message"].as_str().unwrap().contains("group 1"), "{problem}");
     }
-    assert!(cluster.asked.lock().is_empty());
+    assert!(cluster.requests.lock().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_joined_closes_the_door_and_one_that_was_refused_may_try_again() {
-    let world = World::new().await;
-    let cookie = world.enter().await;
-    let closed = world.post("/join", &cookie, joining()).await;
+async fn successful_join_closes_api_and_refused_join_can_be_retried() {
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
+    let closed = node.post("/join", &cookie, cluster_join_request()).await;
     assert_eq!(closed.status(), StatusCode::NOT_IMPLEMENTED, "nobody opened the door");
 
     let reason = "the invite was used already: make a new one";
-    world.setup.join_by(Arc::new(FakeCluster { refuses: Some(reason), ..FakeCluster::default() }));
-    let problem = world.post("/join", &cookie, joining()).await;
+    node.setup
+        .set_joiner(Arc::new(FakeCluster { refuses: Some(reason), ..FakeCluster::default() }));
+    let problem = node.post("/join", &cookie, cluster_join_request()).await;
     assert_eq!(problem.status(), StatusCode::UNPROCESSABLE_ENTITY);
     assert_eq!(json(problem).await["message"], reason);
-    assert_eq!(world.stage(&cookie).await, "form");
+    assert_eq!(node.stage(&cookie).await, "form");
 
-    let world = World::new().await;
-    let cookie = world.enter().await;
+    let node = TestNode::new().await;
+    let cookie = node.login().await;
     let cluster = Arc::new(FakeCluster::default());
-    world.setup.join_by(cluster.clone());
-    let done = json(world.post("/join", &cookie, joining()).await).await;
+    node.setup.set_joiner(cluster.clone());
+    let done = json(node.post("/join", &cookie, cluster_join_request()).await).await;
     assert_eq!(done["address"], "https://n2.example.test/");
     assert!(done["next"][0].as_str().unwrap().starts_with("This is node 2 of example.test."));
     let links = vec!["10.1.0.2:4041".to_owned()];
-    let asked = ("n2.example.test".to_owned(), "hamburg".to_owned(), links);
-    assert_eq!(*cluster.asked.lock(), [asked]);
-    assert_eq!(world.setup.finished().await, "n2.example.test");
+    let requests = ("n2.example.test".to_owned(), "hamburg".to_owned(), links);
+    assert_eq!(*cluster.requests.lock(), [requests]);
+    assert_eq!(node.setup.finished().await, "n2.example.test");
     for path in ["/join", "/join-code"] {
-        let response = world.post(path, &cookie, joining()).await;
+        let response = node.post(path, &cookie, cluster_join_request()).await;
         assert_eq!(response.status(), StatusCode::GONE, "{path}");
     }
 }

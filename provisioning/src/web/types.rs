@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
-use posthouse_sources::join::Shown;
+use posthouse_sources::join::CertificateInfo;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Answers, Check, CheckOutcome, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
-    JoinOutcome, Outcome, Password, Tls, UserAnswers, machine_name::MachineName,
+    Answers, CheckOutcome, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind, DirectoryTls,
+    JoinOutcome, Password, PreflightCheck, SetupOutcome, UserAnswers, hostname::HostnameSuggestion,
 };
 
 #[derive(Debug, Deserialize)]
@@ -34,7 +34,7 @@ struct Suggestions {
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(super) struct StateAnswer {
+pub(super) struct StateResponse {
     stage: &'static str,
     version: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -47,7 +47,7 @@ pub(super) struct StateAnswer {
     progress: &'static str,
 }
 
-impl StateAnswer {
+impl StateResponse {
     pub(super) fn code(version: &'static str, wait_seconds: Option<u64>) -> Self {
         Self { stage: "code", version, wait_seconds, ..Self::default() }
     }
@@ -58,7 +58,7 @@ impl StateAnswer {
         data: &Path,
         progress: &'static str,
     ) -> Self {
-        let MachineName { host, domain, computer } = MachineName::new(host);
+        let HostnameSuggestion { host, domain, computer } = HostnameSuggestion::new(host);
         let suggestions = Suggestions {
             host,
             mail_domain: domain,
@@ -80,7 +80,7 @@ impl StateAnswer {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct CheckAnswer {
+pub(super) struct CheckResponse {
     name: String,
     title: String,
     result: CheckOutcome,
@@ -88,8 +88,8 @@ pub(super) struct CheckAnswer {
     remedy: String,
 }
 
-impl From<&Check> for CheckAnswer {
-    fn from(check: &Check) -> Self {
+impl From<&PreflightCheck> for CheckResponse {
+    fn from(check: &PreflightCheck) -> Self {
         let mut title = check.name.clone();
         if let Some(first) = title.get_mut(..1) {
             first.make_ascii_uppercase();
@@ -135,7 +135,7 @@ impl DirectoryRequest {
             kind: self.kind,
             domain: self.directory_domain,
             controllers: self.controllers,
-            tls: if self.tls == "start_tls" { Tls::StartTls } else { Tls::Ldaps },
+            tls: if self.tls == "start_tls" { DirectoryTls::StartTls } else { DirectoryTls::Ldaps },
             ca: self.ca,
             ca_file: None,
             bind_name: self.bind_name,
@@ -151,13 +151,13 @@ impl DirectoryRequest {
 
 /// A request to check whether a directory can be joined.
 #[derive(Deserialize)]
-pub(super) struct LookRequest {
+pub(super) struct ProbeRequest {
     /// The node's host name.
     host: String,
     directory: DirectoryRequest,
 }
 
-impl LookRequest {
+impl ProbeRequest {
     pub(super) fn into_answers(self) -> Answers {
         Answers {
             host: self.host.trim().to_ascii_lowercase(),
@@ -169,7 +169,7 @@ impl LookRequest {
 
 /// An untrusted certificate, for the administrator to verify.
 #[derive(Debug, Serialize)]
-struct CertificateAnswer {
+struct CertificateResponse {
     subject: String,
     issuer: String,
     fingerprint: String,
@@ -177,19 +177,22 @@ struct CertificateAnswer {
 
 /// The result of checking whether a directory can be joined.
 #[derive(Debug, Serialize)]
-pub(super) struct LookAnswer {
+pub(super) struct ProbeResponse {
     ready: bool,
-    certificate: Option<CertificateAnswer>,
+    certificate: Option<CertificateResponse>,
 }
 
-impl LookAnswer {
+impl ProbeResponse {
     pub(super) fn ready() -> Self {
         Self { ready: true, certificate: None }
     }
 
-    pub(super) fn agree_to(shown: Shown) -> Self {
-        let Shown { subject, issuer, fingerprint, .. } = shown;
-        Self { ready: false, certificate: Some(CertificateAnswer { subject, issuer, fingerprint }) }
+    pub(super) fn untrusted_certificate(presented: CertificateInfo) -> Self {
+        let CertificateInfo { subject, issuer, fingerprint, .. } = presented;
+        Self {
+            ready: false,
+            certificate: Some(CertificateResponse { subject, issuer, fingerprint }),
+        }
     }
 }
 
@@ -253,12 +256,12 @@ impl JoinRequest {
 
 /// The addresses that an invitation code contains.
 #[derive(Debug, Serialize)]
-pub(super) struct CodeAnswer {
+pub(super) struct InviteCodeResponse {
     pub(super) addresses: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct DoneAnswer {
+pub(super) struct DoneResponse {
     done: bool,
     address: String,
     /// The machine account, if a directory was joined.
@@ -269,7 +272,7 @@ pub(super) struct DoneAnswer {
     next: Vec<String>,
 }
 
-impl DoneAnswer {
+impl DoneResponse {
     pub(super) fn joined(answers: &Answers, outcome: &JoinOutcome) -> Self {
         let next = vec![
             format!(
@@ -283,7 +286,7 @@ impl DoneAnswer {
         Self { done: true, address, joined: None, warnings: Vec::new(), next }
     }
 
-    pub(super) fn new(answers: &Answers, outcome: &Outcome) -> Self {
+    pub(super) fn new(answers: &Answers, outcome: &SetupOutcome) -> Self {
         let mut next = vec![
             format!("Add an MX record for {} that names {}.", answers.domain, answers.host),
             "Replace the certificate by one that your clients trust.".to_owned(),
@@ -299,7 +302,7 @@ impl DoneAnswer {
 
 /// An account that would be mapped.
 #[derive(Debug, Serialize)]
-struct Entry {
+struct PreviewAccount {
     kind: &'static str,
     name: String,
     display_name: String,
@@ -309,23 +312,23 @@ struct Entry {
 
 /// A preview of the accounts that would be mapped from a source.
 #[derive(Debug, Serialize)]
-pub(super) struct PreviewAnswer {
+pub(super) struct PreviewResponse {
     controller: String,
     users: usize,
     groups: usize,
     contacts: usize,
-    understood: Vec<posthouse_sources::Understood>,
-    sample: Vec<Entry>,
+    understood: Vec<posthouse_sources::PreviewStatistic>,
+    sample: Vec<PreviewAccount>,
     warnings: Vec<String>,
 }
 
 /// The maximum number of sample accounts in a preview.
-const SAMPLE: usize = 50;
+const MAX_SAMPLE_SIZE: usize = 50;
 
-impl From<posthouse_sources::Preview> for PreviewAnswer {
-    fn from(preview: posthouse_sources::Preview) -> Self {
+impl From<posthouse_sources::SyncPreview> for PreviewResponse {
+    fn from(preview: posthouse_sources::SyncPreview) -> Self {
         let count = |kind: &str| preview.counts.get(kind).copied().unwrap_or(0);
-        let entry = |entry: posthouse_sources::PreviewEntry| Entry {
+        let entry = |entry: posthouse_sources::PreviewRow| PreviewAccount {
             kind: entry.kind,
             name: entry.name,
             display_name: entry.display_name,
@@ -337,8 +340,8 @@ impl From<posthouse_sources::Preview> for PreviewAnswer {
             groups: count("groups"),
             contacts: count("contacts"),
             controller: preview.controller,
-            understood: preview.understood,
-            sample: preview.entries.into_iter().take(SAMPLE).map(entry).collect(),
+            understood: preview.statistics,
+            sample: preview.entries.into_iter().take(MAX_SAMPLE_SIZE).map(entry).collect(),
             warnings: preview.warnings,
         }
     }

@@ -9,6 +9,6 @@ const SEEDS: &[&[u8]] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    drop(posthouse_store::Record::decode(data));
-    drop(posthouse_archive::check_export(Cursor::new(data)));
+    drop(posthouse_store::ArchiveRecord::decode(data));
+    drop(posthouse_archive::verify_export(Cursor::new(data)));
 });

@@ -9,7 +9,7 @@ const SEEDS: &[&str] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    for file in posthouse_filter::attachments::look(data) {
+    for file in posthouse_filter::attachments::inspect(data) {
         assert!(file.name.chars().count() <= 255 && !file.name.contains(char::is_control));
     }
 });

@@ -4,7 +4,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::Header;
-use posthouse_smtp::message::complete;
+use posthouse_smtp::message::complete_submission;
 
 const SEEDS: &[&str] = &[
     "From: \"Example, Anna\" <a@x.test> (c), b@y.test\r\nBcc: c@x.test\r\n\r\nhi\r\n",
@@ -13,13 +13,13 @@ const SEEDS: &[&str] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    let header = Header::of(data);
+    let header = Header::parse(data);
     let lines = header.lines().map(|line| line.map_or_else(<[u8]>::len, |field| field.raw.len()));
     let length: usize = lines.sum();
     assert!(header.bytes().len() - length <= 2, "lines follow each other without a gap");
     let at = Timestamp(1_795_514_400_000);
-    if let Ok(done) = complete(data, Some("s@x.test"), "h.test", "id", at) {
-        let header = Header::of(&done.message);
+    if let Ok(done) = complete_submission(data, Some("s@x.test"), "h.test", "id", at) {
+        let header = Header::parse(&done.message);
         assert_eq!(header.all("From").count(), 1);
         assert_eq!(header.all("Bcc").count(), 0);
     }

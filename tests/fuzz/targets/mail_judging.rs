@@ -2,6 +2,6 @@
 //! reports from other servers.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_filter::fuzz::messages()), |data: &[u8]| {
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_filter::fuzz::seed_messages()), |data: &[u8]| {
     posthouse_filter::fuzz::message(data);
 });

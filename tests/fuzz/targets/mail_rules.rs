@@ -2,20 +2,20 @@
 //! separates the script from the message.
 #![no_main]
 
-use posthouse_filter::rules::{Answers, Mail, Script, UserRules};
+use posthouse_filter::rules::{SieveHost, SieveInput, SieveScript, UserRules};
 
 struct Nothing;
 
-impl Answers for Nothing {
+impl SieveHost for Nothing {
     fn has_folder(&self, name: &str) -> bool {
         name.len() % 2 == 0
     }
 
-    fn has_done(&self, _: &str) -> bool {
+    fn is_duplicate(&self, _: &str) -> bool {
         false
     }
 
-    fn script(&self, _: &str, _: bool) -> Option<Script> {
+    fn script(&self, _: &str, _: bool) -> Option<SieveScript> {
         None
     }
 }
@@ -30,13 +30,13 @@ const SEEDS: &[&str] = &[
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let (script, message) = text.split_once('\0').unwrap_or((text, ""));
-    let _ = UserRules::read(script);
-    let Ok(script) = Script::compile(script) else { return };
-    let mail = Mail {
+    let _ = UserRules::from_script(script);
+    let Ok(script) = SieveScript::compile(script) else { return };
+    let mail = SieveInput {
         message: message.as_bytes(),
         sender: "a@b.test",
         recipient: "c@d.test",
-        named: "c@d.test",
+        header_recipient: "c@d.test",
         owner: "c@d.test",
         is_junk: false,
         is_internal: false,

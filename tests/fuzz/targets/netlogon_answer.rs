@@ -8,4 +8,4 @@ const SEEDS: [&[u8]; 2] = [
     b"\x05\0\x02\x03\x10\0\0\0\x24\0\0\0\x01\0\0\0\x0c\0\0\0\0\0\0\0\x12\x34\x56\x78\x9a\xbc\xde\xf0\0\0\0\0",
 ];
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| posthouse_netlogon::fuzz::answer(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| posthouse_netlogon::fuzz::parse_response(data));

@@ -4,7 +4,8 @@
 
 use posthouse_managesieve::codec::parse;
 
-const SEEDS: &[&str] = &["LISTSCRIPTS\r\n", "PUTSCRIPT \"a\\\"b\" {5+}\r\nkeep;\r\n", "HAVESPACE \"x\" 9\r\n"];
+const SEEDS: &[&str] =
+    &["LISTSCRIPTS\r\n", "PUTSCRIPT \"a\\\"b\" {5+}\r\nkeep;\r\n", "HAVESPACE \"x\" 9\r\n"];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     if let Ok(Some((parts, length))) = parse(data, 4096) {

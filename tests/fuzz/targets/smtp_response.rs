@@ -1,11 +1,11 @@
 //! Fuzzes the SMTP responses of a next hop, both in one buffer and byte by byte.
 #![no_main]
 
-use posthouse_smtp::codec::{Response, ResponseReader};
+use posthouse_smtp::codec::{ResponseReader, SmtpResponse};
 
 /// Feeds `data` to the reader in chunks of `step` bytes, and returns the responses up to the first
 /// error.
-fn read(data: &[u8], step: usize) -> (Vec<Response>, Option<&'static str>) {
+fn read(data: &[u8], step: usize) -> (Vec<SmtpResponse>, Option<&'static str>) {
     let (mut reader, mut buffer, mut answers) = (ResponseReader::default(), Vec::new(), Vec::new());
     for piece in data.chunks(step.max(1)) {
         buffer.extend_from_slice(piece);

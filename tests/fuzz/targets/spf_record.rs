@@ -1,7 +1,7 @@
 //! Fuzzes the SPF record parser.
 #![no_main]
 
-use posthouse_filter::sender::SpfRecord;
+use posthouse_filter::sender_auth::SpfRecord;
 
 const SEEDS: &[&str] =
     &["mx a:%{d2r}.x.test/24//64 ip4:192.0.2.0/24 -all", "exists:%{ir}.%{v}.x.test redirect=%{o}"];

@@ -5,27 +5,27 @@
 use std::{path::Path, sync::Arc};
 
 use anyhow::{Context, Result, anyhow};
-use posthouse_auth::{AuthOptions, Authenticator, Gate, ServerTls};
+use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    Person, SettingChange, State, User, fresh_id, key,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, Person, SettingChange, User, key, new_id,
 };
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// The number of accounts per directory change.
-const BATCH: usize = 500;
+const BATCH_SIZE: usize = 500;
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let [folder, people, password, ready] = words.as_slice() else {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let [folder, people, password, ready] = args.as_slice() else {
         return Err(anyhow!("usage: bench-address-book FOLDER PEOPLE PASSWORD READY-FILE"));
     };
     let folder = Path::new(folder).join("address-book");
     let env = Environment::real();
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(env.clone(), options).await?;
     let options = DirectoryOptions { folder: folder.join("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
@@ -41,13 +41,19 @@ async fn main() -> Result<()> {
     let tls = certificate()?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
-    let context = posthouse_ldap::Context::new(directory, auth, tls, Gate::new());
+    let context = posthouse_ldap::LdapContext::new(directory, auth, tls, ConnectionLimiter::new());
     std::fs::write(
         ready,
         serde_json::json!({ "port": port, "pid": std::process::id() }).to_string(),
     )?;
     let stop = CancellationToken::new();
-    posthouse_ldap::serve(listener, posthouse_ldap::Mode::Tls, Arc::new(context), stop).await;
+    posthouse_ldap::serve(
+        listener,
+        posthouse_ldap::ListenerMode::ImplicitTls,
+        Arc::new(context),
+        stop,
+    )
+    .await;
     Ok(())
 }
 
@@ -67,18 +73,18 @@ async fn fill(
 ) -> Result<()> {
     let actor = || Actor::System("benchmark".to_owned());
     let now = env.clock.now();
-    let domain = DomainId(fresh_id());
+    let domain = DomainId(new_id());
     let account = |name: String, display_name: String, person: Person, user: User| Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain,
         name,
         display_name,
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
-        kind: Kind::User(User { person, ..user }),
+        kind: AccountKind::User(User { person, ..user }),
         created: now,
         changed: now,
     };
@@ -106,7 +112,7 @@ async fn fill(
             person,
             User::default(),
         )));
-        if changes.len() >= BATCH {
+        if changes.len() >= BATCH_SIZE {
             directory.change(actor(), Change::All(std::mem::take(&mut changes))).await?;
         }
     }

@@ -9,17 +9,17 @@ use std::{
     time::Instant,
 };
 
-use posthouse_archive::Rules;
+use posthouse_archive::ArchivePolicy;
 use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::Alone,
+    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::NoNetwork,
 };
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    State, User,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, User,
 };
 use posthouse_store::{
-    Addressed, Arriving, Entry, LocalRecipient, Locate, MailboxId, Outgoing, Provenance, Quota,
-    Request, Response, Store, StoreOptions, Stores,
+    ArchiveEnvelope, IncomingMessage, LocalRecipient, MailboxId, OutgoingMessage, Provenance,
+    Quota, Request, ResolvedRecipient, Response, Store, StoreLocator, StoreOptions, Stores,
 };
 use tokio::task::JoinSet;
 use uuid::Uuid;
@@ -30,12 +30,12 @@ const STORE: GroupId = GroupId(1);
 const MAILBOX: MailboxId = MailboxId(Uuid::from_u128(1));
 const ADDRESS: &str = "anna@example.test";
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Places all mailboxes in one store, and applies the archiving rules of the directory.
 struct SingleStore(Directory);
 
-impl Locate for SingleStore {
+impl StoreLocator for SingleStore {
     fn store_of(&self, _: MailboxId) -> GroupId {
         STORE
     }
@@ -52,17 +52,17 @@ impl Locate for SingleStore {
         posthouse_cluster::LEVEL
     }
 
-    fn archives(&self) -> bool {
-        posthouse_archive::archives(&self.0)
+    fn is_archiving_enabled(&self) -> bool {
+        posthouse_archive::is_enabled(&self.0)
     }
 
-    fn entry(&self, arriving: &Arriving<'_>) -> Option<Entry> {
-        posthouse_archive::entry(&self.0, arriving)
+    fn archive_envelope(&self, arriving: &IncomingMessage<'_>) -> Option<ArchiveEnvelope> {
+        posthouse_archive::build_entry(&self.0, arriving)
     }
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() -> Result<(), BoxError> {
     let mut arguments = std::env::args().skip(1);
     let folder = PathBuf::from(arguments.next().ok_or("usage: bench-archive FOLDER [MESSAGES]")?);
     let wanted: usize = arguments.next().map_or(Ok(2_000), |text| text.parse())?;
@@ -103,12 +103,13 @@ async fn main() -> Result<(), Failure> {
 }
 
 /// Starts a node with one user.
-async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), Failure> {
+async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), BoxError> {
     let env = Environment::real();
-    let node = Node::open(env.clone(), NodeOptions::alone(NodeId(1), folder.join("log"))).await?;
+    let node =
+        Node::open(env.clone(), NodeOptions::standalone(NodeId(1), folder.join("log"))).await?;
     let options = DirectoryOptions { folder: folder.join("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
-    let stores = Stores::new(env, Arc::new(Alone), Arc::new(SingleStore(directory.clone())));
+    let stores = Stores::new(env, Arc::new(NoNetwork), Arc::new(SingleStore(directory.clone())));
     let options =
         StoreOptions { group: STORE, folder: folder.join("store"), bootstrap: true, readers: 1 };
     stores.add(Store::open(&node, options).await?);
@@ -126,16 +127,17 @@ async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), Failu
         name: "anna".into(),
         display_name: String::new(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
-        kind: Kind::User(User::default()),
+        kind: AccountKind::User(User::default()),
         created: Timestamp(0),
         changed: Timestamp(0),
     };
     let changes = [Change::PutDomain(domain), Change::PutAccount(Box::new(account))];
-    for change in changes.into_iter().chain(is_archiving.then(|| Rules::everything().set())) {
+    for change in changes.into_iter().chain(is_archiving.then(|| ArchivePolicy::everything().set()))
+    {
         directory.change(Actor::System("benchmark".into()), change).await?;
     }
     stores.request(Request::CreateMailbox { mailbox: MAILBOX, quota: Quota::default() }).await?;
@@ -143,21 +145,21 @@ async fn open(folder: &Path, is_archiving: bool) -> Result<(Node, Stores), Failu
 }
 
 /// Delivers `count` messages from an external sender, numbered from `first`.
-async fn deliver(stores: Stores, first: usize, count: usize) -> Result<(), Failure> {
+async fn deliver(stores: Stores, first: usize, count: usize) -> Result<(), BoxError> {
     let provenance = || Provenance {
         client: Some([192, 0, 2, 7].into()),
-        signed_on: Vec::new(),
-        recipients: vec![Addressed { address: ADDRESS.into(), reached: Vec::new() }],
+        authenticated: Vec::new(),
+        recipients: vec![ResolvedRecipient { address: ADDRESS.into(), targets: Vec::new() }],
     };
     for number in first..first + count {
         let body = "some words\r\n".repeat(350);
         let text = format!("From: <sender@remote.test>\r\nSubject: {number}\r\n\r\n{body}");
-        let Outgoing { delivery, envelope, message, .. } =
-            Outgoing::new(number as u128 + 1, "sender@remote.test", &[], text.into());
+        let OutgoingMessage { delivery, envelope, message, .. } =
+            OutgoingMessage::new(number as u128 + 1, "sender@remote.test", &[], text.into());
         let local = vec![LocalRecipient { mailbox: MAILBOX, address: ADDRESS.into() }];
         let request =
             Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message };
-        match stores.accepting(provenance).request(request).await? {
+        match stores.with_provenance(provenance).request(request).await? {
             Response::Accepted { .. } => {}
             other => return Err(format!("the message was not accepted: {other:?}").into()),
         }
@@ -166,7 +168,7 @@ async fn deliver(stores: Stores, first: usize, count: usize) -> Result<(), Failu
 }
 
 /// Returns the size of the store's database in bytes, including pages that are still in the write-ahead log.
-fn database_size(folder: &Path) -> Result<i64, Failure> {
+fn database_size(folder: &Path) -> Result<i64, BoxError> {
     let database = rusqlite::Connection::open(folder.join("store/store.db"))?;
     let query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
     Ok(database.query_row(query, [], |row| row.get(0))?)

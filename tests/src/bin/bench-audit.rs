@@ -7,21 +7,22 @@ use std::{path::PathBuf, time::Instant};
 
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_store::{
-    Actor, Flags, FolderId, Keep, MailboxId, Message, NewItem, Quota, Request, Response, Store,
-    StoreOptions, Uid, UidSet,
+    Actor, DeletedItemRetention, Flags, FolderId, MailboxId, Message, NewItem, Quota, Request,
+    Response, Store, StoreOptions, Uid, UidSet,
 };
 use uuid::Uuid;
 
 const ROUNDS: u8 = 3;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() -> Result<(), BoxError> {
     let mut arguments = std::env::args().skip(1);
     let folder = PathBuf::from(arguments.next().ok_or("usage: bench-audit FOLDER [MESSAGES]")?);
-    let count: usize = arguments.next().map_or(Ok(Request::MAX_CHANGED), |text| text.parse())?;
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let count: usize =
+        arguments.next().map_or(Ok(Request::MAX_ITEMS_PER_WRITE), |text| text.parse())?;
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await?;
     let (group, folder) = (GroupId(1), folder.join("store"));
     // `Stores` would add the audit record to every request, so the requests go to the store itself.
@@ -50,7 +51,7 @@ async fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-async fn send(store: &Store, request: Request) -> Result<Response, Failure> {
+async fn send(store: &Store, request: Request) -> Result<Response, BoxError> {
     match store.request(request).await? {
         Response::Refused(refusal) => Err(refusal.to_string().into()),
         response => Ok(response),
@@ -58,17 +59,18 @@ async fn send(store: &Store, request: Request) -> Result<Response, Failure> {
 }
 
 /// Returns the duration of a request in seconds. An audited request also keeps deleted messages as recoverable items.
-async fn time(store: &Store, mut request: Request, is_audited: bool) -> Result<f64, Failure> {
+async fn time(store: &Store, mut request: Request, is_audited: bool) -> Result<f64, BoxError> {
     if is_audited {
-        let (by, keep) = (Box::new(Actor::present()), Keep { days: 30, held: false });
-        request = Request::Act { by, keep, request: Box::new(request) };
+        let (by, retention) =
+            (Box::new(Actor::current()), DeletedItemRetention { days: 30, on_hold: false });
+        request = Request::Audited { by, retention, request: Box::new(request) };
     }
     let started = Instant::now();
     send(store, request).await?;
     Ok(started.elapsed().as_secs_f64())
 }
 
-async fn folder_id(store: &Store, mailbox: MailboxId, name: &str) -> Result<FolderId, Failure> {
+async fn folder_id(store: &Store, mailbox: MailboxId, name: &str) -> Result<FolderId, BoxError> {
     match send(store, Request::Folder { mailbox, name: name.into() }).await? {
         Response::Folder(folder) => Ok(folder.id),
         other => Err(format!("unexpected response: {other:?}").into()),
@@ -76,7 +78,7 @@ async fn folder_id(store: &Store, mailbox: MailboxId, name: &str) -> Result<Fold
 }
 
 /// Creates a mailbox whose INBOX holds `count` messages that no other mailbox shares.
-async fn fill(store: &Store, mailbox: MailboxId, count: usize) -> Result<(), Failure> {
+async fn fill(store: &Store, mailbox: MailboxId, count: usize) -> Result<(), BoxError> {
     send(store, Request::CreateMailbox { mailbox, quota: Quota::default() }).await?;
     let message = |number: usize| {
         let text = format!(

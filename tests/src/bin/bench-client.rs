@@ -28,20 +28,22 @@ mod etcd;
 #[path = "bench-client/ldap.rs"]
 mod ldap;
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let rates = match words.as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let rates = match args.as_slice() {
         ["imap", address, user, password, folder, messages] => {
             imap(address.parse()?, user, password, folder, messages.parse()?).await?
         }
         ["fill", address, user, password, items] => {
             fill(address.parse()?, user, password, items.parse()?).await?
         }
-        ["first", address, user, password] => first(address.parse()?, user, password).await?,
+        ["first", address, user, password] => {
+            time_to_first_message(address.parse()?, user, password).await?
+        }
         ["caldav", address, begin, password, round, events, requests, users @ ..] => {
             let server = caldav::Server::new(address, begin, password)?;
             caldav::rates(&server, users, round, (events.parse()?, requests.parse()?)).await?
@@ -58,7 +60,7 @@ async fn main() -> Result<()> {
             etcd::puts(address.parse()?, writers.parse()?, seconds.parse()?).await?
         }
         ["ldap", url, dn, password, base, people, searches, clients] => {
-            let load = ldap::Load {
+            let load = ldap::LdapLoad {
                 url,
                 dn,
                 password,
@@ -136,7 +138,7 @@ fn tls() -> Result<Arc<ClientConfig>> {
 struct Imap(BufStream<TlsStream<TcpStream>>);
 
 impl Imap {
-    async fn sign_on(address: SocketAddr, user: &str, password: &str) -> Result<Self> {
+    async fn login(address: SocketAddr, user: &str, password: &str) -> Result<Self> {
         ensure!(address.ip().is_loopback(), "benchmarks talk to loopback only");
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
@@ -153,14 +155,14 @@ impl Imap {
     async fn command(&mut self, command: &str) -> Result<usize> {
         self.0.write_all(format!("x {command}\r\n").as_bytes()).await?;
         self.0.flush().await?;
-        self.answer(command).await
+        self.read_response(command).await
     }
 
-    async fn answer(&mut self, command: &str) -> Result<usize> {
+    async fn read_response(&mut self, command: &str) -> Result<usize> {
         let (mut total, mut line) = (0, Vec::new());
         loop {
             line.clear();
-            let read = timeout(PATIENCE, self.0.read_until(b'\n', &mut line)).await??;
+            let read = timeout(RESPONSE_TIMEOUT, self.0.read_until(b'\n', &mut line)).await??;
             ensure!(read > 0, "{command}: the connection was closed");
             total += read;
             if let Some(literal) = literal_length(&line) {
@@ -182,7 +184,7 @@ impl Imap {
         self.0.write_all(message).await?;
         self.0.write_all(b"\r\n").await?;
         self.0.flush().await?;
-        self.answer("APPEND").await.map(drop)
+        self.read_response("APPEND").await.map(drop)
     }
 }
 
@@ -225,7 +227,7 @@ async fn imap(
 ) -> Result<serde_json::Value> {
     let mut appenders = Vec::new();
     for _ in 0..APPENDERS {
-        appenders.push(Imap::sign_on(address, user, password).await?);
+        appenders.push(Imap::login(address, user, password).await?);
     }
     appenders[0].command(&format!("CREATE {folder}")).await?;
     let start = Instant::now();
@@ -244,7 +246,7 @@ async fn imap(
     }
     let append = messages as f64 / start.elapsed().as_secs_f64();
 
-    let mut imap = Imap::sign_on(address, user, password).await?;
+    let mut imap = Imap::login(address, user, password).await?;
     imap.command(&format!("SELECT {folder}")).await?;
     let timed = async |imap: &mut Imap, command: &str, times: usize| -> Result<f64> {
         let start = Instant::now();
@@ -275,7 +277,7 @@ async fn fill(
     password: &str,
     items: usize,
 ) -> Result<serde_json::Value> {
-    let mut imap = Imap::sign_on(address, user, password).await?;
+    let mut imap = Imap::login(address, user, password).await?;
     imap.command("CREATE Full").await?;
     let start = Instant::now();
     for number in 0..FILL_DISTINCT {
@@ -296,9 +298,13 @@ const FILL_LENGTH: usize = 2_000;
 
 /// Measures how long a user waits after a restart: the time to log in, select the filled folder and
 /// fetch its newest message.
-async fn first(address: SocketAddr, user: &str, password: &str) -> Result<serde_json::Value> {
+async fn time_to_first_message(
+    address: SocketAddr,
+    user: &str,
+    password: &str,
+) -> Result<serde_json::Value> {
     let start = Instant::now();
-    let mut imap = Imap::sign_on(address, user, password).await?;
+    let mut imap = Imap::login(address, user, password).await?;
     imap.command("SELECT Full").await?;
     imap.command("FETCH * (UID FLAGS BODY.PEEK[])").await?;
     Ok(serde_json::json!({ "first message": start.elapsed().as_secs_f64() }))

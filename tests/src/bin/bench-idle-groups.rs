@@ -20,7 +20,7 @@ use posthouse_cluster::{
 #[path = "bench-commits/members.rs"]
 mod members;
 
-use members::{Rows, STEPS, links};
+use members::{MIGRATIONS, RowMachine, links};
 
 const NODES: u64 = 3;
 
@@ -43,7 +43,7 @@ async fn start(nodes: &[Node], number: u64, folder: &Path) -> Vec<Group> {
         let rows = folder.join((at + 1).to_string()).join(format!("rows-{number}"));
         let spec =
             GroupSpec { id: GroupId(number), name: format!("g{number}"), bootstrap: at == leader };
-        let machine = Rows(Database::open(&rows, STEPS).unwrap());
+        let machine = RowMachine(Database::open(&rows, MIGRATIONS).unwrap());
         groups.push(node.start_group(spec, Box::new(machine)).await.unwrap());
     }
     for id in (1..=NODES).filter(|id| *id as usize != leader + 1) {
@@ -54,7 +54,7 @@ async fn start(nodes: &[Node], number: u64, folder: &Path) -> Vec<Group> {
 }
 
 /// Returns the CPU time of this process in seconds.
-fn processor_time() -> f64 {
+fn cpu_seconds() -> f64 {
     let text = fs::read_to_string("/proc/self/stat").unwrap();
     let fields: Vec<&str> = text.rsplit(')').next().unwrap().split_whitespace().collect();
     // The fields are the user and system time in ticks, of which Linux reports 100 per second.
@@ -70,7 +70,7 @@ fn resident_mib() -> f64 {
 #[tokio::main]
 async fn main() {
     let mut arguments = std::env::args().skip(1);
-    let mut number = |otherwise| arguments.next().and_then(|n| n.parse().ok()).unwrap_or(otherwise);
+    let mut number = |default| arguments.next().and_then(|n| n.parse().ok()).unwrap_or(default);
     let (count, seconds) = (number(30), number(20));
     let folder = arguments.next().map_or_else(std::env::temp_dir, PathBuf::from);
     let folder = folder.join("posthouse-idle-groups");
@@ -81,9 +81,9 @@ async fn main() {
         groups.push(start(&nodes, number, &folder).await);
     }
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let before = processor_time();
+    let before = cpu_seconds();
     tokio::time::sleep(Duration::from_secs(seconds)).await;
-    let used = (processor_time() - before) / seconds as f64 / NODES as f64;
+    let used = (cpu_seconds() - before) / seconds as f64 / NODES as f64;
     println!(
         "{{\"groups\": {count}, \"percent_of_one_processor\": {:.2}, \"resident_mib\": {:.1}}}",
         100.0 * used,

@@ -15,28 +15,32 @@ use std::{
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    Applied, Command, CopyWork, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId,
-    NodeOptions, Schema, StateMachine, sqlite::Database,
+    AppliedPosition, Command, Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId,
+    NodeOptions, SchemaVersion, SnapshotJob, StateMachine, sqlite::Database,
 };
 
-const PAYLOAD: usize = 1024;
+const PAYLOAD_SIZE: usize = 1024;
 
 /// A state machine that stores only its applied position, so that the log determines the rate.
-struct Position(Database);
+struct PositionMachine(Database);
 
-impl StateMachine for Position {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+impl StateMachine for PositionMachine {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.0.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         let transaction = self.0.connection().transaction()?;
         Database::set_applied(&transaction, applied)?;
         transaction.commit()?;
         Ok(vec![Bytes::new(); batch.len()])
     }
 
-    fn schema(&self) -> Schema {
+    fn schema(&self) -> SchemaVersion {
         self.0.schema()
     }
 
@@ -44,7 +48,7 @@ impl StateMachine for Position {
         self.0.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
         self.0.snapshot(&into.join("position"))
     }
 
@@ -58,9 +62,9 @@ fn raw_rate(folder: &Path, time: Duration) -> f64 {
     let file = fs::File::create(folder.join("raw")).unwrap();
     file.write_all_at(&vec![1; 16 << 20], 0).unwrap();
     file.sync_all().unwrap();
-    let (data, start, mut syncs) = ([2; PAYLOAD], Instant::now(), 0u64);
+    let (data, start, mut syncs) = ([2; PAYLOAD_SIZE], Instant::now(), 0u64);
     while start.elapsed() < time {
-        file.write_all_at(&data, (syncs * PAYLOAD as u64) % (16 << 20)).unwrap();
+        file.write_all_at(&data, (syncs * PAYLOAD_SIZE as u64) % (16 << 20)).unwrap();
         file.sync_data().unwrap();
         syncs += 1;
     }
@@ -68,28 +72,28 @@ fn raw_rate(folder: &Path, time: Duration) -> f64 {
 }
 
 /// Returns the sorted latencies of all proposals in microseconds, and the elapsed time in seconds.
-async fn commits(group: &Group, proposers: usize, time: Duration) -> (Vec<u64>, f64) {
+async fn measure_commits(group: &Group, proposers: usize, time: Duration) -> (Vec<u64>, f64) {
     let start = Instant::now();
     let tasks: Vec<_> = (0..proposers)
         .map(|_| {
-            let (group, command) = (group.clone(), Bytes::from(vec![7; PAYLOAD]));
+            let (group, command) = (group.clone(), Bytes::from(vec![7; PAYLOAD_SIZE]));
             tokio::spawn(async move {
-                let mut waits = Vec::new();
+                let mut latencies = Vec::new();
                 while start.elapsed() < time {
-                    let asked = Instant::now();
+                    let proposed_at = Instant::now();
                     group.propose(command.clone()).await.unwrap();
-                    waits.push(asked.elapsed().as_micros() as u64);
+                    latencies.push(proposed_at.elapsed().as_micros() as u64);
                 }
-                waits
+                latencies
             })
         })
         .collect();
-    let mut waits = Vec::new();
+    let mut latencies = Vec::new();
     for task in tasks {
-        waits.extend(task.await.unwrap());
+        latencies.extend(task.await.unwrap());
     }
-    waits.sort_unstable();
-    (waits, start.elapsed().as_secs_f64())
+    latencies.sort_unstable();
+    (latencies, start.elapsed().as_secs_f64())
 }
 
 #[tokio::main]
@@ -101,18 +105,18 @@ async fn main() {
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).unwrap();
 
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
-    let machine = Position(Database::open(&folder.join("position"), &[]).unwrap());
+    let machine = PositionMachine(Database::open(&folder.join("position"), &[]).unwrap());
     let spec = GroupSpec { id: GroupId::DOMAIN, name: "rate".into(), bootstrap: true };
     let group = node.start_group(spec, Box::new(machine)).await.unwrap();
     let raw = Arc::new(folder.clone());
     for proposers in [1, 16, 64] {
         let folder = raw.clone();
         let syncs = tokio::task::spawn_blocking(move || raw_rate(&folder, time)).await.unwrap();
-        let (waits, took) = commits(&group, proposers, time).await;
-        let rate = waits.len() as f64 / took;
-        let at = |part: usize| waits.get(waits.len() * part / 100).copied().unwrap_or(0);
+        let (latencies, took) = measure_commits(&group, proposers, time).await;
+        let rate = latencies.len() as f64 / took;
+        let at = |part: usize| latencies.get(latencies.len() * part / 100).copied().unwrap_or(0);
         println!(
             "proposers {proposers:>3}  commits/s {rate:>8.0}  p50 {:>6} us  p99 {:>6} us  \
              raw syncs/s {syncs:>7.0}  ratio {:.2}",

@@ -28,8 +28,8 @@ use libgssapi::{
 use posthouse_auth::{Service, Step};
 use posthouse_directory::{Change, NodeInfo};
 use posthouse_tests::{
+    auth_fixture::{AuthFixture, actor, origin, start_auth_fixture},
     lab::{self, AdLab},
-    site::{Site, actor, origin, site},
     wire::tls_config,
 };
 use serde_json::{Value, json};
@@ -38,16 +38,17 @@ use serde_json::{Value, json};
 const USERS: [&str; 6] = ["alice", "bob", "carol", "dave", "heidi", "juergen"];
 
 fn main() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    match words.as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    match args.as_slice() {
         ["tickets", service, count] => tickets(service, count.parse()?),
         ["accept"] => accept(),
         [rounds, tickets, passwords] => {
             let (rounds, tickets, passwords) =
                 (rounds.parse()?, tickets.parse()?, passwords.parse()?);
             lab::run(move |lab| async move {
-                let (alone, shared) = (site(&lab).await?, site(&lab).await?);
+                let (alone, shared) =
+                    (start_auth_fixture(&lab).await?, start_auth_fixture(&lab).await?);
                 // The nodes only have to be listed in the directory. They do not have to run.
                 for id in [1, 2] {
                     let host = format!("node{id}.example.test");
@@ -55,13 +56,13 @@ fn main() -> Result<()> {
                     shared.directory.change(actor(), Change::PutNode(node)).await?;
                 }
                 for user in USERS {
-                    alone.map(&lab, user).await?;
-                    shared.map(&lab, user).await?;
+                    alone.map_user(&lab, user).await?;
+                    shared.map_user(&lab, user).await?;
                 }
-                let sites = [Arc::new(alone), Arc::new(shared)];
+                let fixtures = [Arc::new(alone), Arc::new(shared)];
                 let mut all = Vec::new();
                 for _ in 0..rounds {
-                    all.push(round(&lab, &sites, tickets, passwords).await?);
+                    all.push(round(&lab, &fixtures, tickets, passwords).await?);
                 }
                 println!("{}", Value::from(all));
                 Ok(())
@@ -82,21 +83,21 @@ fn threads() -> usize {
 
 async fn round(
     lab: &AdLab,
-    [site, shared]: &[Arc<Site>; 2],
+    [fixture, shared]: &[Arc<AuthFixture>; 2],
     tickets: usize,
     passwords: usize,
 ) -> Result<Value> {
-    let ours = by_ticket(site, &tokens(lab, tickets).await?).await?;
-    let shared = by_ticket(shared, &tokens(lab, tickets).await?).await?;
-    let bare = bare_tickets(lab, &tokens(lab, tickets).await?).await?;
+    let ours = ticket_login_rate(fixture, &tokens(lab, tickets).await?).await?;
+    let shared = ticket_login_rate(shared, &tokens(lab, tickets).await?).await?;
+    let bare = baseline_ticket_rate(lab, &tokens(lab, tickets).await?).await?;
     let accounts = USERS.map(|user| (user, lab.account(user).clone()));
     let by_password = {
-        let (site, accounts) = (site.clone(), accounts.clone());
+        let (fixture, accounts) = (fixture.clone(), accounts.clone());
         move |client: usize| {
-            let (site, (user, account)) = (site.clone(), accounts[client].clone());
+            let (fixture, (user, account)) = (fixture.clone(), accounts[client].clone());
             async move {
-                let signed_on = site.password(user, &account.password).await;
-                signed_on.map(drop).map_err(|reason| anyhow!("{user}: {reason:?}"))
+                let authenticated = fixture.password_login(user, &account.password).await;
+                authenticated.map(drop).map_err(|reason| anyhow!("{user}: {reason:?}"))
             }
         }
     };
@@ -148,26 +149,26 @@ where
     Ok(count as f64 / began.elapsed().as_secs_f64())
 }
 
-async fn by_ticket(site: &Arc<Site>, tokens: &[u8]) -> Result<f64> {
-    let tokens = Arc::new(decoded(tokens)?);
+async fn ticket_login_rate(fixture: &Arc<AuthFixture>, tokens: &[u8]) -> Result<f64> {
+    let tokens = Arc::new(decode_tokens(tokens)?);
     let next = Arc::new(AtomicUsize::new(0));
-    let (site, count) = (site.clone(), tokens.len());
-    let sign_on = move |_| {
-        let (site, tokens, next) = (site.clone(), tokens.clone(), next.clone());
+    let (fixture, count) = (fixture.clone(), tokens.len());
+    let login = move |_| {
+        let (fixture, tokens, next) = (fixture.clone(), tokens.clone(), next.clone());
         async move {
             let token = &tokens[next.fetch_add(1, Ordering::Relaxed)];
-            let exchange = site.auth.start("Negotiate", origin(Service::Http));
+            let exchange = fixture.auth.start("Negotiate", origin(Service::Http));
             match exchange.map_err(|reason| anyhow!("{reason:?}"))?.step(token).await {
                 Step::Done { .. } => Ok(()),
-                Step::Failed(reason) => bail!("{reason:?}: {}", site.explanation()),
+                Step::Failed(reason) => bail!("{reason:?}: {}", fixture.explanation()),
                 Step::Challenge(_) => bail!("one token is not enough"),
             }
         }
     };
-    rate(count, TICKET_CLIENTS, sign_on).await
+    rate(count, TICKET_CLIENTS, login).await
 }
 
-fn decoded(lines: &[u8]) -> Result<Vec<Vec<u8>>> {
+fn decode_tokens(lines: &[u8]) -> Result<Vec<Vec<u8>>> {
     lines.lines().map(|line| Ok(STANDARD.decode(line?)?)).collect()
 }
 
@@ -195,7 +196,7 @@ fn tickets(service: &str, count: usize) -> Result<()> {
 }
 
 /// Runs the baseline loop in a process whose keytab and replay cache match those of the server.
-async fn bare_tickets(lab: &AdLab, tokens: &[u8]) -> Result<f64> {
+async fn baseline_ticket_rate(lab: &AdLab, tokens: &[u8]) -> Result<f64> {
     use tokio::io::AsyncWriteExt;
     let replays = tempfile::tempdir()?;
     let mut command = lab.exec("mail", std::env::current_exe()?);
@@ -211,7 +212,7 @@ async fn bare_tickets(lab: &AdLab, tokens: &[u8]) -> Result<f64> {
 fn accept() -> Result<()> {
     let mut lines = Vec::new();
     std::io::Read::read_to_end(&mut std::io::stdin(), &mut lines)?;
-    let tokens = decoded(&lines)?;
+    let tokens = decode_tokens(&lines)?;
     let mut mechanisms = OidSet::new();
     for mechanism in [GSS_MECH_KRB5, GSS_MECH_SPNEGO] {
         mechanisms.add(mechanism)?;

@@ -10,30 +10,30 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
-    checker::{judge, meetings},
+    checker::{check_history, meetings},
     cluster::{ClusterOptions, TestCluster},
-    ledger::{Op, longest_gap},
-    load::{GUEST, Load, LoadOptions, empty, last_meetings, last_views},
+    history::{Op, longest_gap},
+    load::{ATTENDEE, Load, LoadOptions, empty_inboxes, read_final_meetings, read_final_views},
     nemesis::{
-        Dice, Fault, Nemesis,
-        disk::{self, Disk},
-        moved_clock,
+        Fault, Nemesis, SeededRng,
+        disk::{self, LoopDisk},
+        faketime_wrapper,
     },
     netns,
     scorecard::{Scorecard, replace_between},
 };
 
 /// The number of faults per round. A round's history is checked as a whole.
-const FAULTS_A_ROUND: usize = 22;
+const FAULTS_PER_ROUND: usize = 22;
 /// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
 /// its own.
-const FAKED: usize = 3;
-const DISK: u64 = 800;
+const FAKETIME_NODE: usize = 3;
+const DISK_MEGABYTES: u64 = 800;
 
-fn number(name: &str, usual: u64) -> Result<u64> {
+fn number(name: &str, default: u64) -> Result<u64> {
     match std::env::var(name) {
         Ok(text) => text.parse().with_context(|| format!("{name}={text} is not a number")),
-        Err(_) => Ok(usual),
+        Err(_) => Ok(default),
     }
 }
 
@@ -48,9 +48,9 @@ fn main() -> std::process::ExitCode {
 }
 
 fn command() -> Result<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    match words.as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    match args.as_slice() {
         ["run", folder] => run(Path::new(folder)),
         ["report", folder, file] => report(Path::new(folder), Path::new(file)),
         _ => {
@@ -60,7 +60,7 @@ fn command() -> Result<()> {
 }
 
 /// The markers in docs/reliability.md between which the report is inserted.
-const MARKS: (&str, &str) = ("<!-- faults: begin -->", "<!-- faults: end -->");
+const REPORT_MARKERS: (&str, &str) = ("<!-- faults: begin -->", "<!-- faults: end -->");
 
 fn report(folder: &Path, file: &Path) -> Result<()> {
     let card = Scorecard::load(&folder.join("run.json"), number("FAULTS_SEED", 1)?);
@@ -70,27 +70,27 @@ fn report(folder: &Path, file: &Path) -> Result<()> {
     if !card.findings().is_empty() {
         new += &format!("\nFound:\n\n```text\n{}```\n", card.findings());
     }
-    let text = replace_between(&text, MARKS.0, MARKS.1, &new)
+    let text = replace_between(&text, REPORT_MARKERS.0, REPORT_MARKERS.1, &new)
         .with_context(|| format!("{} has no place for the report", file.display()))?;
     Ok(fs::write(file, text)?)
 }
 
 /// The disks and clock files of one cluster.
-struct Ground {
+struct ClusterResources {
     folder: tempfile::TempDir,
-    disks: Vec<Disk>,
+    disks: Vec<LoopDisk>,
     clocks: Vec<(usize, PathBuf)>,
 }
 
-impl Ground {
+impl ClusterResources {
     fn new(parent: &Path) -> Result<Self> {
-        let folder = tempfile::Builder::new().prefix(RUN).tempdir_in(parent)?;
+        let folder = tempfile::Builder::new().prefix(RUN_DIR_PREFIX).tempdir_in(parent)?;
         let (mut disks, mut clocks) = (Vec::new(), Vec::new());
         for number in 1..=3 {
-            let place = folder.path().join(format!("node-{number}"));
-            disks.push(Disk::new(&place, DISK)?);
-            if number == FAKED {
-                let clock = place.join("clock");
+            let node_dir = folder.path().join(format!("node-{number}"));
+            disks.push(LoopDisk::new(&node_dir, DISK_MEGABYTES)?);
+            if number == FAKETIME_NODE {
+                let clock = node_dir.join("clock");
                 fs::write(&clock, "+0")?;
                 clocks.push((number, clock));
             }
@@ -103,15 +103,15 @@ impl Ground {
         options.namespaces = true;
         options.data = self.disks.iter().map(|disk| disk.path().join("data")).collect();
         options.wrappers = vec![vec![]; 3];
-        options.wrappers[FAKED - 1] = moved_clock(&self.clocks[0].1);
+        options.wrappers[FAKETIME_NODE - 1] = faketime_wrapper(&self.clocks[0].1);
         options
     }
 }
 
 fn run(folder: &Path) -> Result<()> {
-    netns::possible()?;
+    netns::check_prerequisites()?;
     fs::create_dir_all(folder)?;
-    sweep(folder)?;
+    remove_stale_runs(folder)?;
     let (wanted, seed) = (number("FAULTS", 1000)?, number("FAULTS_SEED", 1)?);
     let kinds = kinds()?;
     let path = folder.join("run.json");
@@ -121,13 +121,13 @@ fn run(folder: &Path) -> Result<()> {
     }
     while card.total() < wanted {
         // A new cluster is started periodically, and after a round that left the old one unusable.
-        let mut ground = Ground::new(folder)?;
-        let mut cluster = TestCluster::with(ground.options())?;
-        for _ in 0..ROUNDS_A_CLUSTER {
+        let mut resources = ClusterResources::new(folder)?;
+        let mut cluster = TestCluster::with(resources.options())?;
+        for _ in 0..ROUNDS_PER_CLUSTER {
             if card.total() >= wanted {
                 break;
             }
-            let done = round(&mut cluster, &mut ground, &mut card, &kinds, seed);
+            let done = round(&mut cluster, &mut resources, &mut card, &kinds, seed);
             card.save(&path)?;
             if let Err(error) = done {
                 let text = format!("round {} of seed {seed}: {error:#}", card.rounds);
@@ -139,9 +139,9 @@ fn run(folder: &Path) -> Result<()> {
                 break;
             }
         }
-        keep_logs(folder, &cluster, &card)?;
+        save_logs(folder, &cluster, &card)?;
         drop(cluster);
-        drop(ground);
+        drop(resources);
     }
     println!("\n{}", card.markdown());
     ensure!(card.violations.is_empty() && card.failures.is_empty(), "\n{}", card.findings());
@@ -149,9 +149,9 @@ fn run(folder: &Path) -> Result<()> {
 }
 
 /// Unmounts and removes the directories that a killed run left behind.
-fn sweep(folder: &Path) -> Result<()> {
+fn remove_stale_runs(folder: &Path) -> Result<()> {
     for entry in fs::read_dir(folder)?.flatten() {
-        if !entry.file_name().to_string_lossy().starts_with(RUN) {
+        if !entry.file_name().to_string_lossy().starts_with(RUN_DIR_PREFIX) {
             continue;
         }
         for number in 1..=3 {
@@ -162,13 +162,13 @@ fn sweep(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-const RUN: &str = "run-";
+const RUN_DIR_PREFIX: &str = "run-";
 
 /// The number of rounds after which the cluster is replaced.
-const ROUNDS_A_CLUSTER: usize = 10;
+const ROUNDS_PER_CLUSTER: usize = 10;
 
 /// Saves the node logs if the run has violations or failed rounds.
-fn keep_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<()> {
+fn save_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<()> {
     if card.violations.is_empty() && card.failures.is_empty() {
         return Ok(());
     }
@@ -193,80 +193,90 @@ fn kinds() -> Result<Vec<Fault>> {
 /// Runs one round: injects faults under load, heals the cluster and checks the history.
 fn round(
     cluster: &mut TestCluster,
-    ground: &mut Ground,
+    resources: &mut ClusterResources,
     card: &mut Scorecard,
     kinds: &[Fault],
     seed: u64,
 ) -> Result<()> {
     let round = card.rounds;
-    let mut dice = Dice::new(seed.wrapping_mul(1_000_003) + round);
+    let mut rng = SeededRng::new(seed.wrapping_mul(1_000_003) + round);
     let options =
-        LoadOptions { tag: format!("s{seed}r{round}"), planners: 2, ..LoadOptions::default() };
+        LoadOptions { tag: format!("s{seed}r{round}"), organizers: 2, ..LoadOptions::default() };
     let load = Load::start(cluster, options.clone())?;
     let begin = Instant::now();
     let mut faults: Vec<Fault> = Vec::new();
     // Each round continues the rotation through the kinds, so that all kinds are injected equally
     // often.
-    let first = (round as usize * FAULTS_A_ROUND) % kinds.len();
+    let first = (round as usize * FAULTS_PER_ROUND) % kinds.len();
     let mut chosen: Vec<Fault> =
-        (0..FAULTS_A_ROUND).map(|at| kinds[(first + at) % kinds.len()]).collect();
-    dice.shuffle(&mut chosen);
-    let mut nemesis =
-        Nemesis { cluster, load: &load, disks: &mut ground.disks, clocks: &ground.clocks, dice };
+        (0..FAULTS_PER_ROUND).map(|at| kinds[(first + at) % kinds.len()]).collect();
+    rng.shuffle(&mut chosen);
+    let mut nemesis = Nemesis {
+        cluster,
+        load: &load,
+        disks: &mut resources.disks,
+        clocks: &resources.clocks,
+        rng,
+    };
     // Each link fault overlaps with a fault of another kind.
     let (mut links, others): (Vec<_>, Vec<_>) =
-        chosen.into_iter().partition(|fault| fault.is_about_links());
+        chosen.into_iter().partition(|fault| fault.is_link_fault());
     for fault in others {
-        let below = links.pop();
-        let at = load.ledger().now() / 1_000_000;
-        let begun = below.map(|fault| nemesis.begin(fault)).transpose()?;
+        let link_fault = links.pop();
+        let at = load.recorder().now() / 1_000_000;
+        let begun = link_fault.map(|fault| nemesis.begin_link_fault(fault)).transpose()?;
         let text = nemesis.inject(fault).with_context(|| format!("{fault:?}"))?;
         println!(
             "  {at:>6} ms: {text}{}",
             begun.map_or(String::new(), |text| format!(", while {text}"))
         );
-        nemesis.mend()?;
-        faults.extend(below);
+        nemesis.heal_links()?;
+        faults.extend(link_fault);
         faults.push(fault);
     }
     for fault in links {
         let text = nemesis.inject(fault)?;
-        println!("  {:>6} ms: {text}", load.ledger().now() / 1_000_000);
+        println!("  {:>6} ms: {text}", load.recorder().now() / 1_000_000);
         faults.push(fault);
     }
-    nemesis.mend_all()?;
+    nemesis.heal_all()?;
     let seconds = begin.elapsed().as_secs_f64();
     let healing = Instant::now();
     load.wait_for(20, Duration::from_secs(60)).context("nothing works after mending")?;
     let history = load.finish();
-    cluster.wait_until_whole()?;
+    cluster.wait_until_healthy()?;
     card.healing.push(healing.elapsed().as_millis() as u64);
-    let (last, damaged) = last_views(cluster, 1 + round as usize % 3, &options.mailboxes)?;
-    let mut verdict = judge(&history, &last, &damaged);
-    meetings::judge(
+    let (last, damaged) = read_final_views(cluster, 1 + round as usize % 3, &options.mailboxes)?;
+    let mut check_report = check_history(&history, &last, &damaged);
+    meetings::check_meetings(
         &history,
-        &last_meetings(cluster, 1 + round as usize % 3, &options)?,
-        &mut verdict,
+        &read_final_meetings(cluster, 1 + round as usize % 3, &options)?,
+        &mut check_report,
     );
     let gap = longest_gap(&history, 0, |op| matches!(op, Op::Deliver { .. })).unwrap_or(0);
     card.gaps.push(gap / 1_000_000);
-    for found in &verdict.violations {
+    for found in &check_report.violations {
         println!("  {:?}: {}", found.kind, found.text);
     }
-    let (acknowledged, wrong) = (verdict.acknowledged, verdict.violations.len());
-    if wrong > 0 {
+    let (acknowledged, violation_count) =
+        (check_report.acknowledged, check_report.violations.len());
+    if violation_count > 0 {
         let lines: Vec<String> = history
             .iter()
             .map(|record| serde_json::to_string(record).unwrap_or_default())
             .collect();
-        let path = ground.folder.path().parent().context("no folder")?;
+        let path = resources.folder.path().parent().context("no folder")?;
         fs::write(path.join(format!("history-{round}.jsonl")), lines.join("\n"))?;
     }
-    card.add(round, &faults, seconds, verdict);
+    card.add(round, &faults, seconds, check_report);
     println!(
-        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms, {wrong} violations",
+        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms, {violation_count} violations",
         card.total(),
         gap / 1_000_000
     );
-    empty(cluster, 1 + round as usize % 3, &[options.mailboxes, vec![GUEST.to_owned()]].concat())
+    empty_inboxes(
+        cluster,
+        1 + round as usize % 3,
+        &[options.mailboxes, vec![ATTENDEE.to_owned()]].concat(),
+    )
 }

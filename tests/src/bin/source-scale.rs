@@ -20,20 +20,22 @@ use anyhow::{Context, Result};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Actor, Change, Directory, DirectoryOptions, Domain, DomainId, SourceId, SourceKind, SourceSpec,
-    SourceTls, StoreId, StoreInfo, fresh_id,
+    SourceTls, StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{Syncer, SyncerOptions};
 use posthouse_tests::fake_ldap::{FakeEntry, FakeLdap, PASSWORD, READER};
 
 /// The number of members of the largest groups.
-const LARGE: usize = 20_000;
+const LARGE_GROUP_SIZE: usize = 20_000;
 
 fn main() -> Result<()> {
     let mut arguments = std::env::args().skip(1);
     let runtime = tokio::runtime::Runtime::new()?;
     match arguments.next().as_deref() {
         Some("serve") => runtime.block_on(serve(arguments.next().context("how many?")?.parse()?)),
-        Some("open") => runtime.block_on(open_again(arguments.next().context("which?")?.as_ref())),
+        Some("open") => {
+            runtime.block_on(measure_restart(arguments.next().context("which?")?.as_ref()))
+        }
         users => {
             let temporary = tempfile::tempdir()?;
             let folder = arguments.next().map_or(temporary.path().to_owned(), Into::into);
@@ -47,7 +49,7 @@ async fn serve(users: u128) -> Result<()> {
         .map(|n| FakeEntry::user(n, &format!("user{n}"), &[&format!("first.last{n}@example.test")]))
         .collect();
     let names: Vec<String> = entries.iter().map(|entry| entry.dn.clone()).collect();
-    for (at, members) in names.chunks(LARGE).enumerate() {
+    for (at, members) in names.chunks(LARGE_GROUP_SIZE).enumerate() {
         let name = format!("large{at}");
         let mail = format!("{name}@example.test");
         entries.push(FakeEntry::group(users + 1 + at as u128, &name, &mail, members));
@@ -59,7 +61,7 @@ async fn serve(users: u128) -> Result<()> {
 
 /// Returns the anonymous resident memory in MiB. File-backed pages, through which the database is
 /// read, are excluded because the kernel can reclaim them.
-fn memory() -> Result<u64> {
+fn anonymous_memory_mib() -> Result<u64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status.lines().find(|line| line.starts_with("RssAnon:")).context("no RssAnon")?;
     let kib: u64 = line.split_whitespace().nth(1).context("no number")?.parse()?;
@@ -67,16 +69,16 @@ fn memory() -> Result<u64> {
 }
 
 /// Samples [`anonymous_memory_mib`] in the background and tracks its maximum.
-fn watched() -> Arc<AtomicU64> {
-    let most = Arc::new(AtomicU64::new(0));
-    let watched = Arc::downgrade(&most);
+fn track_peak_memory() -> Arc<AtomicU64> {
+    let peak = Arc::new(AtomicU64::new(0));
+    let weak_peak = Arc::downgrade(&peak);
     std::thread::spawn(move || {
-        while let (Some(most), Ok(now)) = (watched.upgrade(), memory()) {
-            most.fetch_max(now, Ordering::Relaxed);
+        while let (Some(peak), Ok(now)) = (weak_peak.upgrade(), anonymous_memory_mib()) {
+            peak.fetch_max(now, Ordering::Relaxed);
             std::thread::sleep(Duration::from_millis(20));
         }
     });
-    most
+    peak
 }
 
 async fn measure(users: u128, folder: &Path) -> Result<()> {
@@ -86,21 +88,22 @@ async fn measure(users: u128, folder: &Path) -> Result<()> {
         .spawn()?;
     let mut line = String::new();
     BufReader::new(server.stdout.take().context("stdout")?).read_line(&mut line)?;
-    let outcome = first_reading(serde_json::from_str(&line)?, folder).await;
+    let outcome = measure_initial_sync(serde_json::from_str(&line)?, folder).await;
     let _ = server.kill();
     let _ = server.wait();
     outcome
 }
 
-async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
+async fn measure_initial_sync(fake: serde_json::Value, folder: &Path) -> Result<()> {
     let node =
-        Node::open(Environment::real(), NodeOptions::alone(NodeId(1), folder.join("log"))).await?;
+        Node::open(Environment::real(), NodeOptions::standalone(NodeId(1), folder.join("log")))
+            .await?;
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
     let actor = || Actor::System("measurement".into());
     directory.change(actor(), Change::SetLevel(4)).await?;
     let domain = Domain {
-        id: DomainId(fresh_id()),
+        id: DomainId(new_id()),
         name: "example.test".into(),
         aliases: Vec::new(),
         primary: true,
@@ -108,7 +111,7 @@ async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
     };
     let text = |name: &str| fake[name].as_str().unwrap_or_default().to_owned();
     let spec = SourceSpec {
-        id: SourceId(fresh_id()),
+        id: SourceId(new_id()),
         name: "large".into(),
         kind: SourceKind::Ldap,
         domain: domain.id,
@@ -132,7 +135,7 @@ async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
     directory.change(actor(), Change::All(changes)).await?;
     let unseal: posthouse_sources::Unseal = Arc::new(|_| Some(PASSWORD.to_owned()));
     let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
-    let (before, most) = (memory()?, watched());
+    let (before, peak) = (anonymous_memory_mib()?, track_peak_memory());
     for what in ["first reading", "second reading"] {
         let started = Instant::now();
         let status = syncer.sync_now(source).await.map_err(anyhow::Error::msg)?;
@@ -141,8 +144,8 @@ async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
             started.elapsed().as_secs_f64(),
             status.changed,
             directory.accounts_of(source).len(),
-            memory()?,
-            most.load(Ordering::Relaxed),
+            anonymous_memory_mib()?,
+            peak.load(Ordering::Relaxed),
         );
     }
     drop((syncer, directory));
@@ -153,17 +156,17 @@ async fn first_reading(fake: serde_json::Value, folder: &Path) -> Result<()> {
 }
 
 /// Measures the memory that the accounts alone need, by opening the same directory after a restart.
-async fn open_again(folder: &Path) -> Result<()> {
-    let (before, most) = (memory()?, watched());
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+async fn measure_restart(folder: &Path) -> Result<()> {
+    let (before, peak) = (anonymous_memory_mib()?, track_peak_memory());
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await?;
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: false };
     let directory = Directory::open(&node, options).await?;
     println!(
         "after a restart: {} users; {before} MiB before, {} MiB after, {} MiB at most",
         directory.users().count(),
-        memory()?,
-        most.load(Ordering::Relaxed),
+        anonymous_memory_mib()?,
+        peak.load(Ordering::Relaxed),
     );
     Ok(())
 }

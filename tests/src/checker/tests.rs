@@ -1,53 +1,53 @@
 use super::{
-    register::{EMPTY, LOCAL_READS, Step, linearizable, steps},
+    register::{EMPTY, LOCAL_READ_PREFIX, RegisterOp, is_linearizable, steps},
     *,
 };
 
-fn record(client: u32, node: usize, begin: u64, end: u64, op: Op, outcome: Outcome) -> Record {
-    Record { client, node, begin, end, op, outcome }
+fn record(client: u32, node: usize, begin: u64, end: u64, op: Op, outcome: OpOutcome) -> OpRecord {
+    OpRecord { client, node, begin, end, op, outcome }
 }
 
-fn deliver(id: &str, begin: u64, end: u64, outcome: Outcome) -> Record {
+fn deliver(id: &str, begin: u64, end: u64, outcome: OpOutcome) -> OpRecord {
     record(1, 1, begin, end, Op::Deliver { mailbox: "anna".into(), id: id.into() }, outcome)
 }
 
-fn append(id: &str, begin: u64, end: u64, uid: u32) -> Record {
+fn append(id: &str, begin: u64, end: u64, uid: u32) -> OpRecord {
     let op = Op::Append { mailbox: "anna".into(), id: id.into() };
-    record(2, 1, begin, end, op, Outcome::Placed(7, uid))
+    record(2, 1, begin, end, op, OpOutcome::Placed(7, uid))
 }
 
-fn expunge(uid: u32, begin: u64, end: u64) -> Record {
-    record(3, 2, begin, end, Op::Expunge { mailbox: "anna".into(), uid }, Outcome::Done)
+fn expunge(uid: u32, begin: u64, end: u64) -> OpRecord {
+    record(3, 2, begin, end, Op::Expunge { mailbox: "anna".into(), uid }, OpOutcome::Done)
 }
 
-fn view(next: u32, modseq: u64, messages: &[(u32, &str)]) -> View {
+fn view(next: u32, modseq: u64, messages: &[(u32, &str)]) -> MailboxView {
     let messages = messages.iter().map(|(uid, id)| (*uid, (*id).to_owned())).collect();
-    View { validity: 7, next, modseq, messages }
+    MailboxView { validity: 7, next, modseq, messages }
 }
 
-fn list(client: u32, begin: u64, end: u64, from: u32, view: View) -> Record {
-    record(client, 3, begin, end, Op::List { mailbox: "anna".into(), from }, Outcome::Seen(view))
+fn list(client: u32, begin: u64, end: u64, from: u32, view: MailboxView) -> OpRecord {
+    record(client, 3, begin, end, Op::List { mailbox: "anna".into(), from }, OpOutcome::Seen(view))
 }
 
-fn unknown() -> Outcome {
-    Outcome::Unknown("broke".into())
+fn unknown() -> OpOutcome {
+    OpOutcome::Unknown("broke".into())
 }
 
 /// Returns the distinct kinds of violations in a history.
-fn wrong(history: &[Record], last: View) -> Vec<Kind> {
+fn violation_kinds(history: &[OpRecord], last: MailboxView) -> Vec<ViolationKind> {
     let mut history = history.to_vec();
     history.sort_by_key(|record| record.begin);
-    let verdict = judge(&history, &[("anna".to_owned(), last)].into(), &[]);
-    let kinds: BTreeSet<Kind> = verdict.violations.iter().map(|found| found.kind).collect();
+    let report = check_history(&history, &[("anna".to_owned(), last)].into(), &[]);
+    let kinds: BTreeSet<ViolationKind> = report.violations.iter().map(|found| found.kind).collect();
     kinds.into_iter().collect()
 }
 
 #[test]
-fn histories_that_may_happen_are_accepted() {
-    let one = || deliver("one", 10, 20, Outcome::Done);
+fn valid_histories_are_accepted() {
+    let one = || deliver("one", 10, 20, OpOutcome::Done);
     let two = || append("two", 30, 40, 2);
     let both = || view(3, 9, &[(1, "one"), (2, "two")]);
-    let cases: Vec<(&str, Vec<Record>, View)> = vec![
+    let cases: Vec<(&str, Vec<OpRecord>, MailboxView)> = vec![
         ("everything is there", vec![one(), two()], both()),
         (
             "an unknown outcome is there",
@@ -61,7 +61,7 @@ fn histories_that_may_happen_are_accepted() {
         ),
         (
             "a message that was refused for now came nevertheless",
-            vec![one(), two(), deliver("three", 5, 50, Outcome::Temporary("451".into()))],
+            vec![one(), two(), deliver("three", 5, 50, OpOutcome::Temporary("451".into()))],
             view(4, 9, &[(1, "one"), (2, "two"), (3, "three")]),
         ),
         (
@@ -106,34 +106,39 @@ fn histories_that_may_happen_are_accepted() {
         ),
     ];
     for (name, history, last) in cases {
-        assert_eq!(wrong(&history, last), [], "{name}");
+        assert_eq!(violation_kinds(&history, last), [], "{name}");
     }
 }
 
 #[test]
-fn every_broken_promise_is_found() {
-    let one = || deliver("one", 10, 20, Outcome::Done);
+fn every_kind_of_violation_is_detected() {
+    let one = || deliver("one", 10, 20, OpOutcome::Done);
     let two = || append("two", 30, 40, 2);
     let both = || view(3, 9, &[(1, "one"), (2, "two")]);
-    let cases: Vec<(&str, Vec<Record>, View, Vec<Kind>)> = vec![
-        ("a message is gone", vec![one(), two()], view(3, 9, &[(2, "two")]), vec![Kind::Lost]),
+    let cases: Vec<(&str, Vec<OpRecord>, MailboxView, Vec<ViolationKind>)> = vec![
+        (
+            "a message is gone",
+            vec![one(), two()],
+            view(3, 9, &[(2, "two")]),
+            vec![ViolationKind::Lost],
+        ),
         (
             "an appended message is gone",
             vec![one(), two()],
             view(3, 9, &[(1, "one")]),
-            vec![Kind::Lost],
+            vec![ViolationKind::Lost],
         ),
         (
             "a message is there twice",
             vec![one(), two()],
             view(4, 9, &[(1, "one"), (2, "two"), (3, "one")]),
-            vec![Kind::Duplicated],
+            vec![ViolationKind::Duplicated],
         ),
         (
             "an unknown outcome is there twice",
             vec![deliver("one", 10, 20, unknown())],
             view(4, 9, &[(1, "one"), (3, "one")]),
-            vec![Kind::Duplicated],
+            vec![ViolationKind::Duplicated],
         ),
         (
             "a message was twice for a while",
@@ -143,25 +148,28 @@ fn every_broken_promise_is_found() {
                 list(4, 50, 60, 1, view(4, 9, &[(1, "one"), (2, "two"), (3, "one")])),
             ],
             view(4, 9, &[(1, "one"), (2, "two")]),
-            vec![Kind::Duplicated],
+            vec![ViolationKind::Duplicated],
         ),
         (
             "nobody sent it",
             vec![one()],
             view(4, 9, &[(1, "one"), (3, "strange")]),
-            vec![Kind::Phantom],
+            vec![ViolationKind::Phantom],
         ),
         (
             "it was refused",
-            vec![deliver("one", 1, 2, Outcome::Permanent("550".into()))],
+            vec![deliver("one", 1, 2, OpOutcome::Permanent("550".into()))],
             view(4, 9, &[(1, "one")]),
-            vec![Kind::Phantom],
+            vec![ViolationKind::Phantom],
         ),
         (
             "UIDVALIDITY changed",
-            vec![one(), list(4, 50, 60, 1, View { validity: 8, ..view(2, 9, &[(1, "one")]) })],
+            vec![
+                one(),
+                list(4, 50, 60, 1, MailboxView { validity: 8, ..view(2, 9, &[(1, "one")]) }),
+            ],
             view(2, 9, &[(1, "one")]),
-            vec![Kind::Uid],
+            vec![ViolationKind::Uid],
         ),
         (
             "UIDNEXT went back",
@@ -171,31 +179,31 @@ fn every_broken_promise_is_found() {
                 list(4, 70, 80, 2, view(4, 9, &[])),
             ],
             view(5, 9, &[(1, "one")]),
-            vec![Kind::Uid],
+            vec![ViolationKind::Uid],
         ),
         (
             "HIGHESTMODSEQ went back in the end",
             vec![one(), list(4, 50, 60, 1, view(2, 10, &[(1, "one")]))],
             view(2, 9, &[(1, "one")]),
-            vec![Kind::Uid],
+            vec![ViolationKind::Uid],
         ),
         (
             "a UID was given twice",
             vec![one(), two(), expunge(2, 50, 60), append("three", 70, 80, 2)],
             view(3, 9, &[(1, "one")]),
-            vec![Kind::Uid],
+            vec![ViolationKind::Uid],
         ),
         (
             "a UID below UIDNEXT",
             vec![one(), list(4, 50, 60, 1, view(5, 9, &[(1, "one")])), append("two", 70, 80, 3)],
             view(5, 9, &[(1, "one"), (3, "two")]),
-            vec![Kind::Uid],
+            vec![ViolationKind::Uid],
         ),
         (
             "a reader missed it",
             vec![one(), two(), list(4, 41, 45, 1, view(3, 9, &[(1, "one")]))],
             both(),
-            vec![Kind::Stale],
+            vec![ViolationKind::Stale],
         ),
         (
             "a reader missed what another one had seen",
@@ -205,7 +213,7 @@ fn every_broken_promise_is_found() {
                 list(5, 26, 30, 1, view(2, 5, &[])),
             ],
             view(2, 9, &[(1, "one")]),
-            vec![Kind::Stale],
+            vec![ViolationKind::Stale],
         ),
         (
             "a reader missed what another one had seen",
@@ -215,7 +223,7 @@ fn every_broken_promise_is_found() {
                 list(5, 26, 30, 1, view(2, 5, &[])),
             ],
             view(2, 9, &[(1, "one")]),
-            vec![Kind::Stale],
+            vec![ViolationKind::Stale],
         ),
         (
             "a reader missed it in its second piece",
@@ -226,54 +234,61 @@ fn every_broken_promise_is_found() {
                 list(4, 41, 45, 2, view(3, 9, &[])),
             ],
             both(),
-            vec![Kind::Stale],
+            vec![ViolationKind::Stale],
         ),
         (
             "an expunged message came back",
             vec![one(), two(), expunge(2, 50, 60), list(4, 70, 80, 1, both())],
             view(3, 9, &[(1, "one")]),
-            vec![Kind::Resurrected],
+            vec![ViolationKind::Resurrected],
         ),
     ];
     for (name, history, last, kinds) in cases {
-        assert_eq!(wrong(&history, last), kinds, "{name}");
+        assert_eq!(violation_kinds(&history, last), kinds, "{name}");
     }
-    let verdict = judge(
+    let report = check_history(
         &[one()],
         &[("anna".to_owned(), view(2, 1, &[(1, "one")]))].into(),
         &["one".to_owned()],
     );
-    assert_eq!(verdict.count(Kind::Phantom), 1, "a body that is not what was sent");
+    assert_eq!(report.count(ViolationKind::Phantom), 1, "a body that is not what was sent");
 }
 
-fn write(node: usize, begin: u64, end: u64, value: u64, outcome: Outcome) -> Record {
+fn write(node: usize, begin: u64, end: u64, value: u64, outcome: OpOutcome) -> OpRecord {
     record(node as u32, node, begin, end, Op::Write { register: "x".into(), value }, outcome)
 }
 
-fn read(node: usize, begin: u64, end: u64, value: u64) -> Record {
-    record(node as u32, node, begin, end, Op::Read { register: "x".into() }, Outcome::Value(value))
+fn read(node: usize, begin: u64, end: u64, value: u64) -> OpRecord {
+    record(
+        node as u32,
+        node,
+        begin,
+        end,
+        Op::Read { register: "x".into() },
+        OpOutcome::Value(value),
+    )
 }
 
-fn done(node: usize, begin: u64, end: u64, value: u64) -> Record {
-    write(node, begin, end, value, Outcome::Done)
+fn done(node: usize, begin: u64, end: u64, value: u64) -> OpRecord {
+    write(node, begin, end, value, OpOutcome::Done)
 }
 
 /// Returns whether the history is valid for a linearizable register, and whether it is valid for a
 /// register with local reads.
-fn registers(history: &[Record]) -> (bool, bool) {
+fn is_register_history_valid(history: &[OpRecord]) -> (bool, bool) {
     let mut history = history.to_vec();
     history.sort_by_key(|record| record.begin);
-    let strict = judge(&history, &BTreeMap::new(), &[]).violations.is_empty();
+    let strict = check_history(&history, &BTreeMap::new(), &[]).violations.is_empty();
     for record in &mut history {
         if let Op::Write { register, .. } | Op::Read { register } = &mut record.op {
-            *register = format!("{LOCAL_READS}{register}");
+            *register = format!("{LOCAL_READ_PREFIX}{register}");
         }
     }
-    (strict, judge(&history, &BTreeMap::new(), &[]).violations.is_empty())
+    (strict, check_history(&history, &BTreeMap::new(), &[]).violations.is_empty())
 }
 
 #[test]
-fn registers_are_judged_by_what_some_order_explains() {
+fn registers_are_checked_for_linearizability_and_monotonicity() {
     for (name, history, expected) in [
         ("nothing", vec![], (true, true)),
         ("one after the other", vec![done(1, 1, 2, 5), read(2, 3, 4, 5)], (true, true)),
@@ -317,7 +332,7 @@ fn registers_are_judged_by_what_some_order_explains() {
                 done(1, 1, 2, 5),
                 done(1, 3, 4, 6),
                 read(2, 5, 6, 6),
-                record(0, 2, 7, 7, Op::Start, Outcome::Done),
+                record(0, 2, 7, 7, Op::Start, OpOutcome::Done),
                 read(2, 8, 9, 5),
             ],
             (false, true),
@@ -340,19 +355,19 @@ fn registers_are_judged_by_what_some_order_explains() {
         ),
         (
             "refused and there",
-            vec![write(1, 1, 2, 5, Outcome::Permanent("no".into())), read(2, 3, 4, 5)],
+            vec![write(1, 1, 2, 5, OpOutcome::Permanent("no".into())), read(2, 3, 4, 5)],
             (false, false),
         ),
         ("out of nowhere", vec![done(1, 1, 2, 5), read(2, 3, 4, 6)], (false, false)),
         ("out of the future", vec![read(2, 1, 2, 5), done(1, 3, 4, 5)], (false, false)),
     ] {
-        assert_eq!(registers(&history), expected, "{name}");
+        assert_eq!(is_register_history_valid(&history), expected, "{name}");
     }
 }
 
 /// Generates a valid history of random sequential writes and reads by several clients, recorded
 /// with widened time intervals.
-fn random_history(seed: u64, operations: u64) -> Vec<Record> {
+fn random_history(seed: u64, operations: u64) -> Vec<OpRecord> {
     let mut state = seed;
     let mut random = move |below: u64| {
         state =
@@ -386,29 +401,32 @@ fn random_history(seed: u64, operations: u64) -> Vec<Record> {
 }
 
 #[test]
-fn random_histories_of_a_true_register_are_accepted_and_one_wrong_read_is_found() {
+fn random_valid_histories_pass_and_one_stale_read_is_detected() {
     let mut found = 0;
     for seed in 0..200 {
         let history = random_history(seed, 120);
-        assert!(registers(&history).0, "seed {seed}");
-        let mut wrong = history.clone();
-        let at =
-            wrong.iter().rposition(|record| matches!(record.outcome, Outcome::Value(_))).unwrap();
+        assert!(is_register_history_valid(&history).0, "seed {seed}");
+        let mut corrupted = history.clone();
+        let at = corrupted
+            .iter()
+            .rposition(|record| matches!(record.outcome, OpOutcome::Value(_)))
+            .unwrap();
         // The last read is changed to return an acknowledged value that was overwritten long
         // before.
-        let before = wrong[at].begin.saturating_sub(4_000);
-        let old =
-            wrong.iter().rfind(|record| record.end < before && record.outcome == Outcome::Done);
+        let before = corrupted[at].begin.saturating_sub(4_000);
+        let old = corrupted
+            .iter()
+            .rfind(|record| record.end < before && record.outcome == OpOutcome::Done);
         let Some(Op::Write { value, .. }) = old.map(|record| record.op.clone()) else { continue };
-        wrong[at].outcome = Outcome::Value(value);
-        assert!(!registers(&wrong).0, "seed {seed}");
+        corrupted[at].outcome = OpOutcome::Value(value);
+        assert!(!is_register_history_valid(&corrupted).0, "seed {seed}");
         found += 1;
     }
     assert!(found > 150, "{found}");
 }
 
 /// Decides linearizability by trying all orders.
-fn some_order(steps: &[Step], left: u32, value: u64) -> bool {
+fn brute_force_linearizable(steps: &[RegisterOp], left: u32, value: u64) -> bool {
     let is_left = |at: &usize| left & (1 << at) != 0;
     let ends = (0..steps.len()).filter(is_left).filter(|at| steps[*at].known);
     let Some(first_end) = ends.map(|at| steps[at].end).min() else { return true };
@@ -416,19 +434,23 @@ fn some_order(steps: &[Step], left: u32, value: u64) -> bool {
         let step = &steps[at];
         step.begin <= first_end
             && (step.write || step.value == value)
-            && some_order(steps, left & !(1 << at), if step.write { step.value } else { value })
+            && brute_force_linearizable(
+                steps,
+                left & !(1 << at),
+                if step.write { step.value } else { value },
+            )
     })
 }
 
 #[test]
-fn zones_of_values_say_the_same_as_trying_all_orders() {
-    let mut answers = [0, 0];
+fn zone_check_agrees_with_brute_force_search() {
+    let mut result_counts = [0, 0];
     for seed in 0..3_000 {
         let mut history = random_history(seed, 9);
         // Some reads get the values of other operations, so that about half of the histories are
         // invalid.
         for (at, record) in history.iter_mut().enumerate() {
-            if let Outcome::Value(value) = &mut record.outcome
+            if let OpOutcome::Value(value) = &mut record.outcome
                 && (seed + at as u64).is_multiple_of(3)
             {
                 *value = (*value + seed % 4).min(9);
@@ -436,9 +458,9 @@ fn zones_of_values_say_the_same_as_trying_all_orders() {
         }
         history.sort_by_key(|record| record.begin);
         let steps = steps(&history, "x");
-        let expected = some_order(&steps, (1 << steps.len()) - 1, EMPTY);
-        assert_eq!(linearizable(&steps), expected, "seed {seed}: {steps:?}");
-        answers[usize::from(expected)] += 1;
+        let expected = brute_force_linearizable(&steps, (1 << steps.len()) - 1, EMPTY);
+        assert_eq!(is_linearizable(&steps), expected, "seed {seed}: {steps:?}");
+        result_counts[usize::from(expected)] += 1;
     }
-    assert!(answers.iter().all(|count| *count > 500), "{answers:?}");
+    assert!(result_counts.iter().all(|count| *count > 500), "{result_counts:?}");
 }

@@ -2,13 +2,13 @@
 
 use anyhow::{Context, Result, ensure};
 
-use super::{PATIENCE, TestCluster, wait};
-use crate::load::{Endpoint, message};
+use super::{TIMEOUT, TestCluster, wait};
+use crate::load::{NodeEndpoint, message};
 
 impl TestCluster {
     /// Sends one message through a node and returns the final SMTP reply.
     pub fn deliver(&self, node: usize, user: &str, id: &str) -> Result<String> {
-        let mut smtp = Endpoint::of(self, node)?.smtp(PATIENCE)?;
+        let mut smtp = NodeEndpoint::for_node(self, node)?.smtp(TIMEOUT)?;
         smtp.deliver(&format!("{user}@example.test"), &message(id))
     }
 
@@ -16,18 +16,18 @@ impl TestCluster {
     /// progress.
     pub fn move_mailbox(&self, user: &str, store: u64) -> Result<()> {
         let (node, to) = (self.node(1), store.to_string());
-        let is_there = || anyhow::Ok(node.json(["user", "show", user])?["store"] == store);
-        if is_there()? {
+        let is_in_store = || anyhow::Ok(node.json(["user", "show", user])?["store"] == store);
+        if is_in_store()? {
             return Ok(());
         }
         // The command is rejected briefly during a leader change.
-        wait(PATIENCE, || node.json(["store", "move", user, to.as_str(), "--yes"]))?;
+        wait(TIMEOUT, || node.json(["store", "move", user, to.as_str(), "--yes"]))?;
         // On a busy machine, a leader can briefly lose its lease, which delays the move.
-        wait(PATIENCE * 3, || {
+        wait(TIMEOUT * 3, || {
             let moves = node.json(["store", "moves"])?;
             let open = |one: &serde_json::Value| one["ended"].is_null();
             ensure!(!moves.as_array().context("no moves")?.iter().any(open), "{moves}");
-            ensure!(is_there()?, "the mailbox did not move: {moves}");
+            ensure!(is_in_store()?, "the mailbox did not move: {moves}");
             Ok(())
         })
     }
@@ -36,14 +36,14 @@ impl TestCluster {
     pub fn wait_for_inbox(&self, node: usize, user: &str, ids: &[&str]) -> Result<()> {
         let mut wanted = ids.to_vec();
         wanted.sort_unstable();
-        let there = wait(PATIENCE, || {
-            let mut imap = Endpoint::of(self, node)?.imap(user, PATIENCE)?;
+        let result = wait(TIMEOUT, || {
+            let mut imap = NodeEndpoint::for_node(self, node)?.imap(user, TIMEOUT)?;
             let mut found = imap.message_ids("INBOX")?;
             found.sort();
             ensure!(found == wanted, "node {node} shows {user} {found:?} instead of {wanted:?}");
             Ok(())
         });
-        there.with_context(|| {
+        result.with_context(|| {
             format!("{:#}\n{}", self.status(node).unwrap_or_default(), self.logs())
         })
     }

@@ -3,101 +3,102 @@
 use std::{collections::VecDeque, sync::PoisonError};
 
 use super::{
-    Endpoint, Register, SETTING, SETTING_EMPTY, Shared,
-    calendar::{self, ORGANIZER, Planner},
-    content::{LARGE, message},
-    mailbox, refused, register_name, send_one, setting_register,
+    FlagRegister, LoadState, NodeEndpoint, REGISTER_SETTING, SETTING_EMPTY,
+    calendar::{self, CalendarClient, ORGANIZER},
+    content::{LARGE_MARKER, message},
+    mailbox, register_name, rejection, send_one, setting_register,
 };
-use crate::ledger::{Op, Outcome};
+use crate::history::{Op, OpOutcome};
 
 /// A client's global id and its index among the clients of its kind.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct ClientSlot {
     pub client: u32,
     pub number: usize,
 }
 
 /// The number of writes after which a new message becomes the register.
-const WRITES: u64 = 200;
+const MAX_WRITES_PER_REGISTER: u64 = 200;
 /// The number of its own messages that an appender keeps before it expunges the oldest.
-const KEPT: usize = 12;
+const MAX_APPENDED: usize = 12;
 
 /// A connection to one of the nodes, which is reused until it fails.
-struct Kept<T> {
+struct NodeConnection<T> {
     node: usize,
     open: Option<T>,
 }
 
-impl<T> Kept<T> {
-    fn new(place: Place, shared: &Shared) -> Self {
-        Self { node: place.number % shared.count() + 1, open: None }
+impl<T> NodeConnection<T> {
+    fn new(client_slot: ClientSlot, shared: &LoadState) -> Self {
+        Self { node: client_slot.number % shared.count() + 1, open: None }
     }
 
     /// Returns the connection, opening it if necessary. If that fails, returns `None`, and the next
     /// call tries the next node.
     fn get(
         &mut self,
-        shared: &Shared,
-        open: impl FnOnce(&Endpoint) -> anyhow::Result<T>,
+        shared: &LoadState,
+        open: impl FnOnce(&NodeEndpoint) -> anyhow::Result<T>,
     ) -> Option<(usize, &mut T)> {
         if self.open.is_none() {
             self.open = shared.endpoint(self.node).and_then(|endpoint| open(&endpoint).ok());
         }
         if self.open.is_none() {
-            self.drop(shared);
+            self.switch_node(shared);
         }
         self.open.as_mut().map(|open| (self.node, open))
     }
 
-    fn drop(&mut self, shared: &Shared) {
+    fn switch_node(&mut self, shared: &LoadState) {
         self.open = None;
         self.node = self.node % shared.count() + 1;
     }
 }
 
-fn rest(shared: &Shared) {
-    std::thread::sleep(shared.options.rest);
+fn think(shared: &LoadState) {
+    std::thread::sleep(shared.options.think_time);
 }
 
-fn id(shared: &Shared) -> String {
+fn id(shared: &LoadState) -> String {
     let number = shared.next();
     let every = shared.options.large_every;
-    let large = if every > 0 && number % every == every - 1 { LARGE } else { "" };
+    let large = if every > 0 && number % every == every - 1 { LARGE_MARKER } else { "" };
     format!("{}-{number}{large}", shared.options.tag)
 }
 
-pub(super) fn send(shared: &Shared, place: Place) {
-    let mut kept = Kept::new(place, shared);
-    let patience = shared.options.patience;
-    while !shared.stopped() {
+pub(super) fn send(shared: &LoadState, client_slot: ClientSlot) {
+    let mut connection = NodeConnection::new(client_slot, shared);
+    let timeout = shared.options.timeout;
+    while !shared.is_stopped() {
         let mailboxes = &shared.options.mailboxes;
         let number = shared.next() as usize;
-        if let Some((node, smtp)) = kept.get(shared, |endpoint| endpoint.smtp(patience)) {
+        if let Some((node, smtp)) = connection.get(shared, |endpoint| endpoint.smtp(timeout)) {
             let mailbox = &mailboxes[number % mailboxes.len()];
             let id = id(shared);
-            let (_, again) = send_one(&shared.ledger, place.client, node, smtp, mailbox, &id);
+            let (_, reusable) =
+                send_one(&shared.recorder, client_slot.client, node, smtp, mailbox, &id);
             // The client switches nodes occasionally.
-            if !again || number.is_multiple_of(17) {
-                kept.drop(shared);
+            if !reusable || number.is_multiple_of(17) {
+                connection.switch_node(shared);
             }
         }
-        rest(shared);
+        think(shared);
     }
 }
 
-pub(super) fn append(shared: &Shared, place: Place) {
+pub(super) fn append(shared: &LoadState, client_slot: ClientSlot) {
     let mailboxes = &shared.options.mailboxes;
-    let mailbox = &mailboxes[place.number % mailboxes.len()];
-    let mut kept = Kept::new(place, shared);
-    let mut mine: VecDeque<u32> = VecDeque::new();
-    while !shared.stopped() {
-        let open = |endpoint: &Endpoint| {
-            let mut imap = endpoint.imap(mailbox, shared.options.patience)?;
+    let mailbox = &mailboxes[client_slot.number % mailboxes.len()];
+    let mut connection = NodeConnection::new(client_slot, shared);
+    let mut own_uids: VecDeque<u32> = VecDeque::new();
+    while !shared.is_stopped() {
+        let open = |endpoint: &NodeEndpoint| {
+            let mut imap = endpoint.imap(mailbox, shared.options.timeout)?;
             imap.ok("SELECT INBOX")?;
             Ok(imap)
         };
-        if let Some((node, imap)) = kept.get(shared, open) {
-            let oldest = (mine.len() >= KEPT).then(|| mine.pop_front()).flatten();
+        if let Some((node, imap)) = connection.get(shared, open) {
+            let oldest = (own_uids.len() >= MAX_APPENDED).then(|| own_uids.pop_front()).flatten();
             let op = match oldest {
                 Some(uid) => Op::Expunge { mailbox: mailbox.clone(), uid },
                 None => Op::Append { mailbox: mailbox.clone(), id: id(shared) },
@@ -106,61 +107,67 @@ pub(super) fn append(shared: &Shared, place: Place) {
                 let done = match &op {
                     Op::Expunge { uid, .. } => mailbox::expunge(imap, *uid),
                     Op::Append { id, .. } => mailbox::append(imap, &message(id)),
-                    _ => return Outcome::Done,
+                    _ => return OpOutcome::Done,
                 };
-                done.unwrap_or_else(|error| Outcome::Unknown(format!("{error:#}")))
+                done.unwrap_or_else(|error| OpOutcome::Unknown(format!("{error:#}")))
             };
-            match shared.ledger.record(place.client, node, op.clone(), act) {
-                Outcome::Placed(_, uid) => mine.push_back(uid),
-                Outcome::Done => {}
-                _ => kept.drop(shared),
+            match shared.recorder.record(client_slot.client, node, op.clone(), act) {
+                OpOutcome::Placed(_, uid) => own_uids.push_back(uid),
+                OpOutcome::Done => {}
+                _ => connection.switch_node(shared),
             }
         }
-        rest(shared);
+        think(shared);
     }
 }
 
-pub(super) fn read(shared: &Shared, place: Place) {
+pub(super) fn read(shared: &LoadState, client_slot: ClientSlot) {
     let mailboxes = &shared.options.mailboxes;
-    let mailbox = &mailboxes[place.number % mailboxes.len()];
-    let mut kept = Kept::new(place, shared);
+    let mailbox = &mailboxes[client_slot.number % mailboxes.len()];
+    let mut connection = NodeConnection::new(client_slot, shared);
     let (mut from, mut times) = (1, 0_u32);
-    while !shared.stopped() {
-        let open = |endpoint: &Endpoint| endpoint.imap(mailbox, shared.options.patience);
-        if let Some((node, imap)) = kept.get(shared, open) {
+    while !shared.is_stopped() {
+        let open = |endpoint: &NodeEndpoint| endpoint.imap(mailbox, shared.options.timeout);
+        if let Some((node, imap)) = connection.get(shared, open) {
             let op = Op::List { mailbox: mailbox.clone(), from };
             let act = || match mailbox::view(imap, from) {
-                Ok(view) => Outcome::Seen(view),
+                Ok(view) => OpOutcome::Seen(view),
                 Err(error) => {
                     let text = format!("{error:#}");
-                    if text.contains("t NO") { refused(true, text) } else { Outcome::Unknown(text) }
+                    if text.contains("t NO") {
+                        rejection(true, text)
+                    } else {
+                        OpOutcome::Unknown(text)
+                    }
                 }
             };
-            match shared.ledger.record(place.client, node, op, act) {
-                Outcome::Seen(view) => {
+            match shared.recorder.record(client_slot.client, node, op, act) {
+                OpOutcome::Seen(view) => {
                     from = view.messages.keys().last().map_or(from, |last| last + 1);
                 }
-                _ => kept.drop(shared),
+                _ => connection.switch_node(shared),
             }
             times += 1;
             if times.is_multiple_of(7) {
-                kept.drop(shared);
+                connection.switch_node(shared);
             }
         }
-        rest(shared);
+        think(shared);
     }
 }
 
 /// Returns the register that all flag clients currently use, and creates a new one when it is
 /// exhausted.
 fn register(
-    shared: &Shared,
-    place: Place,
+    shared: &LoadState,
+    client_slot: ClientSlot,
     node: usize,
     imap: &mut crate::wire::Imap,
-) -> Option<Register> {
+) -> Option<FlagRegister> {
     let mut slot = shared.register.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(register) = slot.as_mut().filter(|register| register.written < WRITES) {
+    if let Some(register) =
+        slot.as_mut().filter(|register| register.written < MAX_WRITES_PER_REGISTER)
+    {
         register.written += 1;
         return Some(register.clone());
     }
@@ -169,35 +176,36 @@ fn register(
     let op = Op::Append { mailbox: mailbox.clone(), id: id.clone() };
     let act = || {
         let done = mailbox::append(imap, &message(&id));
-        done.unwrap_or_else(|error| Outcome::Unknown(format!("{error:#}")))
+        done.unwrap_or_else(|error| OpOutcome::Unknown(format!("{error:#}")))
     };
-    let Outcome::Placed(_, uid) = shared.ledger.record(place.client, node, op, act) else {
+    let OpOutcome::Placed(_, uid) = shared.recorder.record(client_slot.client, node, op, act)
+    else {
         return None;
     };
     let name = register_name(mailbox, uid);
-    *slot = Some(Register { uid, name, written: 1 });
+    *slot = Some(FlagRegister { uid, name, written: 1 });
     slot.clone()
 }
 
-pub(super) fn flag(shared: &Shared, place: Place) {
+pub(super) fn flag(shared: &LoadState, client_slot: ClientSlot) {
     let mailbox = &shared.options.mailboxes[0];
-    let mut kept = Kept::new(place, shared);
-    let mut turn = place.number;
-    while !shared.stopped() {
-        let open = |endpoint: &Endpoint| {
-            let mut imap = endpoint.imap(mailbox, shared.options.patience)?;
+    let mut connection = NodeConnection::new(client_slot, shared);
+    let mut iteration = client_slot.number;
+    while !shared.is_stopped() {
+        let open = |endpoint: &NodeEndpoint| {
+            let mut imap = endpoint.imap(mailbox, shared.options.timeout)?;
             imap.ok("SELECT INBOX")?;
             Ok(imap)
         };
-        if let Some((node, imap)) = kept.get(shared, open) {
-            turn += 1;
-            let Some(Register { uid, name: register, written }) =
-                self::register(shared, place, node, imap)
+        if let Some((node, imap)) = connection.get(shared, open) {
+            iteration += 1;
+            let Some(FlagRegister { uid, name: register, written }) =
+                self::register(shared, client_slot, node, imap)
             else {
-                kept.drop(shared);
+                connection.switch_node(shared);
                 continue;
             };
-            let op = if turn.is_multiple_of(3) {
+            let op = if iteration.is_multiple_of(3) {
                 Op::Write { register, value: written }
             } else {
                 Op::Read { register }
@@ -207,68 +215,74 @@ pub(super) fn flag(shared: &Shared, place: Place) {
                     Op::Write { value, .. } => mailbox::write(imap, uid, *value),
                     _ => mailbox::read(imap, uid),
                 };
-                done.unwrap_or_else(|error| Outcome::Unknown(format!("{error:#}")))
+                done.unwrap_or_else(|error| OpOutcome::Unknown(format!("{error:#}")))
             };
-            if !shared.ledger.record(place.client, node, op.clone(), act).is_done() {
-                kept.drop(shared);
+            if !shared.recorder.record(client_slot.client, node, op.clone(), act).is_done() {
+                connection.switch_node(shared);
             }
         }
-        rest(shared);
+        think(shared);
     }
 }
 
-pub(super) fn set(shared: &Shared, place: Place) {
-    let mut kept = Kept::new(place, shared);
-    let mut turn = place.number;
-    while !shared.stopped() {
+pub(super) fn set(shared: &LoadState, client_slot: ClientSlot) {
+    let mut connection = NodeConnection::new(client_slot, shared);
+    let mut iteration = client_slot.number;
+    while !shared.is_stopped() {
         if let Some((node, web)) =
-            kept.get(shared, |endpoint| endpoint.web(shared.options.patience))
+            connection.get(shared, |endpoint| endpoint.web(shared.options.timeout))
         {
-            turn += 1;
+            iteration += 1;
             let register = setting_register();
-            let op = if turn.is_multiple_of(3) {
+            let op = if iteration.is_multiple_of(3) {
                 Op::Write { register, value: shared.next() + 1 }
             } else {
                 Op::Read { register }
             };
             let act = || match &op {
-                Op::Write { value, .. } => match web.set(SETTING, SETTING_EMPTY + value) {
-                    Ok((200, _)) => Outcome::Done,
+                Op::Write { value, .. } => match web.set(REGISTER_SETTING, SETTING_EMPTY + value) {
+                    Ok((200, _)) => OpOutcome::Done,
                     // Only a 4xx response guarantees that the write did not take effect.
-                    Ok((status @ 400..500, text)) => Outcome::Permanent(format!("{status} {text}")),
-                    Ok((status, text)) => Outcome::Temporary(format!("{status} {text}")),
-                    Err(error) => Outcome::Unknown(format!("{error:#}")),
+                    Ok((status @ 400..500, text)) => {
+                        OpOutcome::Permanent(format!("{status} {text}"))
+                    }
+                    Ok((status, text)) => OpOutcome::Temporary(format!("{status} {text}")),
+                    Err(error) => OpOutcome::Unknown(format!("{error:#}")),
                 },
-                _ => match web.setting(SETTING) {
-                    Ok(value) => Outcome::Value(value.saturating_sub(SETTING_EMPTY)),
-                    Err(error) => Outcome::Unknown(format!("{error:#}")),
+                _ => match web.setting(REGISTER_SETTING) {
+                    Ok(value) => OpOutcome::Value(value.saturating_sub(SETTING_EMPTY)),
+                    Err(error) => OpOutcome::Unknown(format!("{error:#}")),
                 },
             };
-            if !shared.ledger.record(place.client, node, op.clone(), act).is_done()
-                || turn.is_multiple_of(11)
+            if !shared.recorder.record(client_slot.client, node, op.clone(), act).is_done()
+                || iteration.is_multiple_of(11)
             {
-                kept.drop(shared);
+                connection.switch_node(shared);
             }
         }
-        rest(shared);
-        rest(shared);
+        think(shared);
+        think(shared);
     }
 }
 
-pub(super) fn plan(shared: &Shared, place: Place) {
-    let mut kept = Kept::new(place, shared);
-    while !shared.stopped() {
-        let open = |endpoint: &Endpoint| Planner::new(endpoint, ORGANIZER, shared.options.patience);
-        if let Some((node, planner)) = kept.get(shared, open) {
+pub(super) fn invite(shared: &LoadState, client_slot: ClientSlot) {
+    let mut connection = NodeConnection::new(client_slot, shared);
+    while !shared.is_stopped() {
+        let open = |endpoint: &NodeEndpoint| {
+            CalendarClient::new(endpoint, ORGANIZER, shared.options.timeout)
+        };
+        if let Some((node, calendar_client)) = connection.get(shared, open) {
             let number = shared.next();
-            let id = format!("{}{number}", calendar::begin(&shared.options));
+            let id = format!("{}{number}", calendar::id_prefix(&shared.options));
             let op = Op::Invite { id: id.clone() };
-            let outcome = shared.ledger.record(place.client, node, op, || planner.invite(&id));
+            let outcome = shared
+                .recorder
+                .record(client_slot.client, node, op, || calendar_client.invite(&id));
             if !outcome.is_done() || number.is_multiple_of(7) {
-                kept.drop(shared);
+                connection.switch_node(shared);
             }
         }
         // Each event also puts a message into the spool, so these clients run more slowly.
-        std::thread::sleep(shared.options.rest * 8);
+        std::thread::sleep(shared.options.think_time * 8);
     }
 }

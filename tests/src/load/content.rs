@@ -2,7 +2,7 @@
 //! be verified.
 
 /// Marks the Message-ID of a message that is too large to be stored inline in the Raft log.
-pub(super) const LARGE: &str = "-large";
+pub(super) const LARGE_MARKER: &str = "-large";
 
 /// Builds a complete message as a gateway would relay it from an external sender.
 pub fn message(id: &str) -> String {
@@ -19,7 +19,7 @@ pub fn body(id: &str) -> String {
     let mut state = id.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |state, byte| {
         (state ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
-    let lines = if id.contains(LARGE) { 400 + state % 800 } else { 2 + state % 12 };
+    let lines = if id.contains(LARGE_MARKER) { 400 + state % 800 } else { 2 + state % 12 };
     let mut text = format!("text of {id}\r\n");
     for _ in 0..lines {
         for _ in 0..4 {

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 
 use crate::{
-    ledger::{Outcome, View},
+    history::{MailboxView, OpOutcome},
     wire::Imap,
 };
 
@@ -11,19 +11,19 @@ use crate::{
 fn number<T: std::str::FromStr>(lines: &[String], name: &str) -> Option<T> {
     lines.iter().find_map(|line| {
         let (_, rest) = line.split_once(&format!("{name} "))?;
-        let end = rest.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(rest.len());
+        let end = rest.find(|character: char| !character.is_ascii_digit()).unwrap_or(rest.len());
         rest.get(..end)?.parse().ok()
     })
 }
 
 /// Returns the current state of INBOX, with the messages from UID `from` upwards.
-pub fn view(imap: &mut Imap, from: u32) -> Result<View> {
+pub fn view(imap: &mut Imap, from: u32) -> Result<MailboxView> {
     let state = imap.ok("EXAMINE INBOX")?;
-    let mut view = View {
+    let mut view = MailboxView {
         validity: number(&state, "[UIDVALIDITY").context("no UIDVALIDITY")?,
         next: number(&state, "[UIDNEXT").context("no UIDNEXT")?,
         modseq: number(&state, "[HIGHESTMODSEQ").unwrap_or(0),
-        ..View::default()
+        ..MailboxView::default()
     };
     let command = format!("UID FETCH {from}:* (UID BODY.PEEK[HEADER.FIELDS (MESSAGE-ID)])");
     for line in imap.ok(&command)? {
@@ -41,7 +41,7 @@ pub fn view(imap: &mut Imap, from: u32) -> Result<View> {
 }
 
 /// Fetches the body of a message.
-pub(super) fn text(imap: &mut Imap, uid: u32) -> Result<String> {
+pub(super) fn fetch_body(imap: &mut Imap, uid: u32) -> Result<String> {
     let lines = imap.command(&format!("UID FETCH {uid} (BODY.PEEK[TEXT])"))?;
     let line = lines.iter().find(|line| line.contains(" FETCH ("));
     let Some(line) = line.filter(|_| lines.last().is_some_and(|last| last.starts_with("t OK")))
@@ -55,7 +55,7 @@ pub(super) fn text(imap: &mut Imap, uid: u32) -> Result<String> {
 }
 
 /// Appends a message to INBOX. An error means that the outcome is unknown.
-pub fn append(imap: &mut Imap, message: &str) -> Result<Outcome> {
+pub fn append(imap: &mut Imap, message: &str) -> Result<OpOutcome> {
     imap.0.send(format!("t APPEND INBOX {{{}}}\r\n", message.len()).as_bytes())?;
     loop {
         let line = imap.0.line()?;
@@ -63,7 +63,7 @@ pub fn append(imap: &mut Imap, message: &str) -> Result<Outcome> {
             break;
         }
         if line.starts_with("t ") {
-            return Ok(super::refused(line.starts_with("t NO"), line));
+            return Ok(super::rejection(line.starts_with("t NO"), line));
         }
     }
     imap.0.send(format!("{message}\r\n").as_bytes())?;
@@ -73,69 +73,69 @@ pub fn append(imap: &mut Imap, message: &str) -> Result<Outcome> {
             let (_, rest) = line.split_once("APPENDUID ").context("no APPENDUID")?;
             let mut numbers = rest.split([' ', ']']);
             let mut next = || numbers.next().unwrap_or("").parse::<u32>();
-            return Ok(Outcome::Placed(next()?, next()?));
+            return Ok(OpOutcome::Placed(next()?, next()?));
         }
         if line.starts_with("t ") {
-            return Ok(super::refused(line.starts_with("t NO"), line));
+            return Ok(super::rejection(line.starts_with("t NO"), line));
         }
     }
 }
 
 /// Expunges one message from INBOX, which must be selected.
-pub(super) fn expunge(imap: &mut Imap, uid: u32) -> Result<Outcome> {
+pub(super) fn expunge(imap: &mut Imap, uid: u32) -> Result<OpOutcome> {
     for command in
         [format!("UID STORE {uid} +FLAGS.SILENT (\\Deleted)"), format!("UID EXPUNGE {uid}")]
     {
-        let answer = imap.command(&command)?;
-        let last = answer.last().context("no answer")?;
+        let responses = imap.command(&command)?;
+        let last = responses.last().context("no answer")?;
         if !last.starts_with("t OK") {
-            return Ok(super::refused(last.starts_with("t NO"), last.clone()));
+            return Ok(super::rejection(last.starts_with("t NO"), last.clone()));
         }
     }
-    Ok(Outcome::Done)
+    Ok(OpOutcome::Done)
 }
 
 /// The width of a register in bits. Each bit is stored as a keyword.
 const BITS: u32 = 8;
 
 /// Writes the register of a message in INBOX, which must be selected.
-pub(super) fn write(imap: &mut Imap, uid: u32, value: u64) -> Result<Outcome> {
+pub(super) fn write(imap: &mut Imap, uid: u32, value: u64) -> Result<OpOutcome> {
     ensure!(value < 1 << BITS, "a register has {BITS} bits");
     let set = (0..BITS).filter(|bit| value & (1 << bit) != 0);
     let flags: Vec<_> = set.map(|bit| format!("$bit{bit}")).collect();
-    let answer = imap.command(&format!("UID STORE {uid} FLAGS ({})", flags.join(" ")))?;
-    let last = answer.last().context("no answer")?;
+    let responses = imap.command(&format!("UID STORE {uid} FLAGS ({})", flags.join(" ")))?;
+    let last = responses.last().context("no answer")?;
     if !last.starts_with("t OK") {
-        return Ok(super::refused(last.starts_with("t NO"), last.clone()));
+        return Ok(super::rejection(last.starts_with("t NO"), last.clone()));
     }
     // The server skips a message that it has not yet announced to the session, and still responds
     // with OK.
-    if fetched(&answer, uid).is_none() {
+    if last_fetch_response(&responses, uid).is_none() {
         imap.ok("NOOP")?;
-        return Ok(super::refused(true, "the session does not know the message yet".to_owned()));
+        return Ok(super::rejection(true, "the session does not know the message yet".to_owned()));
     }
-    Ok(Outcome::Done)
+    Ok(OpOutcome::Done)
 }
 
 /// Returns the last FETCH response for a message.
-fn fetched(answer: &[String], uid: u32) -> Option<&String> {
+fn last_fetch_response(responses: &[String], uid: u32) -> Option<&String> {
     let marks = [format!("UID {uid} "), format!("UID {uid})")];
-    answer.iter().rev().find(|line| {
+    responses.iter().rev().find(|line| {
         line.contains(" FETCH (") && marks.iter().any(|mark| line.contains(mark.as_str()))
     })
 }
 
 /// Reads the register of a message in INBOX, which must be selected.
-pub(super) fn read(imap: &mut Imap, uid: u32) -> Result<Outcome> {
-    let answer = imap.command(&format!("UID FETCH {uid} (FLAGS)"))?;
-    let last = answer.last().context("no answer")?;
+pub(super) fn read(imap: &mut Imap, uid: u32) -> Result<OpOutcome> {
+    let responses = imap.command(&format!("UID FETCH {uid} (FLAGS)"))?;
+    let last = responses.last().context("no answer")?;
     if !last.starts_with("t OK") {
-        return Ok(super::refused(last.starts_with("t NO"), last.clone()));
+        return Ok(super::rejection(last.starts_with("t NO"), last.clone()));
     }
-    let Some(line) = fetched(&answer, uid) else {
+    let Some(line) = last_fetch_response(&responses, uid) else {
         imap.ok("NOOP")?;
-        return Ok(super::refused(true, "the session does not know the message yet".to_owned()));
+        return Ok(super::rejection(true, "the session does not know the message yet".to_owned()));
     };
     let value = (0..BITS).filter(|bit| line.contains(&format!("$bit{bit}"))).map(|bit| 1 << bit);
-    Ok(Outcome::Value(value.sum()))
+    Ok(OpOutcome::Value(value.sum()))
 }

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 /// A loop-mounted image file. Dropping it unmounts the file system.
-pub struct Disk {
+pub struct LoopDisk {
     mount: PathBuf,
     image: PathBuf,
     number: u32,
@@ -29,11 +29,11 @@ fn run(program: &str, arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-impl Disk {
+impl LoopDisk {
     /// Creates a file system of the given size in `folder` and mounts it there.
     pub fn new(folder: &Path, megabytes: u64) -> Result<Self> {
         fs::create_dir_all(folder)?;
-        let (image, mount) = (folder.join("image"), folder.join(MOUNT));
+        let (image, mount) = (folder.join("image"), folder.join(MOUNT_DIR));
         fs::create_dir_all(&mount)?;
         fs::File::create(&image)?.set_len(megabytes << 20)?;
         let text = |path: &Path| path.to_string_lossy().into_owned();
@@ -51,18 +51,18 @@ impl Disk {
     /// Consumes all free space.
     pub fn fill(&self) -> Result<()> {
         let mut file = OpenOptions::new().create(true).append(true).open(&self.ballast)?;
-        let mut piece = vec![0x5a; 8 << 20];
-        while piece.len() >= 4096 {
+        let mut chunk = vec![0x5a; 8 << 20];
+        while chunk.len() >= 4096 {
             // Writes are expected to fail once the disk is nearly full.
-            if file.write_all(&piece).is_err() {
-                piece.truncate(piece.len() / 4);
+            if file.write_all(&chunk).is_err() {
+                chunk.truncate(chunk.len() / 4);
             }
         }
         Ok(())
     }
 
     /// Consumes free space until only `megabytes` remain.
-    pub fn fill_but(&self, megabytes: u64) -> Result<()> {
+    pub fn fill_leaving(&self, megabytes: u64) -> Result<()> {
         let now = nix::sys::statvfs::statvfs(&self.mount)?;
         let free = now.blocks_available() * now.fragment_size();
         let taken = free.saturating_sub(megabytes << 20);
@@ -82,7 +82,7 @@ impl Disk {
 
     /// Makes the file system reject writes, as it does on a failed device, or makes it writable
     /// again.
-    pub fn freeze_writes(&mut self, read_only: bool) -> Result<()> {
+    pub fn set_read_only(&mut self, read_only: bool) -> Result<()> {
         if self.read_only == read_only {
             return Ok(());
         }
@@ -115,14 +115,14 @@ impl Disk {
 }
 
 /// The name of the mount point within a disk's directory.
-const MOUNT: &str = "disk";
+const MOUNT_DIR: &str = "disk";
 
 /// Unmounts the disk in `folder`, if it is mounted.
 pub fn unmount(folder: &Path) {
-    let _ = run("umount", &["-l", &folder.join(MOUNT).to_string_lossy()]);
+    let _ = run("umount", &["-l", &folder.join(MOUNT_DIR).to_string_lossy()]);
 }
 
-impl Drop for Disk {
+impl Drop for LoopDisk {
     fn drop(&mut self) {
         if let Some(folder) = self.mount.parent() {
             unmount(folder);

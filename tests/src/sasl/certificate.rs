@@ -6,19 +6,19 @@ use rcgen::{
 };
 
 /// A CA that issues client certificates.
-pub struct Authority {
+pub struct TestCa {
     /// The CA certificate (PEM).
     pub pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 /// A user's certificate and private key, both in PEM format.
-pub struct Certified {
+pub struct ClientCertificate {
     pub chain: String,
     pub key: String,
 }
 
-impl Authority {
+impl TestCa {
     /// Generates a self-signed CA.
     pub fn new() -> Result<Self> {
         let key = KeyPair::generate()?;
@@ -29,12 +29,12 @@ impl Authority {
     }
 
     /// Issues a client certificate for an email address.
-    pub fn certify(&self, mail: &str) -> Result<Certified> {
+    pub fn issue(&self, mail: &str) -> Result<ClientCertificate> {
         let key = KeyPair::generate()?;
         let mut own = CertificateParams::new(vec![])?;
         own.subject_alt_names = vec![SanType::Rfc822Name(mail.try_into()?)];
         own.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         let chain = own.signed_by(&key, &self.issuer)?.pem();
-        Ok(Certified { chain, key: key.serialize_pem() })
+        Ok(ClientCertificate { chain, key: key.serialize_pem() })
     }
 }

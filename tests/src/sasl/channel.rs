@@ -15,13 +15,13 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The TLS configuration of a test client.
 #[derive(Clone)]
-pub struct Tls(Arc<ClientConfig>);
+pub struct TlsClientConfig(Arc<ClientConfig>);
 
-impl Tls {
+impl TlsClientConfig {
     /// Trusts the CA in `ca`. If the server requests a client certificate, presents `own`, a
     /// certificate chain and key in PEM format.
     pub fn new(ca: &Path, own: Option<(&str, &str)>) -> Result<Self> {
@@ -44,7 +44,7 @@ impl Tls {
 }
 
 /// An established TLS connection.
-pub struct Channel {
+pub struct TlsChannel {
     stream: BufReader<StreamOwned<ClientConnection, TcpStream>>,
     /// The tls-server-end-point binding (RFC 5929), assuming that the certificate is signed with
     /// SHA-256.
@@ -53,11 +53,11 @@ pub struct Channel {
     pub exporter: Vec<u8>,
 }
 
-impl Channel {
+impl TlsChannel {
     /// Connects and verifies the certificate for `localhost`.
-    pub fn open(address: SocketAddr, tls: &Tls) -> Result<Self> {
-        let socket = TcpStream::connect_timeout(&address, PATIENCE)?;
-        socket.set_read_timeout(Some(PATIENCE))?;
+    pub fn open(address: SocketAddr, tls: &TlsClientConfig) -> Result<Self> {
+        let socket = TcpStream::connect_timeout(&address, TIMEOUT)?;
+        socket.set_read_timeout(Some(TIMEOUT))?;
         socket.set_nodelay(true)?;
         let connection = ClientConnection::new(tls.0.clone(), ServerName::try_from("localhost")?)?;
         let mut stream = StreamOwned::new(connection, socket);
@@ -85,17 +85,17 @@ impl Channel {
         Ok(line.trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    pub fn patience(&mut self, longest: Duration) -> Result<()> {
-        Ok(self.stream.get_ref().sock.set_read_timeout(Some(longest))?)
+    pub fn set_read_timeout(&mut self, timeout: Duration) -> Result<()> {
+        Ok(self.stream.get_ref().sock.set_read_timeout(Some(timeout))?)
     }
 
     /// Reads until the server closes the connection.
-    pub fn rest(&mut self) -> Result<Vec<u8>> {
-        let mut rest = Vec::new();
-        match self.stream.read_to_end(&mut rest) {
+    pub fn read_to_end(&mut self) -> Result<Vec<u8>> {
+        let mut remaining = Vec::new();
+        match self.stream.read_to_end(&mut remaining) {
             // A close without a TLS close_notify alert is accepted.
             Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => Err(error.into()),
-            _ => Ok(rest),
+            _ => Ok(remaining),
         }
     }
 

@@ -3,11 +3,11 @@
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
 
-use super::Channel;
+use super::TlsChannel;
 
 /// Sends an authenticated request. Returns the status and the server's token for this scheme.
-pub(super) fn ask(
-    channel: &mut Channel,
+pub(super) fn send_token(
+    channel: &mut TlsChannel,
     scheme: &str,
     token: &[u8],
 ) -> Result<(u16, Option<Vec<u8>>)> {
@@ -20,7 +20,7 @@ pub(super) fn ask(
     channel.send(request.as_bytes())?;
     let status = channel.line()?;
     let status = status.split(' ').nth(1).context("no status")?.parse()?;
-    let (mut length, mut answer) = (0, None);
+    let (mut length, mut challenge) = (0, None);
     loop {
         let line = channel.line()?;
         let Some((name, value)) = line.split_once(": ") else { break };
@@ -28,12 +28,12 @@ pub(super) fn ask(
             "content-length" => length = value.parse()?,
             "www-authenticate" => {
                 if let Some(text) = value.strip_prefix(&format!("{scheme} ")) {
-                    answer = Some(STANDARD.decode(text)?);
+                    challenge = Some(STANDARD.decode(text)?);
                 }
             }
             _ => {}
         }
     }
     channel.bytes(length)?;
-    Ok((status, answer))
+    Ok((status, challenge))
 }

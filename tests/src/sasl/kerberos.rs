@@ -8,11 +8,11 @@ use std::{
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
 
-use super::Client;
+use super::SaslClient;
 
 /// The target service of a ticket and the way it is wrapped.
 #[derive(Clone, Debug)]
-pub struct Token {
+pub struct KerberosOptions {
     /// The value of `KRB5CCNAME`.
     pub ccache: String,
     /// Whether the token is wrapped in SPNEGO.
@@ -35,19 +35,19 @@ pub struct Kerberos {
 
 impl Kerberos {
     /// Starts the helper process.
-    pub fn new(token: &Token) -> Result<Self> {
+    pub fn new(options: &KerberosOptions) -> Result<Self> {
         let mut command = Command::new("/usr/bin/python3");
         command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py"));
-        command.arg(if token.spnego { "spnego" } else { "krb5" }).arg(&token.service);
-        if let Some(binding) = &token.binding {
+        command.arg(if options.spnego { "spnego" } else { "krb5" }).arg(&options.service);
+        if let Some(binding) = &options.binding {
             let hex: String = binding.iter().map(|byte| format!("{byte:02x}")).collect();
             command.args(["--bindings", &hex]);
         }
-        match &token.sasl {
+        match &options.sasl {
             Some(authzid) => command.args(["--sasl", authzid]),
             None => &mut command,
         };
-        command.env("KRB5CCNAME", &token.ccache).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.env("KRB5CCNAME", &options.ccache).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn()?;
         let input = child.stdin.take().context("no stdin")?;
         let output = BufReader::new(child.stdout.take().context("no stdout")?);
@@ -55,26 +55,26 @@ impl Kerberos {
     }
 
     /// Reads the helper's next token, which is empty if the helper has exited.
-    fn hear(&mut self) -> Result<Vec<u8>> {
+    fn read_token(&mut self) -> Result<Vec<u8>> {
         let mut line = String::new();
         self.output.read_line(&mut line)?;
         Ok(STANDARD.decode(line.trim().trim_matches('.'))?)
     }
 }
 
-impl Client for Kerberos {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
-        self.hear().map(Some)
+impl SaslClient for Kerberos {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
+        self.read_token().map(Some)
     }
 
-    fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         let line = match challenge {
             [] => ".\n".to_owned(),
             bytes => STANDARD.encode(bytes) + "\n",
         };
         // The helper may have exited, in which case the response is empty.
         let _ = self.input.write_all(line.as_bytes());
-        self.hear()
+        self.read_token()
     }
 }
 

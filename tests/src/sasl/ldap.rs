@@ -2,48 +2,48 @@
 
 use anyhow::{Context, Result, bail};
 
-use super::{Channel, spnego::tlv};
+use super::{TlsChannel, spnego::tlv};
 
 const SUCCESS: u8 = 0;
 const IN_PROGRESS: u8 = 14;
 
 /// The result of one bind request.
-pub(super) enum Answer {
-    Done,
+pub(super) enum BindResult {
+    Success,
     Challenge(Vec<u8>),
-    Refused(String),
+    Failure(String),
 }
 
 /// Sends one bind request and parses its response.
 pub(super) fn bind(
-    channel: &mut Channel,
+    channel: &mut TlsChannel,
     id: u8,
     mechanism: &str,
     token: Option<&[u8]>,
-) -> Result<Answer> {
+) -> Result<BindResult> {
     let credentials = token.map(|token| tlv(0x04, token)).unwrap_or_default();
     let sasl = tlv(0xa3, &[tlv(0x04, mechanism.as_bytes()), credentials].concat());
     let request = tlv(0x60, &[tlv(0x02, &[3]), tlv(0x04, &[]), sasl].concat());
     channel.send(&tlv(0x30, &[tlv(0x02, &[id]), request].concat()))?;
-    let message = element(channel)?;
+    let message = read_element(channel)?;
     let (_, rest) = split(&message)?;
     let (response, _) = split(rest)?;
     let (code, rest) = split(response)?;
     let (_, rest) = split(rest)?;
     let (text, rest) = split(rest)?;
     match code.first() {
-        Some(&SUCCESS) => Ok(Answer::Done),
+        Some(&SUCCESS) => Ok(BindResult::Success),
         Some(&IN_PROGRESS) => {
             let token = if rest.is_empty() { &[][..] } else { split(rest)?.0 };
-            Ok(Answer::Challenge(token.to_vec()))
+            Ok(BindResult::Challenge(token.to_vec()))
         }
-        Some(code) => Ok(Answer::Refused(format!("{code} {}", String::from_utf8_lossy(text)))),
+        Some(code) => Ok(BindResult::Failure(format!("{code} {}", String::from_utf8_lossy(text)))),
         None => bail!("no result code"),
     }
 }
 
 /// Reads the next BER element from the connection and returns its content.
-fn element(channel: &mut Channel) -> Result<Vec<u8>> {
+fn read_element(channel: &mut TlsChannel) -> Result<Vec<u8>> {
     let head = channel.bytes(2)?;
     let length = match head[1] {
         short @ 0..=0x7f => usize::from(short),

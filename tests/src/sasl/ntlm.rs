@@ -5,7 +5,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use md4::{Digest, Md4};
 use md5::Md5;
 
-use super::Client;
+use super::SaslClient;
 
 /// The negotiate flags: Unicode, NTLM, extended session security, target info, 128 bits, always
 /// sign and request target.
@@ -38,12 +38,12 @@ impl Ntlm {
     }
 }
 
-impl Client for Ntlm {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for Ntlm {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(Some(self.negotiate.clone()))
     }
 
-    fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         let nonce = challenge.get(24..32).context("a short CHALLENGE")?;
         let pairs = pairs(security_buffer(challenge, 40).context("no target info")?)?;
         let time = pairs.iter().find(|(id, _)| *id == AV_TIMESTAMP).context("no time")?.1.clone();

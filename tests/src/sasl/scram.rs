@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ring::{digest, hmac, pbkdf2};
 
-use super::Client;
+use super::SaslClient;
 
 /// The client side of one exchange.
 pub struct Scram {
@@ -32,11 +32,11 @@ impl Scram {
         Self { header, binding, name, password, nonce, signature: None }
     }
 
-    fn bare(&self) -> String {
+    fn client_first_bare(&self) -> String {
         format!("n={},r={}", self.name, self.nonce)
     }
 
-    fn prove(&mut self, challenge: &str) -> Result<Vec<u8>> {
+    fn client_final(&mut self, challenge: &str) -> Result<Vec<u8>> {
         let field = |key: &str| {
             let found = challenge.split(',').find_map(|part| part.strip_prefix(key));
             found.with_context(|| format!("no {key} in {challenge}"))
@@ -55,7 +55,7 @@ impl Scram {
         let stored = digest::digest(&digest::SHA256, &client_key);
         let bound = STANDARD.encode([self.header.as_bytes(), &self.binding].concat());
         let message = format!("c={bound},r={nonce}");
-        let signed = format!("{},{challenge},{message}", self.bare());
+        let signed = format!("{},{challenge},{message}", self.client_first_bare());
         let signature = sign(stored.as_ref(), signed.as_bytes());
         let proof: Vec<u8> = client_key.iter().zip(&signature).map(|(a, b)| a ^ b).collect();
         self.signature = Some(sign(&sign(&salted, b"Server Key"), signed.as_bytes()));
@@ -63,15 +63,15 @@ impl Scram {
     }
 }
 
-impl Client for Scram {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
-        Ok(Some(format!("{}{}", self.header, self.bare()).into_bytes()))
+impl SaslClient for Scram {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
+        Ok(Some(format!("{}{}", self.header, self.client_first_bare()).into_bytes()))
     }
 
-    fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         let text = std::str::from_utf8(challenge)?;
         match (&self.signature, text.strip_prefix("v=")) {
-            (None, None) => self.prove(text),
+            (None, None) => self.client_final(text),
             (Some(expected), Some(got)) => {
                 ensure!(
                     STANDARD.decode(got)? == *expected,

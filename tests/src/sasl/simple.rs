@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 
-use super::Client;
+use super::SaslClient;
 
 /// PLAIN (RFC 4616).
 pub struct Plain {
@@ -12,12 +12,12 @@ pub struct Plain {
     pub password: String,
 }
 
-impl Client for Plain {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for Plain {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(Some(format!("{}\0{}\0{}", self.authzid, self.name, self.password).into_bytes()))
     }
 
-    fn next(&mut self, _: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, _: &[u8]) -> Result<Vec<u8>> {
         bail!("PLAIN has one message")
     }
 }
@@ -28,12 +28,12 @@ pub struct Basic {
     pub password: String,
 }
 
-impl Client for Basic {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for Basic {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(Some(format!("{}:{}", self.name, self.password).into_bytes()))
     }
 
-    fn next(&mut self, _: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, _: &[u8]) -> Result<Vec<u8>> {
         bail!("Basic has one message")
     }
 }
@@ -44,12 +44,12 @@ pub struct Login {
     pub password: String,
 }
 
-impl Client for Login {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for Login {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(None)
     }
 
-    fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         match challenge {
             b"Username:" => Ok(self.name.clone().into_bytes()),
             b"Password:" => Ok(self.password.clone().into_bytes()),
@@ -64,14 +64,14 @@ pub struct External {
     pub authzid: String,
 }
 
-impl Client for External {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for External {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(Some(self.authzid.clone().into_bytes()))
     }
 
     /// Repeats the identity, because some protocols cannot distinguish an empty initial response
     /// from an absent one.
-    fn next(&mut self, _: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, _: &[u8]) -> Result<Vec<u8>> {
         Ok(self.authzid.clone().into_bytes())
     }
 }
@@ -81,12 +81,12 @@ pub struct Bearer {
     pub token: String,
 }
 
-impl Client for Bearer {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
+impl SaslClient for Bearer {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
         Ok(Some(format!("n,,\x01auth=Bearer {}\x01\x01", self.token).into_bytes()))
     }
 
-    fn next(&mut self, _: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, _: &[u8]) -> Result<Vec<u8>> {
         Ok(vec![1])
     }
 }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 
-use super::{Client, Ntlm};
+use super::{Ntlm, SaslClient};
 
 const SPNEGO: &[u8] = b"\x06\x06\x2b\x06\x01\x05\x05\x02";
 const NTLMSSP: &[u8] = b"\x06\x0a\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
@@ -11,15 +11,15 @@ const SIGNATURE: &[u8] = b"NTLMSSP\0";
 /// The client side of one exchange.
 pub struct Spnego(pub Ntlm);
 
-impl Client for Spnego {
-    fn first(&mut self) -> Result<Option<Vec<u8>>> {
-        let token = self.0.first()?.unwrap_or_default();
+impl SaslClient for Spnego {
+    fn initial_response(&mut self) -> Result<Option<Vec<u8>>> {
+        let token = self.0.initial_response()?.unwrap_or_default();
         let mechs = tlv(0xa0, &tlv(0x30, NTLMSSP));
         let init = tlv(0xa0, &tlv(0x30, &[mechs, tlv(0xa2, &tlv(0x04, &token))].concat()));
         Ok(Some(tlv(0x60, &[SPNEGO, &init].concat())))
     }
 
-    fn next(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
+    fn respond(&mut self, challenge: &[u8]) -> Result<Vec<u8>> {
         let Some(at) = challenge.windows(SIGNATURE.len()).position(|bytes| bytes == SIGNATURE)
         else {
             // The server sent accept-completed, so the response is empty.
@@ -27,8 +27,8 @@ impl Client for Spnego {
         };
         let length = length_before(challenge, at).context("a token without length")?;
         let token = challenge.get(at..at + length).context("a short token")?;
-        let answer = self.0.next(token)?;
-        Ok(tlv(0xa1, &tlv(0x30, &tlv(0xa2, &tlv(0x04, &answer)))))
+        let response = self.0.respond(token)?;
+        Ok(tlv(0xa1, &tlv(0x30, &tlv(0xa2, &tlv(0x04, &response)))))
     }
 }
 

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    clients::{mapped, text, wait_for},
+    clients::{output_to_string, wait_for, wait_for_mapped_user},
     cluster::TestCluster,
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 const HOST: &str = "mail.example.test";
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node(options: NodeOptions) -> Result<TestNode> {
     TestNode::with(NodeOptions { listen: Some("standard"), ..options })
@@ -34,10 +34,10 @@ fn password_file(node: &TestNode, name: &str, password: &str) -> Result<String> 
 }
 
 /// Runs `directory join` with `extra_args` appended.
-fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), more: &[&str]) -> Result<Output> {
+fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), extra_args: &[&str]) -> Result<Output> {
     let file = password_file(node, user.0, user.1)?;
     let ca = lab.ca.display().to_string();
-    let mut words = vec![
+    let mut args = vec![
         "directory",
         "join",
         "--domain",
@@ -49,26 +49,26 @@ fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), more: &[&str]) -> Resu
         "--ca-file",
         &ca,
     ];
-    words.extend(more);
-    node.command(words)
+    args.extend(extra_args);
+    node.command(args)
 }
 
 fn administrator(lab: &AdLab) -> (&str, &str) {
     ("Administrator", &lab.admin_password)
 }
 
-fn joined(node: &TestNode, lab: &AdLab, more: &[&str]) -> Result<()> {
-    let output = join(node, lab, administrator(lab), more)?;
-    ensure!(output.status.success(), "{}\n{}", text(&output), node.log());
+fn join_as_administrator(node: &TestNode, lab: &AdLab, extra_args: &[&str]) -> Result<()> {
+    let output = join(node, lab, administrator(lab), extra_args)?;
+    ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
     Ok(())
 }
 
 /// Logs in to IMAP with a Kerberos ticket.
-async fn signs_on(ccache: &str) -> Result<()> {
-    signs_on_at(HOST, 143, ccache).await
+async fn gssapi_login(ccache: &str) -> Result<()> {
+    gssapi_login_at(HOST, 143, ccache).await
 }
 
-async fn signs_on_at(host: &str, port: u16, ccache: &str) -> Result<()> {
+async fn gssapi_login_at(host: &str, port: u16, ccache: &str) -> Result<()> {
     use std::process::Stdio;
     use tokio::io::AsyncWriteExt;
     let mut imtest = Command::new("/usr/lib/cyrus/bin/imtest");
@@ -80,8 +80,8 @@ async fn signs_on_at(host: &str, port: u16, ccache: &str) -> Result<()> {
     let mut stdin = child.stdin.take().context("no stdin")?;
     stdin.write_all(b". LOGOUT\r\n").await?;
     drop(stdin);
-    let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await??;
-    ensure!(text(&output).contains("Authenticated."), "{}", text(&output));
+    let output = tokio::time::timeout(TIMEOUT, child.wait_with_output()).await??;
+    ensure!(output_to_string(&output).contains("Authenticated."), "{}", output_to_string(&output));
     Ok(())
 }
 
@@ -99,14 +99,14 @@ async fn ticket_for(lab: &AdLab, host: &str, cache: &str) -> Result<(String, u32
     let ccache = format!("FILE:{}", own.display());
     let mut kvno = lab.exec("mail", "kvno");
     let output = kvno.arg(format!("imap/{host}")).env("KRB5CCNAME", &ccache).output().await?;
-    let printed = text(&output);
+    let printed = output_to_string(&output);
     let version = printed.rsplit("kvno = ").next().and_then(|t| t.trim().parse().ok());
     Ok((ccache, version.with_context(|| printed)?))
 }
 
 /// Removes the SPNs from the lab's existing mail service account, as the error message of the
 /// failed join advises.
-async fn free_names(lab: &AdLab) -> Result<()> {
+async fn release_spns(lab: &AdLab) -> Result<()> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
 }
@@ -121,10 +121,10 @@ fn printed_commands(node: &TestNode, lab: &AdLab, title: &str) -> Result<Vec<Str
 }
 
 #[test]
-fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
+fn keytab_from_printed_samba_commands_accepts_tickets() {
     lab::run(|lab| async move {
         let reader = lab.account("posthouse-read");
-        let more_answers = format!(
+        let extra_answers = format!(
             "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
             lab.dns_domain,
             lab.dc_host,
@@ -132,22 +132,22 @@ fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
             reader.upn,
             reader.password
         );
-        let node = node(NodeOptions { more_answers, ..NodeOptions::default() })?;
-        mapped(&node, "alice").await?;
-        free_names(&lab).await?;
+        let node = node(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+        wait_for_mapped_user(&node, "alice").await?;
+        release_spns(&lab).await?;
         let folder = lab.folder.join("keytabs");
         for line in printed_commands(&node, &lab, "Samba domain controller")? {
             let mut shell = lab.exec("dc1", "sh");
             // `net` reads its password from `PASSWD`.
             shell.args(["-c", &line]).current_dir(&folder).env("PASSWD", &lab.admin_password);
             let output = shell.output().await?;
-            ensure!(output.status.success(), "{line}: {}", text(&output));
+            ensure!(output.status.success(), "{line}: {}", output_to_string(&output));
         }
         let keytab = folder.join("posthouse.keytab").display().to_string();
         let put = node.command(["auth", "put-keytab", &keytab])?;
-        ensure!(put.status.success(), "{}", text(&put));
+        ensure!(put.status.success(), "{}", output_to_string(&put));
         let (ccache, _) = ticket(&lab, "printed").await?;
-        signs_on(&ccache).await.with_context(|| node.log())
+        gssapi_login(&ccache).await.with_context(|| node.log())
     });
 }
 
@@ -155,7 +155,8 @@ fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
 /// failed.
 fn doctor(node: &TestNode) -> Result<Value> {
     let output = node.command(["auth", "doctor", "--json"])?;
-    let findings: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output))?;
+    let findings: Value =
+        serde_json::from_slice(&output.stdout).with_context(|| output_to_string(&output))?;
     let failed = verdicts(&findings).iter().any(|(_, verdict)| verdict == "failed");
     ensure!(output.status.success() != failed, "{}: {findings:#}", output.status);
     Ok(findings)
@@ -168,45 +169,48 @@ fn verdicts(findings: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_node_joins_by_one_command_and_its_key_is_changed_without_a_refused_ticket() {
+fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
     lab::run(|lab| async move {
         let node = node(NodeOptions::default())?;
         // The join fails before it creates anything, because another account has the SPNs.
         let output = join(&node, &lab, administrator(&lab), &[])?;
-        let said = text(&output);
-        ensure!(!output.status.success(), "{said}");
+        let output_text = output_to_string(&output);
+        ensure!(!output.status.success(), "{output_text}");
         for part in [
             "posthouse-mail has the service principal name",
             "setspn -D imap/mail.example.test posthouse-mail",
         ] {
-            ensure!(said.contains(part), "{said}");
+            ensure!(output_text.contains(part), "{output_text}");
         }
         ensure!(node.json(["directory", "list"])? == json!([]));
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let begin = Instant::now();
-        joined(&node, &lab, &[])?;
+        join_as_administrator(&node, &lab, &[])?;
         println!("joined in {:?}", begin.elapsed());
         ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         let (before, old) = ticket(&lab, "before").await?;
-        signs_on(&before).await?;
+        gssapi_login(&before).await?;
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
         // An existing account with that name is not taken over by accident.
-        let said = text(&join(&node, &lab, administrator(&lab), &[])?);
-        ensure!(said.contains("already") && said.contains("--replace"), "{said}");
+        let output_text = output_to_string(&join(&node, &lab, administrator(&lab), &[])?);
+        ensure!(
+            output_text.contains("already") && output_text.contains("--replace"),
+            "{output_text}"
+        );
         // After a key rotation, tickets for both key versions are accepted.
         let rotated = node.json(["directory", "rotate-key"])?;
         ensure!(rotated["before"] == old && rotated["after"] == old + 1, "{rotated}");
-        signs_on(&before).await?;
+        gssapi_login(&before).await?;
         let (after, new) = ticket(&lab, "after").await?;
         ensure!(new == old + 1, "the ticket has key version {new}");
-        signs_on(&after).await?;
+        gssapi_login(&after).await?;
         node.json(["source", "sync", &lab.dns_domain])?;
         // Joining again with `--replace` sets new keys, and tickets for them are accepted.
-        joined(&node, &lab, &["--replace"])?;
+        join_as_administrator(&node, &lab, &["--replace"])?;
         let (replaced, _) = ticket(&lab, "replaced").await?;
-        signs_on(&replaced).await?;
+        gssapi_login(&replaced).await?;
         leave(&node, &lab).await
     });
 }
@@ -230,7 +234,7 @@ async fn leave(node: &TestNode, lab: &AdLab) -> Result<()> {
     let mut kvno = lab.exec("mail", "kvno");
     let ccache = lab.kinit("alice").await?;
     let output = kvno.arg(format!("imap/{HOST}")).env("KRB5CCNAME", ccache).output().await?;
-    ensure!(!output.status.success(), "the account is still there: {}", text(&output));
+    ensure!(!output.status.success(), "the account is still there: {}", output_to_string(&output));
     Ok(())
 }
 
@@ -245,40 +249,40 @@ async fn delegate(lab: &AdLab, name: &str, ou: &str) -> Result<String> {
     lab.admin(&[AdminOp::AddOu { name: ou.into() }, add]).await?;
     let mut show = lab.exec("dc1", "samba-tool");
     let shown = show.args(["user", "show", name, "--attributes=objectSid"]).output().await?;
-    let shown = text(&shown);
+    let shown = output_to_string(&shown);
     let sid = shown.lines().find_map(|line| line.strip_prefix("objectSid: ")).context("no SID")?;
     // The ACE grants CreateChild for the computer class.
     let sddl = format!("(OA;CI;CC;bf967a86-0de6-11d0-a285-00aa003049e2;;{sid})");
     let mut acl = lab.exec("dc1", "samba-tool");
     acl.args(["dsacl", "set", "--objectdn", &format!("OU={ou},{}", lab.base_dn), "--sddl", &sddl]);
     let output = acl.output().await?;
-    ensure!(output.status.success(), "{}", text(&output));
+    ensure!(output.status.success(), "{}", output_to_string(&output));
     Ok(password)
 }
 
 /// Runs a join that must fail, checks that its output contains `parts`, and returns the output.
-fn refused(node: &TestNode, words: &[&str], parts: &[&str]) -> Result<String> {
-    let output = node.command(words)?;
-    let said = text(&output);
-    ensure!(!output.status.success(), "{words:?} should be refused: {said}");
+fn expect_join_failure(node: &TestNode, args: &[&str], parts: &[&str]) -> Result<String> {
+    let output = node.command(args)?;
+    let output_text = output_to_string(&output);
+    ensure!(!output.status.success(), "{args:?} should be refused: {output_text}");
     for part in parts {
-        ensure!(said.contains(part), "{part:?} is missing in: {said}");
+        ensure!(output_text.contains(part), "{part:?} is missing in: {output_text}");
     }
     ensure!(node.json(["directory", "list"])? == json!([]));
-    Ok(said)
+    Ok(output_text)
 }
 
 #[test]
-fn a_join_that_cannot_work_makes_nothing_and_says_what_to_do() {
+fn failed_join_creates_nothing_and_suggests_a_remedy() {
     lab::run(|lab| async move {
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let node = node(NodeOptions::default())?;
         let good = password_file(&node, "good", &lab.admin_password)?;
         let wrong = password_file(&node, "wrong", "not the password")?;
         let alice = password_file(&node, "alice", &lab.account("alice").password)?;
         let ca = lab.ca.display().to_string();
         let other_ca = lab.other_ca.display().to_string();
-        let words = |domain, user, file, ca| -> Vec<String> {
+        let args = |domain, user, file, ca| -> Vec<String> {
             [
                 "directory",
                 "join",
@@ -297,71 +301,71 @@ fn a_join_that_cannot_work_makes_nothing_and_says_what_to_do() {
         let domain = lab.dns_domain.as_str();
         let cases: &[(Vec<String>, &[&str], &[&str])] = &[
             (
-                words(domain, "Administrator", &wrong, &ca),
+                args(domain, "Administrator", &wrong, &ca),
                 &[],
                 &["refuses the name or the password of Administrator", "Type both again"],
             ),
-            (words(domain, "disabled", &good, &ca), &[], &["refuses the name or the password"]),
+            (args(domain, "disabled", &good, &ca), &[], &["refuses the name or the password"]),
             (
-                words("no.such.test", "Administrator", &good, &ca),
+                args("no.such.test", "Administrator", &good, &ca),
                 &[],
                 &["no domain controllers of no.such.test", "DNS server"],
             ),
             (
-                words(domain, "Administrator", &good, &ca),
+                args(domain, "Administrator", &good, &ca),
                 &["--ou", "OU=Nowhere"],
                 &["OU=Nowhere,DC=ad,DC=example,DC=test does not exist"],
             ),
             (
-                words(domain, "Administrator", &good, &ca),
+                args(domain, "Administrator", &good, &ca),
                 &["--computer", "a_b"],
                 &["cannot be the name of a computer"],
             ),
             (
-                words(domain, "Administrator", &good, &ca),
+                args(domain, "Administrator", &good, &ca),
                 &["--controller", &lab.dead_ip],
                 &["does not answer", "firewall"],
             ),
             (
-                words(domain, "Administrator", &good, &other_ca),
+                args(domain, "Administrator", &good, &other_ca),
                 &[],
                 &["not from a trusted authority", "fingerprint", "--trust"],
             ),
             (
-                words(domain, "Administrator", &good, &other_ca),
+                args(domain, "Administrator", &good, &other_ca),
                 &["--trust", "00:11"],
                 &["another certificate than the one to trust"],
             ),
             (
-                words(domain, "alice", &alice, &ca),
+                args(domain, "alice", &alice, &ca),
                 &["--ou", "OU=Services"],
                 &["may not make the computer account"],
             ),
         ];
-        for (words, more, parts) in cases {
+        for (args, extra_args, parts) in cases {
             let all: Vec<&str> =
-                words.iter().map(String::as_str).chain(more.iter().copied()).collect();
-            refused(&node, &all, parts)?;
+                args.iter().map(String::as_str).chain(extra_args.iter().copied()).collect();
+            expect_join_failure(&node, &all, parts)?;
         }
         // An untrusted certificate is accepted by its fingerprint.
         let look = node.json(["directory", "look", "--domain", domain, "--ca-file", &other_ca])?;
         ensure!(look["trusted"] == false, "{look}");
         let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
-        let mut all: Vec<String> = words(domain, "joiner", "", &other_ca);
+        let mut all: Vec<String> = args(domain, "joiner", "", &other_ca);
         // This user may only create computers in one organizational unit.
         let password = delegate(&lab, "joiner", "Machines").await?;
         all[7] = password_file(&node, "joiner", &password)?;
         all.extend(["--ou", "OU=Machines", "--trust", fingerprint].map(str::to_owned));
         let output = node.command(&all)?;
-        ensure!(output.status.success(), "{}\n{}", text(&output), node.log());
-        println!("{}", text(&output));
-        mapped(&node, "alice").await?;
-        let lines = posthouse_tests::wire::Lines::tls(node.port("imaps"), &node.ca())?;
+        ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
+        println!("{}", output_to_string(&output));
+        wait_for_mapped_user(&node, "alice").await?;
+        let lines = posthouse_tests::wire::LineStream::tls(node.port("imaps"), &node.ca())?;
         let mut imap = posthouse_tests::wire::Imap(lines);
         imap.0.line()?;
         imap.ok(&format!("LOGIN alice {}", lab.account("alice").password))?;
         let (ccache, _) = ticket(&lab, "pinned").await?;
-        signs_on(&ccache).await?;
+        gssapi_login(&ccache).await?;
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict != "failed"), "{findings:#}");
         Ok(())
@@ -369,18 +373,19 @@ fn a_join_that_cannot_work_makes_nothing_and_says_what_to_do() {
 }
 
 #[test]
-fn a_node_whose_clock_is_ten_minutes_off_is_told_before_anything_is_made() {
+fn join_reports_clock_skew_before_creating_anything() {
     lab::run(|lab| async move {
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let node = node(NodeOptions {
             wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
             environment: vec![("DONT_FAKE_MONOTONIC".into(), "1".into())],
             ..NodeOptions::default()
         })?;
-        let said = text(&join(&node, &lab, administrator(&lab), &[])?);
+        let output_text = output_to_string(&join(&node, &lab, administrator(&lab), &[])?);
         ensure!(
-            (said.contains("is 10 min") || said.contains("is 9 min 5")) && said.contains("NTP"),
-            "{said}"
+            (output_text.contains("is 10 min") || output_text.contains("is 9 min 5"))
+                && output_text.contains("NTP"),
+            "{output_text}"
         );
         ensure!(node.json(["directory", "list"])? == json!([]));
         Ok(())
@@ -388,7 +393,7 @@ fn a_node_whose_clock_is_ten_minutes_off_is_told_before_anything_is_made() {
 }
 
 #[test]
-fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
+fn answers_file_joins_node_to_domain() {
     lab::run(|lab| async move {
         let answers = |password: &str| {
             format!(
@@ -403,18 +408,18 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
         let nothing = lab.folder.join("no-realms.conf");
         std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
         let options = NodeOptions {
-            more_answers: answers(&lab.admin_password),
+            extra_answers: answers(&lab.admin_password),
             environment: vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())],
             ..NodeOptions::default()
         };
         // A failed join creates nothing, either on the node or in the domain.
         let error = node(options.clone()).err().map(|e| format!("{e:#}")).unwrap_or_default();
         ensure!(error.contains("posthouse-mail has the service principal name"), "{error}");
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let node = node(options)?;
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         let (ccache, _) = ticket(&lab, "answers").await?;
-        signs_on(&ccache).await?;
+        gssapi_login(&ccache).await?;
         ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
         let list = node.json(["directory", "list"])?;
         ensure!(list[0]["account"] == "POSTHOUSE$", "{list}");
@@ -425,10 +430,10 @@ fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
             .env("KRB5CCNAME", &ccache)
             .output()
             .await?;
-        ensure!(outlook.status.success(), "{}", text(&outlook));
+        ensure!(outlook.status.success(), "{}", output_to_string(&outlook));
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
-        changes_arrive(&lab, &node).await
+        check_change_notifications(&lab, &node).await
     });
 }
 
@@ -440,15 +445,15 @@ async fn user(node: &TestNode, name: &str) -> Option<Value> {
 
 /// Checks that the directory's change notifications trigger a sync long before the next scheduled
 /// one.
-async fn changes_arrive(lab: &AdLab, node: &TestNode) -> Result<()> {
+async fn check_change_notifications(lab: &AdLab, node: &TestNode) -> Result<()> {
     node.json(["setting", "set", "sources.interval_seconds", "3600"])?;
     let add = AdminOp::AddUser {
         name: "newcomer".into(),
         password: None,
         attributes: json!({ "displayName": "New Comer" }),
     };
-    type Seen = fn(Option<Value>) -> bool;
-    let steps: [(&str, AdminOp, Seen); 3] = [
+    type UserPredicate = fn(Option<Value>) -> bool;
+    let steps: [(&str, AdminOp, UserPredicate); 3] = [
         ("a new user", add, |user| user.is_some()),
         (
             "another name",
@@ -480,16 +485,16 @@ fn enabled(user: &Value) -> bool {
 /// Kills the node during a change of the machine password: before, around and after the moment at
 /// which the directory stores it.
 #[test]
-fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
+fn tickets_stay_valid_after_crash_during_key_rotation() {
     lab::run(|lab| async move {
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let mut node = node(NodeOptions::default())?;
-        joined(&node, &lab, &[])?;
-        mapped(&node, "alice").await?;
+        join_as_administrator(&node, &lab, &[])?;
+        wait_for_mapped_user(&node, "alice").await?;
         let mut versions = Vec::new();
         for (round, delay) in [400, 1_040, 1_070, 1_110].into_iter().enumerate() {
             let (before, _) = ticket(&lab, &format!("before-{round}")).await?;
-            let mut rotating = Command::new(posthouse_tests::node::program());
+            let mut rotating = Command::new(posthouse_tests::node::server_binary());
             rotating.args(["directory", "rotate-key", "--data"]).arg(node.data());
             rotating.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
             let mut rotating = rotating.kill_on_drop(true).spawn()?;
@@ -497,9 +502,11 @@ fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
             node.kill()?;
             rotating.wait().await?;
             node.spawn()?;
-            signs_on(&before).await.context("the old ticket")?;
+            gssapi_login(&before).await.context("the old ticket")?;
             let (after, version) = ticket(&lab, &format!("after-{round}")).await?;
-            signs_on(&after).await.with_context(|| format!("a new ticket, version {version}"))?;
+            gssapi_login(&after)
+                .await
+                .with_context(|| format!("a new ticket, version {version}"))?;
             let settled = async || {
                 let findings = node.json(["auth", "doctor"]).ok()?;
                 let bad = verdicts(&findings).into_iter().any(|(_, verdict)| verdict == "failed");
@@ -516,7 +523,7 @@ fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
 }
 
 /// Adds the cluster's nodes to the lab's `/etc/hosts`.
-fn name_nodes(lab: &AdLab, cluster: &TestCluster) -> Result<()> {
+fn add_nodes_to_hosts_file(lab: &AdLab, cluster: &TestCluster) -> Result<()> {
     use std::io::Write;
     // This thread runs inside the lab's host, whose files are discarded with the lab.
     let present = std::fs::read_to_string("/etc/hosts")?;
@@ -529,30 +536,30 @@ fn name_nodes(lab: &AdLab, cluster: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-async fn signs_on_to(lab: &AdLab, cluster: &TestCluster, number: usize) -> Result<()> {
+async fn gssapi_login_to_node(lab: &AdLab, cluster: &TestCluster, number: usize) -> Result<()> {
     let host = TestCluster::host(number);
     let (ccache, _) = ticket_for(lab, &host, &host).await?;
     let port = cluster.node(number).port("imap").port();
-    let signed_on = signs_on_at(&host, port, &ccache).await;
-    signed_on.with_context(|| cluster.node(number).log())
+    let authenticated = gssapi_login_at(&host, port, &ccache).await;
+    authenticated.with_context(|| cluster.node(number).log())
 }
 
 #[test]
-fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
+fn existing_and_new_nodes_share_one_machine_account() {
     lab::run(|lab| async move {
         let mut cluster = TestCluster::start(2)?;
         let shared = ["--name", "shared.example.test"];
-        joined(cluster.node(2), &lab, &shared)?;
-        mapped(cluster.node(1), "alice").await?;
-        name_nodes(&lab, &cluster)?;
+        join_as_administrator(cluster.node(2), &lab, &shared)?;
+        wait_for_mapped_user(cluster.node(1), "alice").await?;
+        add_nodes_to_hosts_file(&lab, &cluster)?;
         for number in [1, 2] {
-            signs_on_to(&lab, &cluster, number).await?;
+            gssapi_login_to_node(&lab, &cluster, number).await?;
         }
         // A third node receives the keytab automatically, but registering its SPNs requires an
         // administrator.
         cluster.add("main")?;
-        cluster.wait_until_whole()?;
-        name_nodes(&lab, &cluster)?;
+        cluster.wait_until_healthy()?;
+        add_nodes_to_hosts_file(&lab, &cluster)?;
         let third = TestCluster::host(3);
         let follows = async || {
             let list = cluster.node(1).json(["directory", "list"]).ok()?;
@@ -572,11 +579,11 @@ fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
             &file,
         ])?;
         ensure!(set["notes"] == json!([]), "{set}");
-        signs_on_to(&lab, &cluster, 3).await?;
+        gssapi_login_to_node(&lab, &cluster, 3).await?;
         // All nodes accept a rotated key.
         cluster.node(1).json(["directory", "rotate-key"])?;
         for number in 1..=3 {
-            signs_on_to(&lab, &cluster, number).await?;
+            gssapi_login_to_node(&lab, &cluster, number).await?;
         }
         Ok(())
     });
@@ -584,18 +591,21 @@ fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
 
 /// Every node stores the machine account's password and the keys of all services on its disk.
 #[test]
-fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
+fn removing_a_node_invalidates_its_domain_credentials() {
     lab::run(|lab| async move {
         let mut cluster = TestCluster::start(3)?;
-        joined(cluster.node(1), &lab, &["--name", "shared.example.test"])?;
-        mapped(cluster.node(2), "alice").await?;
-        name_nodes(&lab, &cluster)?;
+        join_as_administrator(cluster.node(1), &lab, &["--name", "shared.example.test"])?;
+        wait_for_mapped_user(cluster.node(2), "alice").await?;
+        add_nodes_to_hosts_file(&lab, &cluster)?;
         let host = TestCluster::host(1);
         let (before, old) = ticket_for(&lab, &host, "before").await?;
         let at_first = cluster.node(1).port("imap").port();
-        signs_on_at(&host, at_first, &before).await?;
+        gssapi_login_at(&host, at_first, &before).await?;
         let stolen = machine_keys(&lab).await?;
-        ensure!(is_machine(&lab, &stolen).await?, "these are the keys of the account");
+        ensure!(
+            keys_authenticate_machine(&lab, &stolen).await?,
+            "these are the keys of the account"
+        );
 
         // Removing a node rotates the machine password automatically, without affecting users.
         cluster.kill(3)?;
@@ -605,10 +615,10 @@ fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
             (list[0]["key_version"].as_u64()? > old.into()).then_some(())
         };
         wait_for("another password", changed).await.with_context(|| cluster.logs())?;
-        ensure!(!is_machine(&lab, &stolen).await?, "the domain takes the old keys");
-        signs_on_at(&host, at_first, &before).await.context("a ticket from before")?;
+        ensure!(!keys_authenticate_machine(&lab, &stolen).await?, "the domain takes the old keys");
+        gssapi_login_at(&host, at_first, &before).await.context("a ticket from before")?;
         for number in [1, 2] {
-            signs_on_to(&lab, &cluster, number).await?;
+            gssapi_login_to_node(&lab, &cluster, number).await?;
         }
 
         // The old keys could still be used to forge tickets for these nodes, until `--now` discards
@@ -616,14 +626,14 @@ fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
         let (between, _) = ticket_for(&lab, &host, "between").await?;
         cluster.node(2).json(["directory", "rotate-key", "--now"])?;
         for (ticket, what) in [(&before, "before"), (&between, "between")] {
-            let taken = signs_on_at(&host, at_first, ticket).await;
-            ensure!(taken.is_err(), "a ticket from {what} is taken");
+            let result = gssapi_login_at(&host, at_first, ticket).await;
+            ensure!(result.is_err(), "a ticket from {what} is taken");
         }
         for number in [1, 2] {
-            signs_on_to(&lab, &cluster, number).await?;
+            gssapi_login_to_node(&lab, &cluster, number).await?;
             let node = cluster.node(number);
             let alice = lab.account("alice");
-            Imap::sign_on(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
+            Imap::login(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
         }
         Ok(())
     });
@@ -635,16 +645,19 @@ async fn machine_keys(lab: &AdLab) -> Result<PathBuf> {
     let mut export = lab.exec("dc1", "samba-tool");
     export.args(["domain", "exportkeytab", "--principal=POSTHOUSE$"]).arg(&file);
     let output = export.output().await?;
-    ensure!(output.status.success(), "{}", text(&output));
+    ensure!(output.status.success(), "{}", output_to_string(&output));
     Ok(file)
 }
 
 /// Returns whether the domain accepts these keys for the machine account.
-async fn is_machine(lab: &AdLab, keys: &std::path::Path) -> Result<bool> {
+async fn keys_authenticate_machine(lab: &AdLab, keys: &std::path::Path) -> Result<bool> {
     let mut kinit = lab.exec("mail", "kinit");
     kinit.args(["-k", "-c", "MEMORY:", "-t"]).arg(keys).arg("POSTHOUSE$");
     let output = kinit.output().await?;
-    let said = text(&output);
-    ensure!(output.status.success() || said.contains("reauthentication failed"), "{said}");
+    let output_text = output_to_string(&output);
+    ensure!(
+        output.status.success() || output_text.contains("reauthentication failed"),
+        "{output_text}"
+    );
     Ok(output.status.success())
 }

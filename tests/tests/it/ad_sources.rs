@@ -8,8 +8,8 @@ use std::{path::Path, sync::Arc};
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, SourceId,
-    SourceKind, SourceSpec, SourceTls, State, StoreId, StoreInfo, Target, fresh_id,
+    Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
+    Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{
     SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, Watermark, plan, preview,
@@ -17,7 +17,7 @@ use posthouse_sources::{
 use posthouse_tests::lab::{self, AdLab, AdminOp};
 use serde_json::json;
 
-mod cutting_proxy {
+mod truncating_proxy {
     //! A proxy between a client and a controller that closes the connection after a given number of
     //! response bytes.
     use std::sync::{
@@ -33,30 +33,34 @@ mod cutting_proxy {
     pub(crate) struct Proxy {
         pub(crate) port: u16,
         /// The number of response bytes that may still pass, across all connections.
-        pub(crate) left: Arc<AtomicU64>,
+        pub(crate) remaining_bytes: Arc<AtomicU64>,
     }
 
     pub(crate) async fn start(target: String) -> anyhow::Result<Proxy> {
         let listener = TcpListener::bind("0.0.0.0:0").await?;
         let port = listener.local_addr()?.port();
-        let left = Arc::new(AtomicU64::new(u64::MAX));
-        let shared = left.clone();
+        let remaining_bytes = Arc::new(AtomicU64::new(u64::MAX));
+        let shared = remaining_bytes.clone();
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 tokio::spawn(relay(client, target.clone(), shared.clone()));
             }
         });
-        Ok(Proxy { port, left })
+        Ok(Proxy { port, remaining_bytes })
     }
 
-    async fn relay(client: TcpStream, target: String, left: Arc<AtomicU64>) -> anyhow::Result<()> {
+    async fn relay(
+        client: TcpStream,
+        target: String,
+        remaining_bytes: Arc<AtomicU64>,
+    ) -> anyhow::Result<()> {
         let (mut from_client, mut to_client) = client.into_split();
         let (mut from_server, mut to_server) = TcpStream::connect(target).await?.into_split();
         tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await });
         let mut buffer = [0; 1_024];
         loop {
             let count = from_server.read(&mut buffer).await?;
-            let allowed = left
+            let allowed = remaining_bytes
                 .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |l| {
                     Some(l.saturating_sub(count as u64))
                 })
@@ -71,7 +75,7 @@ mod cutting_proxy {
 }
 
 /// An in-process directory with the lab's domain as its source.
-struct Office {
+struct SyncFixture {
     lab: AdLab,
     directory: Directory,
     syncer: Syncer,
@@ -86,7 +90,7 @@ fn reader_password(lab: &AdLab) -> String {
 
 fn spec(lab: &AdLab, domain: DomainId) -> SourceSpec {
     SourceSpec {
-        id: SourceId(fresh_id()),
+        id: SourceId(new_id()),
         name: "office".into(),
         kind: SourceKind::ActiveDirectory,
         domain,
@@ -107,7 +111,7 @@ fn spec(lab: &AdLab, domain: DomainId) -> SourceSpec {
 }
 
 async fn open(folder: &Path) -> Result<(Node, Directory)> {
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await?;
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
@@ -118,12 +122,12 @@ fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-impl Office {
+impl SyncFixture {
     async fn open(lab: AdLab, adjust: impl FnOnce(&mut SourceSpec)) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let (node, directory) = open(folder.path()).await?;
         let domain = Domain {
-            id: DomainId(fresh_id()),
+            id: DomainId(new_id()),
             name: "example.test".into(),
             aliases: Vec::new(),
             primary: true,
@@ -171,20 +175,22 @@ impl Office {
 
     /// Returns a mapped user by sAMAccountName.
     fn user(&self, name: &str) -> Result<Arc<Account>> {
-        self.directory.login(&format!("EXAMPLE\\{name}")).with_context(|| format!("no user {name}"))
+        self.directory
+            .user_by_login(&format!("EXAMPLE\\{name}"))
+            .with_context(|| format!("no user {name}"))
     }
 
     fn group(&self, name: &str) -> Result<Arc<Account>> {
         posthouse_tests::accounts_of(&self.directory, self.source)
             .into_iter()
-            .find(|a| a.name == name && matches!(a.kind, Kind::Group(_)))
+            .find(|a| a.name == name && matches!(a.kind, AccountKind::Group(_)))
             .map(Arc::new)
             .with_context(|| format!("no group {name}"))
     }
 
     fn enabled(&self) -> usize {
         let accounts = posthouse_tests::accounts_of(&self.directory, self.source);
-        accounts.iter().filter(|a| a.state == State::Enabled).count()
+        accounts.iter().filter(|a| a.state == AccountState::Enabled).count()
     }
 
     fn recipients(&self, address: &str) -> usize {
@@ -194,7 +200,7 @@ impl Office {
 
 fn members(group: &Account) -> usize {
     match &group.kind {
-        Kind::Group(group) => group.members.len(),
+        AccountKind::Group(group) => group.members.len(),
         _ => 0,
     }
 }
@@ -203,75 +209,79 @@ fn name(name: &str) -> String {
     name.to_owned()
 }
 
-fn gone() -> State {
-    State::Disabled(plan::GONE_THERE.into())
+fn removed_state() -> AccountState {
+    AccountState::Disabled(plan::DELETED_IN_SOURCE.into())
 }
 
 #[test]
-fn everybody_of_the_domain_is_mapped() {
+fn all_domain_accounts_are_mapped() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        let status = office.sync().await?;
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        let status = fixture.sync().await?;
         ensure!(status.full && status.problem.is_empty(), "{status:?}");
 
-        let alice = office.user("alice")?;
+        let alice = fixture.user("alice")?;
         let user = alice.user().context("user")?;
-        assert_eq!(office.directory.address_of(&alice).as_deref(), Some("alice@example.test"));
+        assert_eq!(fixture.directory.address_of(&alice).as_deref(), Some("alice@example.test"));
         assert_eq!(user.person.title, "Engineer");
         assert_eq!(user.person.mobile, "+49 170 1112233");
         assert_eq!(user.person.postal_address, "Lindenweg 1\n10115 Berlin\nGermany");
         assert_eq!(user.store, Some(StoreId(2)));
-        let photo = office.directory.photo(alice.id).await?.context("photo")?;
+        let photo = fixture.directory.photo(alice.id).await?.context("photo")?;
         assert!(photo.starts_with(&[0xff, 0xd8]), "a JPEG");
-        for (way, who) in [
+        for (principal, login) in [
             ("alice@AD.EXAMPLE.TEST", "alice"),
             ("heidi@AD.EXAMPLE.TEST", "heidi"),
             ("heidi\\@corp.example.test@AD.EXAMPLE.TEST", "heidi"),
             ("zoë@AD.EXAMPLE.TEST", "zoë"),
         ] {
-            let found = office.directory.principal(way).with_context(|| name(way))?;
-            assert_eq!(found.id, office.user(who)?.id, "{way}");
+            let found =
+                fixture.directory.user_by_principal(principal).with_context(|| name(principal))?;
+            assert_eq!(found.id, fixture.user(login)?.id, "{principal}");
         }
-        assert!(office.directory.principal("alice@CORP.EXAMPLE.TEST").is_none());
-        for (address, who) in [
+        assert!(fixture.directory.user_by_principal("alice@CORP.EXAMPLE.TEST").is_none());
+        for (address, login) in [
             ("a.adler@example.test", "alice"),
             ("bob@example.test", "bob"),
             ("carol.clark@example.test", "carol"),
             ("carol@example.test", "carol"),
             ("zoe@example.test", "zoë"),
         ] {
-            let targets = office.directory.resolve(address).targets;
-            assert_eq!(targets, [Target::Mailbox(office.user(who)?.id)], "{address}");
+            let targets = fixture.directory.resolve(address).targets;
+            assert_eq!(targets, [DeliveryTarget::Mailbox(fixture.user(login)?.id)], "{address}");
         }
-        assert_eq!(office.user("disabled")?.state, State::Disabled(plan::DISABLED_THERE.into()));
-        assert!(office.user("expired")?.user().and_then(|u| u.expires).is_some());
-        assert!(office.user("alice")?.user().is_some_and(|u| u.expires.is_none()));
-        assert!(office.user("krbtgt").is_err() && office.user("dc1$").is_err());
+        assert_eq!(
+            fixture.user("disabled")?.state,
+            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
+        );
+        assert!(fixture.user("expired")?.user().and_then(|u| u.expires).is_some());
+        assert!(fixture.user("alice")?.user().is_some_and(|u| u.expires.is_none()));
+        assert!(fixture.user("krbtgt").is_err() && fixture.user("dc1$").is_err());
         // The recipients are alice and bob, plus carol, heidi and juergen through nested groups.
-        assert_eq!(office.recipients("staff@example.test"), 5);
+        assert_eq!(fixture.recipients("staff@example.test"), 5);
         // The recipients are bob and the external contact Clara.
-        assert_eq!(office.recipients("sales@example.test"), 2);
-        assert_eq!(members(&*office.group("ring-a")?), 2);
+        assert_eq!(fixture.recipients("sales@example.test"), 2);
+        assert_eq!(members(&*fixture.group("ring-a")?), 2);
 
-        let before = office.directory.accounts_of(office.source);
-        office.put_spec(|s| s.watermark = None).await?;
-        let again = office.sync().await?;
+        let before = fixture.directory.accounts_of(fixture.source);
+        fixture.put_spec(|s| s.watermark = None).await?;
+        let again = fixture.sync().await?;
         assert!(again.full && again.changed == 0, "{again:?}");
-        let after = office.directory.accounts_of(office.source);
+        let after = fixture.directory.accounts_of(fixture.source);
         assert_eq!(before.len(), after.len());
         Ok(())
     });
 }
 
 #[test]
-fn changes_of_people_and_groups_arrive_one_by_one() {
+fn user_and_group_changes_sync_incrementally() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |s| s.tls = SourceTls::StartTls).await?;
-        office.sync().await?;
-        let bob = office.user("bob")?;
-        let dave = office.user("dave")?;
+        let fixture = SyncFixture::open(lab, |s| s.tls = SourceTls::StartTls).await?;
+        fixture.sync().await?;
+        let bob = fixture.user("bob")?;
+        let dave = fixture.user("dave")?;
 
-        let status = office
+        let status = fixture
             .admin(&[
                 AdminOp::AddUser {
                     name: name("nina"),
@@ -282,36 +292,42 @@ fn changes_of_people_and_groups_arrive_one_by_one() {
             ])
             .await?;
         assert!(!status.full, "{status:?}");
-        assert_eq!(office.recipients("nina@example.test"), 1);
-        assert_eq!(office.recipients("staff@example.test"), 6);
+        assert_eq!(fixture.recipients("nina@example.test"), 1);
+        assert_eq!(fixture.recipients("staff@example.test"), 6);
 
-        office.admin(&[AdminOp::Rename { name: name("bob"), new_name: name("robert") }]).await?;
-        let robert = office.user("robert")?;
+        fixture.admin(&[AdminOp::Rename { name: name("bob"), new_name: name("robert") }]).await?;
+        let robert = fixture.user("robert")?;
         assert_eq!((robert.id, robert.name.as_str()), (bob.id, "robert"));
-        assert_eq!(office.directory.resolve("bob@example.test").targets, [Target::Mailbox(bob.id)]);
         assert_eq!(
-            office.directory.resolve("robert@example.test").targets,
-            [Target::Mailbox(bob.id)]
+            fixture.directory.resolve("bob@example.test").targets,
+            [DeliveryTarget::Mailbox(bob.id)]
         );
-        assert_eq!(office.recipients("staff@example.test"), 6);
-        assert!(office.directory.principal("bob@AD.EXAMPLE.TEST").is_none());
+        assert_eq!(
+            fixture.directory.resolve("robert@example.test").targets,
+            [DeliveryTarget::Mailbox(bob.id)]
+        );
+        assert_eq!(fixture.recipients("staff@example.test"), 6);
+        assert!(fixture.directory.user_by_principal("bob@AD.EXAMPLE.TEST").is_none());
 
-        office
+        fixture
             .admin(&[
                 AdminOp::AddOu { name: name("Vienna") },
                 AdminOp::Move { name: name("dave"), ou: name("OU=Vienna") },
             ])
             .await?;
-        let moved = office.user("dave")?;
-        assert_eq!((moved.id, &moved.state), (dave.id, &State::Enabled));
+        let moved = fixture.user("dave")?;
+        assert_eq!((moved.id, &moved.state), (dave.id, &AccountState::Enabled));
         assert!(format!("{:?}", moved.origin).contains("OU=Vienna"), "{:?}", moved.origin);
 
-        office.admin(&[AdminOp::Disable { name: name("dave") }]).await?;
-        assert_eq!(office.user("dave")?.state, State::Disabled(plan::DISABLED_THERE.into()));
-        office.admin(&[AdminOp::Enable { name: name("dave") }]).await?;
-        assert_eq!(office.user("dave")?.state, State::Enabled);
+        fixture.admin(&[AdminOp::Disable { name: name("dave") }]).await?;
+        assert_eq!(
+            fixture.user("dave")?.state,
+            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
+        );
+        fixture.admin(&[AdminOp::Enable { name: name("dave") }]).await?;
+        assert_eq!(fixture.user("dave")?.state, AccountState::Enabled);
 
-        office
+        fixture
             .admin(&[
                 AdminOp::RemoveMembers { group: name("developers"), members: vec![name("carol")] },
                 AdminOp::Modify {
@@ -320,21 +336,21 @@ fn changes_of_people_and_groups_arrive_one_by_one() {
                 },
             ])
             .await?;
-        assert_eq!(office.recipients("staff@example.test"), 5);
-        let alice = office.user("alice")?;
+        assert_eq!(fixture.recipients("staff@example.test"), 5);
+        let alice = fixture.user("alice")?;
         assert_eq!(alice.user().map(|u| u.person.mobile.as_str()), Some("+49 1"));
-        assert_eq!(office.directory.photo(alice.id).await?, None);
+        assert_eq!(fixture.directory.photo(alice.id).await?, None);
 
-        the_kind_of_address_takes_precedence(&office).await?;
+        check_address_precedence(&fixture).await?;
 
-        let quiet = office.sync().await?;
+        let quiet = fixture.sync().await?;
         assert_eq!((quiet.changed, quiet.disabled), (0, 0));
         Ok(())
     });
 }
 
 /// `SMTP:` takes precedence over `smtp:`, `smtp:` over `mail`, and `mail` over the login name, across incremental syncs.
-async fn the_kind_of_address_takes_precedence(office: &Office) -> Result<()> {
+async fn check_address_precedence(fixture: &SyncFixture) -> Result<()> {
     let add =
         |user: &str, attributes| AdminOp::AddUser { name: name(user), password: None, attributes };
     let set = |user: &str, attributes| AdminOp::Modify { name: name(user), attributes };
@@ -348,46 +364,46 @@ async fn the_kind_of_address_takes_precedence(office: &Office) -> Result<()> {
         (vec![set("chief", proxies(&["SMTP:chief@example.test"]))], "second"),
         (vec![AdminOp::Delete { name: name("second") }], "stale"),
     ] {
-        let status = office.admin(&operations).await?;
+        let status = fixture.admin(&operations).await?;
         ensure!(!status.full, "{status:?}");
-        let targets = office.directory.resolve("boss@example.test").targets;
-        assert_eq!(targets, [Target::Mailbox(office.user(owner)?.id)], "{operations:?}");
+        let targets = fixture.directory.resolve("boss@example.test").targets;
+        assert_eq!(targets, [DeliveryTarget::Mailbox(fixture.user(owner)?.id)], "{operations:?}");
     }
     Ok(())
 }
 
 #[test]
-fn changes_are_told_by_dirsync_and_a_cookie_that_is_refused_leads_to_a_whole_reading() {
+fn dirsync_reports_changes_and_rejected_cookie_forces_full_sync() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office.sync().await?;
-        let mark = || office.spec().watermark.as_deref().and_then(Watermark::decode);
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture.sync().await?;
+        let mark = || fixture.spec().watermark.as_deref().and_then(Watermark::decode);
         ensure!(mark().is_some_and(|mark| mark.uses_dirsync()), "the account for reading may");
 
         // DirSync reports each change incrementally: a new title, a removed photo and a new member.
-        let alice = office.user("alice")?.id;
+        let alice = fixture.user("alice")?.id;
         let set = |attributes| AdminOp::Modify { name: name("alice"), attributes };
         let boss = set(serde_json::json!({ "title": "Boss", "thumbnailPhoto": null }));
-        let status = office.admin(&[boss]).await?;
+        let status = fixture.admin(&[boss]).await?;
         ensure!(!status.full && status.changed == 1, "{status:?}");
-        assert_eq!(office.user("alice")?.user().context("user")?.person.title, "Boss");
-        ensure!(office.directory.photo(alice).await?.is_none(), "the photo is gone there");
-        let before = members(&*office.group("sales")?);
+        assert_eq!(fixture.user("alice")?.user().context("user")?.person.title, "Boss");
+        ensure!(fixture.directory.photo(alice).await?.is_none(), "the photo is gone there");
+        let before = members(&*fixture.group("sales")?);
         let join = AdminOp::AddMembers { group: name("sales"), members: vec![name("dave")] };
-        ensure!(!office.admin(&[join]).await?.full);
-        assert_eq!(members(&*office.group("sales")?), before + 1);
+        ensure!(!fixture.admin(&[join]).await?.full);
+        assert_eq!(members(&*fixture.group("sales")?), before + 1);
         let known = mark();
-        ensure!(office.sync().await?.changed == 0 && mark() == known, "nothing happened");
+        ensure!(fixture.sync().await?.changed == 0 && mark() == known, "nothing happened");
 
         for (cookie, full) in [(vec![1, 2, 3], true), (Vec::new(), false)] {
-            let mut spoiled = mark().context("no watermark")?;
-            spoiled.cookie = cookie;
-            office.put_spec(|spec| spec.watermark = Some(spoiled.encode())).await?;
-            let status = office
+            let mut corrupted = mark().context("no watermark")?;
+            corrupted.cookie = cookie;
+            fixture.put_spec(|spec| spec.watermark = Some(corrupted.encode())).await?;
+            let status = fixture
                 .admin(&[set(serde_json::json!({ "title": format!("Boss {full}") }))])
                 .await?;
             assert_eq!(status.full, full);
-            let title = office.user("alice")?.user().context("user")?.person.title.clone();
+            let title = fixture.user("alice")?.user().context("user")?.person.title.clone();
             assert_eq!(title, format!("Boss {full}"));
             ensure!(mark().is_some_and(|mark| mark.uses_dirsync()), "it goes on with a new cookie");
         }
@@ -396,10 +412,10 @@ fn changes_are_told_by_dirsync_and_a_cookie_that_is_refused_leads_to_a_whole_rea
 }
 
 #[test]
-fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administrator() {
+fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture
             .lab
             .admin(&[AdminOp::AddMany {
                 prefix: name("u"),
@@ -408,42 +424,43 @@ fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administra
                 mail_domain: None,
             }])
             .await?;
-        office.sync().await?;
-        let all = office.enabled();
-        let heidi = office.user("heidi")?;
+        fixture.sync().await?;
+        let all = fixture.enabled();
+        let heidi = fixture.user("heidi")?;
 
-        office.admin(&[AdminOp::Delete { name: name("heidi") }]).await?;
+        fixture.admin(&[AdminOp::Delete { name: name("heidi") }]).await?;
         // The bind account cannot read tombstones, so the deletion is detected by the next listing
         // of all keys.
-        let out = || office.directory.account(heidi.id).is_some_and(|a| a.state == gone());
+        let is_removed =
+            || fixture.directory.account(heidi.id).is_some_and(|a| a.state == removed_state());
         for _ in 0..30 {
-            if out() {
+            if is_removed() {
                 break;
             }
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-            office.sync().await?;
+            fixture.sync().await?;
         }
-        ensure!(out(), "heidi can still sign on");
-        assert_eq!(office.recipients("heidi@example.test"), 1, "mail is still taken");
+        ensure!(is_removed(), "heidi can still sign on");
+        assert_eq!(fixture.recipients("heidi@example.test"), 1, "mail is still taken");
 
         let leave: Vec<_> =
             (1..=20).map(|n| AdminOp::Delete { name: format!("u{n:04}") }).collect();
-        office.lab.admin(&leave).await?;
-        office.put_spec(|s| s.watermark = None).await?;
-        let status = office.sync().await?;
+        fixture.lab.admin(&leave).await?;
+        fixture.put_spec(|s| s.watermark = None).await?;
+        let status = fixture.sync().await?;
         assert_eq!(status.disabled, 0);
         let withheld = status.withheld.context("withheld")?;
         assert_eq!(withheld.missing, 20);
-        assert!(office.spec().problem.contains("20 of"), "{}", office.spec().problem);
-        assert_eq!(office.enabled(), all - 1);
+        assert!(fixture.spec().problem.contains("20 of"), "{}", fixture.spec().problem);
+        assert_eq!(fixture.enabled(), all - 1);
         // The removals stay withheld when nothing has changed in the directory.
-        assert_eq!(office.sync().await?.withheld, Some(withheld));
+        assert_eq!(fixture.sync().await?.withheld, Some(withheld));
 
         let confirmed =
-            office.syncer.confirm_removals(office.source).await.map_err(anyhow::Error::msg)?;
+            fixture.syncer.confirm_removals(fixture.source).await.map_err(anyhow::Error::msg)?;
         assert_eq!((confirmed.disabled, confirmed.withheld), (20, None));
-        assert_eq!(office.enabled(), all - 21);
-        assert_eq!(office.spec().problem, "");
+        assert_eq!(fixture.enabled(), all - 21);
+        assert_eq!(fixture.spec().problem, "");
 
         // A filter that matches no user, or a base without users, must not disable all accounts.
         for adjust in [
@@ -454,49 +471,50 @@ fn who_leaves_is_disabled_and_kept_but_a_mass_departure_waits_for_the_administra
                 s.base = "OU=Domain Controllers,DC=ad,DC=example,DC=test".into();
             },
         ] {
-            office.put_spec(adjust).await?;
-            let status = office.sync().await?;
+            fixture.put_spec(adjust).await?;
+            let status = fixture.sync().await?;
             assert!(status.full && status.withheld.is_some() && status.disabled == 0, "{status:?}");
-            assert_eq!(office.enabled(), all - 21);
+            assert_eq!(fixture.enabled(), all - 21);
         }
         Ok(())
     });
 }
 
 #[test]
-fn whoever_is_deleted_soon_after_another_is_out_soon_too() {
+fn deletions_in_quick_succession_are_both_detected() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office.sync().await?;
-        let (heidi, carol) = (office.user("heidi")?.id, office.user("carol")?.id);
-        let delete = |who| [AdminOp::Delete { name: name(who) }];
-        let out = |id| office.directory.account(id).is_some_and(|a| a.state == gone());
-        office.lab.admin(&delete("heidi")).await?;
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture.sync().await?;
+        let (heidi, carol) = (fixture.user("heidi")?.id, fixture.user("carol")?.id);
+        let delete = |login| [AdminOp::Delete { name: name(login) }];
+        let is_removed =
+            |id| fixture.directory.account(id).is_some_and(|a| a.state == removed_state());
+        fixture.lab.admin(&delete("heidi")).await?;
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(40);
-        while !out(heidi) {
+        while !is_removed(heidi) {
             ensure!(std::time::Instant::now() < deadline, "heidi is still there");
-            office.sync().await?;
+            fixture.sync().await?;
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
         }
         // The keys have just been listed, and the directory does not change again after this
         // deletion.
-        office.admin(&delete("carol")).await?;
-        while !out(carol) {
+        fixture.admin(&delete("carol")).await?;
+        while !is_removed(carol) {
             ensure!(std::time::Instant::now() < deadline, "carol is still there");
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-            office.sync().await?;
+            fixture.sync().await?;
         }
         Ok(())
     });
 }
 
 #[test]
-fn a_group_of_five_thousand_is_complete() {
+fn group_with_5000_members_syncs_completely() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office.sync().await?;
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture.sync().await?;
         let started = std::time::Instant::now();
-        office
+        fixture
             .lab
             .admin(&[
                 AdminOp::AddGroup {
@@ -513,59 +531,62 @@ fn a_group_of_five_thousand_is_complete() {
             ])
             .await?;
         let made = started.elapsed();
-        let status = office.sync().await?;
-        eprintln!("made in {made:?}, read in {:?}", status.took);
+        let status = fixture.sync().await?;
+        eprintln!("made in {made:?}, read in {:?}", status.duration);
         assert!(!status.full);
-        assert_eq!(members(&*office.group("everyone")?), 5_000);
-        assert_eq!(office.recipients("everyone@example.test"), 5_000);
+        assert_eq!(members(&*fixture.group("everyone")?), 5_000);
+        assert_eq!(fixture.recipients("everyone@example.test"), 5_000);
 
-        office.put_spec(|s| s.watermark = None).await?;
-        let status = office.sync().await?;
-        eprintln!("read again in full in {:?}", status.took);
+        fixture.put_spec(|s| s.watermark = None).await?;
+        let status = fixture.sync().await?;
+        eprintln!("read again in full in {:?}", status.duration);
         assert!(status.full && status.changed == 0, "{status:?}");
 
         let lost = vec![name("u0001"), name("u4999")];
-        office.admin(&[AdminOp::RemoveMembers { group: name("everyone"), members: lost }]).await?;
-        assert_eq!(members(&*office.group("everyone")?), 4_998);
+        fixture.admin(&[AdminOp::RemoveMembers { group: name("everyone"), members: lost }]).await?;
+        assert_eq!(members(&*fixture.group("everyone")?), 4_998);
         Ok(())
     });
 }
 
 #[test]
-fn nobody_notices_when_the_controller_is_away_and_all_is_caught_up_when_it_is_back() {
+fn controller_outage_disables_no_account_and_sync_catches_up() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office.sync().await?;
-        let all = office.enabled();
-        office.lab.dc_stop().await?;
-        let refused = office.sync().await.err().context("the controller is away")?;
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture.sync().await?;
+        let all = fixture.enabled();
+        fixture.lab.dc_stop().await?;
+        let refused = fixture.sync().await.err().context("the controller is away")?;
         assert!(refused.to_string().contains("Check"), "{refused}");
-        assert_eq!(office.enabled(), all);
-        assert!(!office.spec().problem.is_empty());
-        assert_eq!(office.recipients("alice@example.test"), 1);
+        assert_eq!(fixture.enabled(), all);
+        assert!(!fixture.spec().problem.is_empty());
+        assert_eq!(fixture.recipients("alice@example.test"), 1);
 
-        office.lab.admin(&[AdminOp::Disable { name: name("carol") }]).await?;
-        office.lab.dc_start().await?;
-        let status = office.sync().await?;
+        fixture.lab.admin(&[AdminOp::Disable { name: name("carol") }]).await?;
+        fixture.lab.dc_start().await?;
+        let status = fixture.sync().await?;
         assert!(!status.full && status.changed == 1, "{status:?}");
-        assert_eq!(office.spec().problem, "");
-        assert_eq!(office.user("carol")?.state, State::Disabled(plan::DISABLED_THERE.into()));
+        assert_eq!(fixture.spec().problem, "");
+        assert_eq!(
+            fixture.user("carol")?.state,
+            AccountState::Disabled(plan::DISABLED_IN_SOURCE.into())
+        );
         Ok(())
     });
 }
 
 #[test]
-fn the_next_controller_is_asked_when_one_does_not_answer() {
+fn sync_fails_over_to_next_controller() {
     lab::run(|lab| async move {
         let dead = format!("127.0.0.1:{}", free_port()?);
         let (first, second) = (lab.dc_host.clone(), lab.dc2_host.clone());
-        let office =
-            Office::open(lab, |s| s.controllers = vec![dead, second.clone(), first]).await?;
-        let status = office.sync().await?;
+        let fixture =
+            SyncFixture::open(lab, |s| s.controllers = vec![dead, second.clone(), first]).await?;
+        let status = fixture.sync().await?;
         assert_eq!(status.controller, format!("{second}:636"));
         // The controller that responded is tried first from now on.
-        office.put_spec(|s| s.controllers.reverse()).await?;
-        assert_eq!(office.sync().await?.controller, format!("{second}:636"));
+        fixture.put_spec(|s| s.controllers.reverse()).await?;
+        assert_eq!(fixture.sync().await?.controller, format!("{second}:636"));
         Ok(())
     });
 }
@@ -575,16 +596,16 @@ fn free_port() -> Result<u16> {
 }
 
 #[test]
-fn an_answer_that_breaks_off_changes_nothing() {
+fn truncated_response_changes_nothing() {
     lab::run(|lab| async move {
-        let proxy = cutting_proxy::start(format!("{}:636", lab.dc_ip)).await?;
+        let proxy = truncating_proxy::start(format!("{}:636", lab.dc_ip)).await?;
         // The certificate is valid for this name, which the lab's hosts file now points at the
         // proxy.
         let hosts = std::fs::read_to_string("/etc/hosts")?;
         std::fs::write("/etc/hosts", hosts.replace(&lab.dc2_ip, &lab.mail_ip))?;
         let controller = format!("{}:{}", lab.dc2_host, proxy.port);
-        let office = Office::open(lab, |s| s.controllers = vec![controller]).await?;
-        office
+        let fixture = SyncFixture::open(lab, |s| s.controllers = vec![controller]).await?;
+        fixture
             .lab
             .admin(&[AdminOp::AddMany {
                 prefix: name("u"),
@@ -593,53 +614,53 @@ fn an_answer_that_breaks_off_changes_nothing() {
                 mail_domain: None,
             }])
             .await?;
-        office.sync().await?;
-        let all = office.enabled();
+        fixture.sync().await?;
+        let all = fixture.enabled();
         ensure!(all > 300, "{all}");
-        let mark = office.spec().watermark.clone();
+        let mark = fixture.spec().watermark.clone();
         let mut broken = 0;
         for bytes in [0, 500, 3_000, 6_000, 12_000, 30_000, 60_000, 100_000, 150_000] {
-            office.put_spec(|s| s.watermark = None).await?;
-            proxy.left.store(bytes, std::sync::atomic::Ordering::SeqCst);
-            match office.sync().await {
+            fixture.put_spec(|s| s.watermark = None).await?;
+            proxy.remaining_bytes.store(bytes, std::sync::atomic::Ordering::SeqCst);
+            match fixture.sync().await {
                 Ok(_) => {}
                 Err(error) => {
                     broken += 1;
-                    assert_eq!(office.spec().watermark, None, "after {bytes} bytes: {error}");
+                    assert_eq!(fixture.spec().watermark, None, "after {bytes} bytes: {error}");
                 }
             }
-            assert_eq!(office.enabled(), all, "after {bytes} bytes");
+            assert_eq!(fixture.enabled(), all, "after {bytes} bytes");
         }
         ensure!(broken >= 6, "only {broken} answers broke off");
-        proxy.left.store(u64::MAX, std::sync::atomic::Ordering::SeqCst);
-        office.put_spec(|s| s.watermark = None).await?;
-        let status = office.sync().await?;
+        proxy.remaining_bytes.store(u64::MAX, std::sync::atomic::Ordering::SeqCst);
+        fixture.put_spec(|s| s.watermark = None).await?;
+        let status = fixture.sync().await?;
         assert!(status.full && status.changed == 0 && status.problem.is_empty(), "{status:?}");
-        assert!(office.spec().watermark.is_some() && mark.is_some());
+        assert!(fixture.spec().watermark.is_some() && mark.is_some());
         Ok(())
     });
 }
 
 #[test]
-fn an_enabled_source_is_read_by_itself_and_again_when_it_is_corrected() {
+fn enabled_source_syncs_automatically_and_after_correction() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |s| {
+        let fixture = SyncFixture::open(lab, |s| {
             s.enabled = true;
             s.base = "OU=Nowhere,DC=ad,DC=example,DC=test".into();
         })
         .await?;
-        wait_until("the problem is told", || office.spec().problem.contains("OU=Nowhere")).await?;
-        office.put_spec(|s| s.base = String::new()).await?;
-        wait_until("alice is mapped", || office.user("alice").is_ok()).await?;
-        wait_until("the problem is over", || office.spec().problem.is_empty()).await?;
+        wait_until("the problem is told", || fixture.spec().problem.contains("OU=Nowhere")).await?;
+        fixture.put_spec(|s| s.base = String::new()).await?;
+        wait_until("alice is mapped", || fixture.user("alice").is_ok()).await?;
+        wait_until("the problem is over", || fixture.spec().problem.is_empty()).await?;
         let interval = posthouse_directory::SettingChange {
             name: posthouse_directory::key::SOURCE_INTERVAL.into(),
             value: Some("5".into()),
         };
-        office.directory.change(actor(), Change::Set(interval)).await?;
-        office.sync().await?;
-        office.lab.admin(&[AdminOp::Disable { name: name("alice") }]).await?;
-        let disabled = || office.user("alice").is_ok_and(|a| a.state != State::Enabled);
+        fixture.directory.change(actor(), Change::Set(interval)).await?;
+        fixture.sync().await?;
+        fixture.lab.admin(&[AdminOp::Disable { name: name("alice") }]).await?;
+        let disabled = || fixture.user("alice").is_ok_and(|a| a.state != AccountState::Enabled);
         wait_until("alice is disabled", disabled).await?;
         Ok(())
     });
@@ -657,42 +678,42 @@ async fn wait_until(what: &str, holds: impl Fn() -> bool) -> Result<()> {
 #[test]
 fn a_local_account_keeps_its_name() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
         let local = Account {
-            id: posthouse_directory::AccountId(fresh_id()),
-            domain: office.spec().domain,
+            id: posthouse_directory::AccountId(new_id()),
+            domain: fixture.spec().domain,
             name: name("alice"),
             display_name: name("The local one"),
             addresses: Vec::new(),
-            origin: posthouse_directory::Origin::Local,
-            state: State::Enabled,
+            origin: posthouse_directory::AccountOrigin::Local,
+            state: AccountState::Enabled,
             published: true,
             description: String::new(),
-            kind: Kind::User(Default::default()),
+            kind: AccountKind::User(Default::default()),
             created: posthouse_cluster::Timestamp(0),
             changed: posthouse_cluster::Timestamp(0),
         };
-        office.directory.change(actor(), Change::PutAccount(Box::new(local.clone()))).await?;
-        office.sync().await?;
+        fixture.directory.change(actor(), Change::PutAccount(Box::new(local.clone()))).await?;
+        fixture.sync().await?;
         assert_eq!(
-            office.directory.resolve("alice@example.test").targets,
-            [Target::Mailbox(local.id)]
+            fixture.directory.resolve("alice@example.test").targets,
+            [DeliveryTarget::Mailbox(local.id)]
         );
-        assert!(matches!(office.user("alice")?.state, State::Disabled(_)));
-        assert_eq!(office.recipients("bob@example.test"), 1);
-        office.directory.change(actor(), Change::RemoveAccount(local.id)).await?;
-        office.put_spec(|s| s.watermark = None).await?;
-        office.sync().await?;
-        assert_eq!(office.user("alice")?.state, State::Enabled);
+        assert!(matches!(fixture.user("alice")?.state, AccountState::Disabled(_)));
+        assert_eq!(fixture.recipients("bob@example.test"), 1);
+        fixture.directory.change(actor(), Change::RemoveAccount(local.id)).await?;
+        fixture.put_spec(|s| s.watermark = None).await?;
+        fixture.sync().await?;
+        assert_eq!(fixture.user("alice")?.state, AccountState::Enabled);
         Ok(())
     });
 }
 
 #[test]
-fn a_preview_shows_what_would_come_or_says_what_to_do() {
+fn preview_lists_accounts_or_suggests_a_remedy() {
     lab::run(|lab| async move {
         let password = reader_password(&lab);
-        let good = spec(&lab, DomainId(fresh_id()));
+        let good = spec(&lab, DomainId(new_id()));
         let shown = preview(&good, &SourceOptions::default(), "example.test", &password).await?;
         assert_eq!(shown.netbios, "EXAMPLE");
         assert_eq!(shown.counts.get("contacts"), Some(&1));
@@ -833,40 +854,40 @@ async fn copy(from: &Path, to: &Path) -> Result<()> {
 /// A controller that is silently restored from a VM snapshot or a backup has lower update sequence
 /// numbers than those already synced.
 #[test]
-fn a_controller_put_back_to_an_old_state_takes_nobody_s_mailbox_away() {
+fn controller_rollback_removes_no_mailbox() {
     lab::run(|lab| async move {
-        let office = Office::open(lab, |_| {}).await?;
-        office.sync().await?;
-        let before = office.enabled();
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        fixture.sync().await?;
+        let before = fixture.enabled();
         let (database, snapshot) =
-            (office.lab.folder.join("samba/lib"), office.lab.folder.join("snapshot"));
-        office.lab.dc_stop().await?;
+            (fixture.lab.folder.join("samba/lib"), fixture.lab.folder.join("snapshot"));
+        fixture.lab.dc_stop().await?;
         copy(&database, &snapshot).await?;
-        office.lab.dc_start().await?;
+        fixture.lab.dc_start().await?;
         let add = |name: &str| AdminOp::AddUser {
             name: name.into(),
             password: None,
             attributes: json!({}),
         };
-        office
+        fixture
             .admin(&[
                 add("late1"),
                 add("late2"),
                 AdminOp::Move { name: "dave".into(), ou: "OU=People".into() },
             ])
             .await?;
-        ensure!(office.enabled() == before + 2, "{} instead of {before} + 2", office.enabled());
-        let [late, dave] = [office.user("late1")?.id, office.user("dave")?.id];
-        office.lab.dc_stop().await?;
+        ensure!(fixture.enabled() == before + 2, "{} instead of {before} + 2", fixture.enabled());
+        let [late, dave] = [fixture.user("late1")?.id, fixture.user("dave")?.id];
+        fixture.lab.dc_stop().await?;
         copy(&snapshot, &database).await?;
-        office.lab.dc_start().await?;
-        let status = office.sync().await?;
+        fixture.lab.dc_start().await?;
+        let status = fixture.sync().await?;
         ensure!(status.full, "another state of the database must be read whole: {status:?}");
-        ensure!(office.enabled() == before, "{} instead of {before}", office.enabled());
-        let kept = office.directory.account(late).context("an account is gone")?;
-        ensure!(kept.state != State::Enabled, "{kept:?}");
-        ensure!(office.user("dave")?.id == dave, "dave is somebody else now");
-        let changed = office
+        ensure!(fixture.enabled() == before, "{} instead of {before}", fixture.enabled());
+        let kept = fixture.directory.account(late).context("an account is gone")?;
+        ensure!(kept.state != AccountState::Enabled, "{kept:?}");
+        ensure!(fixture.user("dave")?.id == dave, "dave is somebody else now");
+        let changed = fixture
             .admin(&[AdminOp::Modify {
                 name: "alice".into(),
                 attributes: json!({ "title": "Chief" }),

@@ -7,7 +7,7 @@ use std::process::Output;
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    clients::{mapped, printed, text},
+    clients::{output_to_string, run_with_input, wait_for_mapped_user},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
     wire::Imap,
@@ -15,7 +15,7 @@ use posthouse_tests::{
 use serde_json::{Value, json};
 
 /// Publishes the lab's CA as an enterprise CA does (MS-WCCE §3.2.1.4.3.1).
-const PUBLISH: &str = r#"
+const PUBLISH_CA_SCRIPT: &str = r#"
 import ssl, sys
 from ldb import SCOPE_ONELEVEL
 from samba.auth import system_session
@@ -36,23 +36,23 @@ sam.add({"dn": f"CN=Lab CA,{place}", "objectClass": "certificationAuthority", "c
 "#;
 
 /// Gives the controller a new key and a new certificate from the same CA.
-const RENEW: &str = "
+const RENEW_CERTIFICATE_SCRIPT: &str = "
 openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout new.key -out new.csr -subj \"/CN=$1\"
 printf 'subjectAltName = DNS:%s\\nextendedKeyUsage = serverAuth\\n' \"$1\" >new.ext
 openssl x509 -req -in new.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 365 -out new.pem -extfile new.ext
 cp new.key /var/lib/samba/private/lab-tls/dc1.key
 cp new.pem /var/lib/samba/private/lab-tls/dc1.pem";
 
-async fn on_controller(lab: &AdLab, words: &[&str]) -> Result<()> {
-    let (program, arguments) = words.split_first().context("no command")?;
+async fn on_controller(lab: &AdLab, args: &[&str]) -> Result<()> {
+    let (program, arguments) = args.split_first().context("no command")?;
     let mut command = lab.exec("dc1", program);
     let output = command.args(arguments).current_dir(lab.folder.join("tls")).output().await?;
-    ensure!(output.status.success(), "{words:?}: {}", text(&output));
+    ensure!(output.status.success(), "{args:?}: {}", output_to_string(&output));
     Ok(())
 }
 
 async fn renew(lab: &AdLab) -> Result<()> {
-    on_controller(lab, &["sh", "-ec", RENEW, "sh", &lab.dc_host]).await?;
+    on_controller(lab, &["sh", "-ec", RENEW_CERTIFICATE_SCRIPT, "sh", &lab.dc_host]).await?;
     lab.dc_stop().await?;
     lab.dc_start().await
 }
@@ -62,22 +62,22 @@ fn node(options: NodeOptions) -> Result<TestNode> {
 }
 
 /// Removes the SPNs from the lab's existing mail service account.
-async fn free_names(lab: &AdLab) -> Result<()> {
+async fn release_spns(lab: &AdLab) -> Result<()> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
 }
 
 /// Joins the domain, trusting only the fingerprint of the controller's certificate.
-fn join_by_fingerprint(node: &TestNode, lab: &AdLab, more: &[&str]) -> Result<Output> {
+fn join_by_fingerprint(node: &TestNode, lab: &AdLab, extra_args: &[&str]) -> Result<Output> {
     let look = node.json(["directory", "look", "--domain", &lab.dns_domain])?;
     ensure!(look["trusted"] == false && look["certificate"]["authority"] == false, "{look}");
     let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
     let file = password_file(node, &lab.admin_password)?;
-    let mut words = vec!["directory", "join", "--domain", &lab.dns_domain, "--user"];
-    words.extend(["Administrator", "--password-file", &file, "--trust", fingerprint]);
-    words.extend(more);
-    let output = node.command(words)?;
-    ensure!(output.status.success(), "{}\n{}", text(&output), node.log());
+    let mut args = vec!["directory", "join", "--domain", &lab.dns_domain, "--user"];
+    args.extend(["Administrator", "--password-file", &file, "--trust", fingerprint]);
+    args.extend(extra_args);
+    let output = node.command(args)?;
+    ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
     Ok(output)
 }
 
@@ -88,56 +88,57 @@ fn password_file(node: &TestNode, password: &str) -> Result<String> {
 }
 
 /// Checks that directory sync and password login work.
-fn goes_on(node: &TestNode, lab: &AdLab) -> Result<()> {
+fn check_sync_and_login(node: &TestNode, lab: &AdLab) -> Result<()> {
     let synced = node.command(["source", "sync", &lab.dns_domain])?;
-    ensure!(synced.status.success(), "{}", text(&synced));
+    ensure!(synced.status.success(), "{}", output_to_string(&synced));
     let alice = lab.account("alice");
-    Imap::sign_on(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
+    Imap::login(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
     Ok(())
 }
 
 /// Returns the finding of `auth doctor` for one check.
 fn finding(node: &TestNode, check: &str) -> Result<Value> {
     let output = node.command(["auth", "doctor", "--json"])?;
-    let findings: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output))?;
+    let findings: Value =
+        serde_json::from_slice(&output.stdout).with_context(|| output_to_string(&output))?;
     let found = findings.as_array().into_iter().flatten().find(|one| one["check"] == check);
     found.cloned().with_context(|| format!("no {check} in {findings:#}"))
 }
 
 #[test]
-fn a_cluster_that_agreed_to_one_certificate_outlives_its_renewal() {
+fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
     lab::run(|lab| async move {
-        free_names(&lab).await?;
+        release_spns(&lab).await?;
         let node = node(NodeOptions::default())?;
         // The directory publishes no CA, so the join warns about certificate renewal.
-        let said = text(&join_by_fingerprint(&node, &lab, &[])?);
+        let output_text = output_to_string(&join_by_fingerprint(&node, &lab, &[])?);
         for part in ["Only the certificate that dc1.", "stop when it is renewed", "--ca-file"] {
-            ensure!(said.contains(part), "{part}: {said}");
+            ensure!(output_text.contains(part), "{part}: {output_text}");
         }
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         // Once a CA is published, the doctor finds it.
-        let authority = lab.ca.display().to_string();
-        on_controller(&lab, &["/usr/bin/python3", "-c", PUBLISH, &authority]).await?;
+        let ca_path = lab.ca.display().to_string();
+        on_controller(&lab, &["/usr/bin/python3", "-c", PUBLISH_CA_SCRIPT, &ca_path]).await?;
         let found = finding(&node, "certificate")?;
         ensure!(found["verdict"] == "ok" && !found.to_string().contains("no other"), "{found}");
         renew(&lab).await?;
-        goes_on(&node, &lab).with_context(|| node.log())?;
+        check_sync_and_login(&node, &lab).with_context(|| node.log())?;
         // A join finds the published CA automatically.
-        let said = text(&join_by_fingerprint(&node, &lab, &["--replace"])?);
-        ensure!(!said.contains("Only the certificate"), "{said}");
+        let output_text = output_to_string(&join_by_fingerprint(&node, &lab, &["--replace"])?);
+        ensure!(!output_text.contains("Only the certificate"), "{output_text}");
         renew(&lab).await?;
-        goes_on(&node, &lab).with_context(|| node.log())
+        check_sync_and_login(&node, &lab).with_context(|| node.log())
     });
 }
 
 /// Logs in to IMAP with a Kerberos ticket.
-async fn signs_on(lab: &AdLab) -> Result<()> {
+async fn gssapi_login(lab: &AdLab) -> Result<()> {
     let ccache = lab.kinit("alice").await?;
     let mut imtest = lab.exec("mail", "/usr/lib/cyrus/bin/imtest");
     imtest.args(["-l", "0", "-p", "143", "-m", "GSSAPI", "-u", "alice", "-a", "alice"]);
     imtest.arg(&lab.mail_host).env("KRB5CCNAME", ccache);
-    let said = printed(&mut imtest, ". LOGOUT\r\n").await?;
-    ensure!(said.contains("Authenticated."), "{said}");
+    let output_text = run_with_input(&mut imtest, ". LOGOUT\r\n").await?;
+    ensure!(output_text.contains("Authenticated."), "{output_text}");
     Ok(())
 }
 
@@ -152,25 +153,25 @@ async fn keytab(lab: &AdLab, services: &[String], salt: &str, password: &str) ->
         input += &format!("{password}\n");
     }
     input += &format!("wkt {}\nquit\n", path.display());
-    let said = printed(&mut lab.exec("mail", "ktutil"), &input).await?;
-    ensure!(path.is_file(), "{said}");
+    let output_text = run_with_input(&mut lab.exec("mail", "ktutil"), &input).await?;
+    ensure!(path.is_file(), "{output_text}");
     Ok(path.display().to_string())
 }
 
 #[test]
-fn keys_of_an_account_fit_if_they_have_its_salt_and_are_told_of_if_not() {
+fn keytab_needs_the_account_salt_and_doctor_reports_a_mismatch() {
     lab::run(|lab| async move {
         let (reader, password) = (lab.account("posthouse-read"), "Keys-Of-2026");
-        let more_answers = format!(
+        let extra_answers = format!(
             "[directory]\ndomain = '{}'\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
             lab.dns_domain,
             lab.ca.display(),
             reader.upn,
             reader.password
         );
-        let node = node(NodeOptions { more_answers, ..NodeOptions::default() })?;
-        mapped(&node, "alice").await?;
-        free_names(&lab).await?;
+        let node = node(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+        wait_for_mapped_user(&node, "alice").await?;
+        release_spns(&lab).await?;
         let commands = node.json(["directory", "commands", "--domain", &lab.dns_domain])?;
         let lines: Vec<String> = serde_json::from_value(commands[0]["lines"].clone())?;
         let after = |word: &'static str| {
@@ -190,22 +191,22 @@ fn keys_of_an_account_fit_if_they_have_its_salt_and_are_told_of_if_not() {
         let set = AdminOp::SetPassword { name: name(), password: password.into() };
         lab.admin(&[add]).await?;
         lab.admin(&[set, AdminOp::Enable { name: name() }]).await?;
-        let of_the_service = format!("{}imap{}", lab.realm, lab.mail_host);
-        for (salt, verdict) in [(&of_the_service, "failed"), (&salts[0], "ok")] {
+        let service_salt = format!("{}imap{}", lab.realm, lab.mail_host);
+        for (salt, verdict) in [(&service_salt, "failed"), (&salts[0], "ok")] {
             let file = keytab(&lab, &services, salt, password).await?;
             let put = node.command(["auth", "put-keytab", &file])?;
-            ensure!(put.status.success(), "{}", text(&put));
+            ensure!(put.status.success(), "{}", output_to_string(&put));
             let found = finding(&node, "keys")?;
             ensure!(found["verdict"] == verdict, "{salt}: {found}");
-            ensure!(signs_on(&lab).await.is_ok() == (verdict == "ok"), "{salt}");
+            ensure!(gssapi_login(&lab).await.is_ok() == (verdict == "ok"), "{salt}");
         }
         // Alternatively, a node derives the keys itself.
-        let wrong = keytab(&lab, &services, &of_the_service, password).await?;
+        let wrong = keytab(&lab, &services, &service_salt, password).await?;
         node.command(["auth", "put-keytab", &wrong])?;
         let file = password_file(&node, password)?;
-        let words = ["directory", "keys", &lab.dns_domain, "--user", "posthouse"];
-        let made = node.command(words.into_iter().chain(["--password-file", &file]))?;
-        ensure!(made.status.success(), "{}", text(&made));
-        signs_on(&lab).await.with_context(|| node.log())
+        let args = ["directory", "keys", &lab.dns_domain, "--user", "posthouse"];
+        let made = node.command(args.into_iter().chain(["--password-file", &file]))?;
+        ensure!(made.status.success(), "{}", output_to_string(&made));
+        gssapi_login(&lab).await.with_context(|| node.log())
     });
 }

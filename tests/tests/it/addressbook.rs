@@ -9,8 +9,8 @@ use std::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ldap3::Scope;
 use posthouse_tests::{
-    cluster::{PATIENCE, wait},
-    dav::Dav,
+    cluster::{TIMEOUT, wait},
+    dav::DavClient,
     node::{PASSWORD, TestNode},
 };
 
@@ -41,7 +41,7 @@ fn values(output: &Output, attribute: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_tools_of_openldap_page_and_sort() {
+fn ldapsearch_pages_and_sorts_results() {
     let node = TestNode::start().unwrap();
     let people = "(&(objectClass=person)(mail=*))";
     let all = ["Admin Example", "Anna Example", "Bob Example", "Chen Example"];
@@ -167,7 +167,7 @@ fn entries(output: &Output) -> Vec<(String, BTreeMap<String, String>)> {
 }
 
 #[test]
-fn each_client_finds_at_a_whole_node_what_it_asks_for() {
+fn each_client_profile_finds_its_entries_on_a_real_node() {
     let node = TestNode::start().unwrap();
     for (kind, name, fields) in [
         (
@@ -193,7 +193,7 @@ fn each_client_finds_at_a_whole_node_what_it_asks_for() {
     }
     // These entries also exist in the LDAP crate's test of the same profiles.
     let known = ["uid=anna,", "uid=bob,", "cn=team,"];
-    for sent in profiles::SENT {
+    for sent in profiles::PROFILES {
         let scope = match sent.scope {
             Scope::Base => "base",
             Scope::OneLevel => "one",
@@ -206,11 +206,18 @@ fn each_client_finds_at_a_whole_node_what_it_asks_for() {
         assert!(output.status.success(), "{}: {output:?}", sent.client);
         let found = entries(&output);
         for name in known {
-            let there = found.iter().any(|(dn, _)| dn.starts_with(name));
-            assert_eq!(there, sent.finds.contains(&name), "{}: {name} {found:?}", sent.client);
+            let present = found.iter().any(|(dn, _)| dn.starts_with(name));
+            assert_eq!(
+                present,
+                sent.expected_dns.contains(&name),
+                "{}: {name} {found:?}",
+                sent.client
+            );
         }
-        let first = found.iter().find(|(dn, _)| dn.starts_with(sent.finds[0]));
-        for (name, value) in sent.shows.iter().filter(|(name, _)| !name.ends_with("Photo")) {
+        let first = found.iter().find(|(dn, _)| dn.starts_with(sent.expected_dns[0]));
+        for (name, value) in
+            sent.expected_values.iter().filter(|(name, _)| !name.ends_with("Photo"))
+        {
             let value = if *value == "The Team" { "team" } else { value };
             let shown = first.and_then(|(_, values)| values.get(*name)).map(String::as_str);
             assert_eq!(shown, Some(value), "{}: {name} {found:?}", sent.client);
@@ -219,11 +226,11 @@ fn each_client_finds_at_a_whole_node_what_it_asks_for() {
 }
 
 #[test]
-fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
+fn personal_contacts_are_visible_only_to_their_owner() {
     let node = TestNode::start().unwrap();
-    let [anna, bob] = ["anna", "bob"].map(|user| Dav::new(&node, Vec::new(), user).unwrap());
-    let path = |dav: &Dav, name: &str| format!("/dav/card/{}/contacts/{name}.vcf", dav.id);
-    let put = |dav: &Dav, name: &str, shown: &str| {
+    let [anna, bob] = ["anna", "bob"].map(|user| DavClient::new(&node, Vec::new(), user).unwrap());
+    let path = |dav: &DavClient, name: &str| format!("/dav/card/{}/contacts/{name}.vcf", dav.id);
+    let put = |dav: &DavClient, name: &str, shown: &str| {
         let card = format!(
             "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{name}\r\nFN:{shown}\r\nEMAIL:{name}@far.test\r\nEND:VCARD\r\n"
         );
@@ -263,8 +270,8 @@ fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
         child.wait_with_output().unwrap()
     };
     // Contacts load within a second on an idle machine, and changes take a few seconds to appear.
-    let shows = |user: &str, base: &str, more: &[&str], wanted: &[&str]| {
-        wait(PATIENCE, || {
+    let expect_names = |user: &str, base: &str, more: &[&str], wanted: &[&str]| {
+        wait(TIMEOUT, || {
             let output = search(user, base, more);
             let mut found = values(&output, "cn");
             found.sort();
@@ -275,24 +282,25 @@ fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
         .unwrap()
     };
     let (own, root) = ("fn=personal,fn=ContactRoot", "fn=ContactRoot");
-    let (hers, all) = (["Bea Brook", "Bodo Baker"], ["Bea Brook", "Bob Example", "Bodo Baker"]);
+    let (annas_contacts, all) =
+        (["Bea Brook", "Bodo Baker"], ["Bea Brook", "Bob Example", "Bodo Baker"]);
     let scroll = ["-E", "!sss=cn", "-E", "!vlv=0/9/1/0"];
-    let name = values(&shows("anna", own, &[], &hers), "dn").remove(0);
+    let name = values(&expect_names("anna", own, &[], &annas_contacts), "dn").remove(0);
     assert_eq!(values(&search("anna", &name, &["-s", "base"]), "dn"), [name.as_str()]);
     assert_eq!(search("bob", &name, &["-s", "base"]).status.code(), Some(32));
-    shows("anna", "fn=Contacts,cn=anna@example.test,fn=ContactRoot", &[], &hers);
-    shows("anna", "", &[], &all);
-    shows("anna", root, &["-E", "pr=1/noprompt"], &all);
-    shows("anna", root, &scroll, &all);
+    expect_names("anna", "fn=Contacts,cn=anna@example.test,fn=ContactRoot", &[], &annas_contacts);
+    expect_names("anna", "", &[], &all);
+    expect_names("anna", root, &["-E", "pr=1/noprompt"], &all);
+    expect_names("anna", root, &scroll, &all);
     for base in ["dc=example,dc=test", "fn=public,fn=ContactRoot"] {
-        shows("anna", base, &[], &["Bob Example"]);
+        expect_names("anna", base, &[], &["Bob Example"]);
     }
     // VLV lists are cached, and a list that all users share must contain no personal contacts.
-    shows("anna", "", &scroll, &["Bob Example"]);
-    shows("bob", root, &scroll, &["Bob Example", "Boris Secret"]);
-    shows("chen", "", &[], &["Bob Example"]);
+    expect_names("anna", "", &scroll, &["Bob Example"]);
+    expect_names("bob", root, &scroll, &["Bob Example", "Boris Secret"]);
+    expect_names("chen", "", &[], &["Bob Example"]);
 
     put(&anna, "bodo", "Bodo Miller");
     assert_eq!(anna.send("DELETE", &path(&anna, "bea"), &[], "").unwrap().status, 204);
-    shows("anna", root, &scroll, &["Bob Example", "Bodo Miller"]);
+    expect_names("anna", root, &scroll, &["Bob Example", "Bodo Miller"]);
 }

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use posthouse_tests::node::program;
+use posthouse_tests::node::server_binary;
 
 /// Runs a command, and shows its output if it fails.
 fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
@@ -11,25 +11,25 @@ fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
     let mut process = Command::new(command);
     process.args(arguments).current_dir(root);
     let output = process.envs(environment.iter().copied()).output().unwrap();
-    let (printed, told) =
+    let (stdout, stderr) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    println!("{printed}");
-    assert!(output.status.success(), "{command} {arguments:?}:\n{printed}\n{told}");
+    println!("{stdout}");
+    assert!(output.status.success(), "{command} {arguments:?}:\n{stdout}\n{stderr}");
 }
 
 #[test]
-fn an_image_that_was_just_built_starts_takes_mail_and_updates_itself() {
+fn new_image_boots_accepts_mail_and_updates_itself() {
     let folder = tempfile::tempdir().unwrap();
     let (image, work) = (folder.path().join("1.0.0"), folder.path().join("work"));
     fs::create_dir(&work).unwrap();
-    let (program, key) = (program(), folder.path().join("signing.key"));
+    let (binary, key) = (server_binary(), folder.path().join("signing.key"));
     let environment = [
         ("IMAGE_VERSION", Path::new("1.0.0")),
         ("IMAGE_DEBUG", Path::new("1")),
         ("IMAGE_OUT", &image),
-        ("IMAGE_BUILDER", &program),
+        ("IMAGE_BUILDER", &binary),
         ("IMAGE_SIGNING_KEY", &key),
-        ("POSTHOUSE", &program),
+        ("POSTHOUSE", &binary),
         ("PYTHONDONTWRITEBYTECODE", Path::new("1")),
     ];
     run(concat!(env!("CARGO_MANIFEST_DIR"), "/../image/build"), &["raw"], &environment);

@@ -8,7 +8,7 @@ use std::{
 
 /// The maximum exposure score of each unit, in tenths. The node is unprivileged. The other units
 /// run as root and drop only the privileges that they never need.
-const LIMITS: &[(&str, u32)] = &[
+const MAX_EXPOSURE: &[(&str, u32)] = &[
     ("posthouse.service", 16),
     ("posthouse-host.service", 60),
     ("posthouse-trial.service", 60),
@@ -17,7 +17,7 @@ const LIMITS: &[(&str, u32)] = &[
 ];
 
 /// Copies all units into one directory, as they are laid out in the image.
-fn units(folder: &Path) {
+fn copy_units(folder: &Path) {
     let image = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../image");
     let overlay = image.join("overlay/usr/lib/systemd/system/.");
     let copied = Command::new("cp").arg("-r").args([&overlay, &folder.to_owned()]).status();
@@ -30,19 +30,19 @@ fn units(folder: &Path) {
 }
 
 #[test]
-fn no_unit_of_the_appliance_may_do_more_than_it_needs() {
+fn appliance_units_stay_within_their_exposure_limits() {
     let folder = tempfile::tempdir().unwrap();
-    units(folder.path());
-    for (unit, limit) in LIMITS {
+    copy_units(folder.path());
+    for (unit, limit) in MAX_EXPOSURE {
         let output = Command::new("systemd-analyze")
             .args(["security", "--no-pager", "--offline=true", &format!("--threshold={limit}")])
             .arg(folder.path().join(unit))
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&output.stdout);
-        let score = said.lines().last().unwrap_or_default();
+        let output_text = String::from_utf8_lossy(&output.stdout);
+        let score = output_text.lines().last().unwrap_or_default();
         assert!(score.contains("exposure level"), "{unit}: {output:?}");
-        assert!(output.status.success(), "{unit} may do more than {limit} tenths: {said}");
+        assert!(output.status.success(), "{unit} may do more than {limit} tenths: {output_text}");
         println!("{score}");
     }
 }

@@ -7,33 +7,33 @@ use anyhow::ensure;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
     cluster::{TestCluster, wait},
-    load::Web,
+    load::ApiClient,
     node::{PASSWORD, TestNode},
-    wire::{Lines, Smtp, tls_config},
+    wire::{LineStream, Smtp, tls_config},
 };
 use serde_json::json;
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Runs a CLI command, and returns whether it succeeded and its output.
-fn run(node: &TestNode, words: &[&str]) -> (bool, String) {
-    let output = node.command(words).unwrap();
+fn run(node: &TestNode, args: &[&str]) -> (bool, String) {
+    let output = node.command(args).unwrap();
     (
         output.status.success(),
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
     )
 }
 
-fn done(node: &TestNode, words: &[&str]) -> String {
-    let (done, text) = run(node, words);
-    assert!(done, "{words:?}: {text}\n{}", node.log());
+fn run_ok(node: &TestNode, args: &[&str]) -> String {
+    let (succeeded, text) = run(node, args);
+    assert!(succeeded, "{args:?}: {text}\n{}", node.log());
     text
 }
 
 /// Returns the sender, authenticated users, recipients and directions of all archived messages,
 /// oldest first.
-fn archived(node: &TestNode) -> Vec<String> {
-    let found = wait(PATIENCE, || node.json(["archive", "search", "--by", "chen"]));
+fn archived_messages(node: &TestNode) -> Vec<String> {
+    let found = wait(TIMEOUT, || node.json(["archive", "search", "--by", "chen"]));
     let status = || run(node, &["cluster", "status"]).1;
     let found = found.unwrap_or_else(|error| panic!("{error:#}\n{}\n{}", status(), node.log()));
     let line = |one: &serde_json::Value| {
@@ -47,19 +47,25 @@ fn archived(node: &TestNode) -> Vec<String> {
 }
 
 #[test]
-fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
+fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     let mut cluster = TestCluster::start(2).unwrap();
     cluster.move_mailbox("bob", 2).unwrap();
     let (one, two) = (cluster.node(1), cluster.node(2));
     assert!(cluster.deliver(1, "anna", "before").unwrap().starts_with("250"));
     let web = |name| {
-        Web::sign_on_as(one.port("admin"), tls_config(&one.ca()).unwrap(), PATIENCE, name, PASSWORD)
-            .unwrap()
+        ApiClient::login_as(
+            one.port("admin"),
+            tls_config(&one.ca()).unwrap(),
+            TIMEOUT,
+            name,
+            PASSWORD,
+        )
+        .unwrap()
     };
-    done(one, &["archive", "on"]);
-    done(one, &["archive", "grant", "chen"]);
+    run_ok(one, &["archive", "on"]);
+    run_ok(one, &["archive", "grant", "chen"]);
     // This waits until the rules have reached the other node.
-    wait(PATIENCE, || two.json(["archive", "search", "--by", "chen"])).unwrap();
+    wait(TIMEOUT, || two.json(["archive", "search", "--by", "chen"])).unwrap();
 
     assert!(cluster.deliver(2, "info1", "both").unwrap().starts_with("250"));
     cluster.wait_for_inbox(1, "anna", &["before", "both"]).unwrap();
@@ -69,7 +75,8 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
         web("admin").request("PUT", "/api/v1/session/rules", Some(&forward)).unwrap().0,
         200
     );
-    let mut smtp = Smtp::greet(Lines::tls(one.port("submissions"), &one.ca()).unwrap()).unwrap();
+    let mut smtp =
+        Smtp::greet(LineStream::tls(one.port("submissions"), &one.ca()).unwrap()).unwrap();
     for line in [
         &format!("AUTH PLAIN {}", STANDARD.encode(format!("\0anna\0{PASSWORD}"))),
         "MAIL FROM:<anna@example.test>",
@@ -88,9 +95,9 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
         "[anna@,[anna@],[[bob@,[bob@]],[admin@,[admin@]]],[internal]]",
         "[admin@,[],[[chen@,[chen@]]],[internal]]",
     ];
-    assert_eq!(archived(two), all);
+    assert_eq!(archived_messages(two), all);
 
-    let status = |web: &Web, path| web.request("GET", path, None).unwrap().0;
+    let status = |web: &ApiClient, path| web.request("GET", path, None).unwrap().0;
     let (admin, chen) = (web("admin"), web("chen"));
     assert_eq!(status(&admin, "/api/v1/archive/messages?by=chen"), 403);
     assert_eq!(status(&chen, "/api/v1/archive/messages?words=pump"), 200);
@@ -106,22 +113,22 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     let (clerk, path) = (web("clerk"), format!("/api/v1/users/{}/password", id.as_str().unwrap()));
     let reset = || clerk.request("PUT", &path, Some(&json!({"password": PASSWORD}))).unwrap().0;
     assert_eq!(reset(), 403);
-    done(one, &["archive", "revoke", "chen"]);
+    run_ok(one, &["archive", "revoke", "chen"]);
     assert_eq!(status(&chen, "/api/v1/archive/messages"), 403);
     assert_eq!(reset(), 204);
-    done(one, &["archive", "grant", "chen", "--domain", "example.test"]);
+    run_ok(one, &["archive", "grant", "chen", "--domain", "example.test"]);
 
-    assert!(done(one, &["archive", "keep", "2190", "--direction", "in"]).contains("2190"));
+    assert!(run_ok(one, &["archive", "keep", "2190", "--direction", "in"]).contains("2190"));
     assert!(run(one, &["archive", "keep", "0"]).1.contains("1 to 36500 days"));
     let hold = ["archive", "hold", "Anna@example.test", "--until", "1970-01-01", "--reason", "why"];
     let hold = one.json(hold).unwrap();
     assert!(hold["mailbox"] == true && hold["before"] == 86_400_000, "{hold}");
-    done(one, &["archive", "lift", hold["id"].as_str().unwrap()]);
+    run_ok(one, &["archive", "lift", hold["id"].as_str().unwrap()]);
 
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
-    done(one, &["archive", "export", &path("all.zip"), "--by", "chen"]);
-    let text = done(one, &["archive", "verify", &path("all.zip")]);
+    run_ok(one, &["archive", "export", &path("all.zip"), "--by", "chen"]);
+    let text = run_ok(one, &["archive", "verify", &path("all.zip")]);
     assert!(text.contains("3 messages fit") && text.contains("log has this fingerprint"), "{text}");
     let others = "python3 -m zipfile -e all.zip out && cd out && sha256sum --strict -c SHA256SUMS";
     let output =
@@ -129,27 +136,27 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout).matches(".eml: OK").count(), 3);
 
-    done(two, &["cluster", "leave", "--yes"]);
-    wait(PATIENCE, || {
+    run_ok(two, &["cluster", "leave", "--yes"]);
+    wait(TIMEOUT, || {
         let status = cluster.status(1)?;
         ensure!(status["nodes"][1]["state"] == "removed", "{status:#}");
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    assert_eq!(archived(one), all);
+    assert_eq!(archived_messages(one), all);
 
     fs::write(path("passphrase"), "a passphrase of the test\n").unwrap();
     let backup = [&path("backup")[..], "--passphrase-file", &path("passphrase")].map(str::to_owned);
     let with_backup = |verb| ["backup", verb, &backup[0], &backup[1], &backup[2]];
-    done(one, &with_backup("create"));
+    run_ok(one, &with_backup("create"));
     cluster.kill(1).unwrap();
-    cluster.node(1).empty().unwrap();
-    done(cluster.node(1), &with_backup("restore"));
+    cluster.node(1).wipe_data().unwrap();
+    run_ok(cluster.node(1), &with_backup("restore"));
     cluster.restart(1).unwrap();
     assert!(cluster.deliver(1, "anna", "after").unwrap().starts_with("250"));
-    let after = archived(cluster.node(1));
+    let after = archived_messages(cluster.node(1));
     assert!(after.len() == 4 && after[..3] == all, "{after:?}");
-    assert!(done(cluster.node(1), &["archive", "verify"]).contains("The archive is unchanged."));
+    assert!(run_ok(cluster.node(1), &["archive", "verify"]).contains("The archive is unchanged."));
     let mut seals = cluster.node(1).json(["archive", "volumes"]).unwrap();
     seals[0]["seal"] = json!({"number": 9, "hash": "00"});
     fs::write(path("seals"), seals.to_string()).unwrap();

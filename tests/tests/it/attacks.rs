@@ -17,12 +17,12 @@ use std::{
 
 use posthouse_tests::{
     node::{NodeOptions, PASSWORD, TestNode},
-    wire::{Imap, Lines, Smtp},
+    wire::{Imap, LineStream, Smtp},
 };
 use serde_json::{Value, json};
 
 /// The attacks that apply to implemented features, and therefore need a test.
-const REQUIRED: &[u32] = &[
+const REQUIRED_ATTACKS: &[u32] = &[
     1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 17, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28,
     29, 30, 32, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 48, 50,
 ];
@@ -57,7 +57,7 @@ fn has_test(text: &str, name: &str) -> bool {
 #[test]
 fn every_attack_in_the_table_has_tests_that_exist() {
     let named = named_tests(&fs::read_to_string(root().join("docs/attacks.md")).unwrap());
-    for attack in REQUIRED {
+    for attack in REQUIRED_ATTACKS {
         assert!(named.get(attack).is_some_and(|tests| !tests.is_empty()), "A{attack} has no test");
     }
     for (attack, tests) in named {
@@ -70,7 +70,7 @@ fn every_attack_in_the_table_has_tests_that_exist() {
 }
 
 #[test]
-fn a_missing_or_renamed_test_would_be_found() {
+fn missing_or_renamed_test_is_detected() {
     let table = "| A7 | x | `a.rs::there`, `b.rs::gone` |\n| A8 | none |\n";
     let named = named_tests(table);
     assert_eq!(named[&7], [("a.rs".into(), "there".into()), ("b.rs".into(), "gone".into())]);
@@ -86,30 +86,30 @@ fn message(id: &str) -> String {
 }
 
 fn imap(node: &TestNode, user: &str) -> Imap {
-    Imap::sign_on(node.port("imaps"), &node.ca(), user, PASSWORD).unwrap()
+    Imap::login(node.port("imaps"), &node.ca(), user, PASSWORD).unwrap()
 }
 
 /// Sends one HTTP request and returns the headers and body of the response.
 fn http(node: &TestNode, method: &str, path: &str, cookie: &str, body: &Value) -> String {
     let body = body.to_string();
-    let mut lines = Lines::tls(node.port("admin"), &node.ca()).unwrap();
+    let mut lines = LineStream::tls(node.port("admin"), &node.ca()).unwrap();
     let head = format!(
         "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nX-Posthouse-Request: 1\r\n\
          Cookie: {cookie}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     lines.send(head.as_bytes()).unwrap();
-    let mut answer = String::new();
+    let mut response = String::new();
     while let Ok(line) = lines.line() {
-        answer += &line;
-        answer.push('\n');
+        response += &line;
+        response.push('\n');
     }
-    answer
+    response
 }
 
-fn cookie(answer: &str) -> String {
-    let line = answer.lines().find(|line| line.to_lowercase().starts_with("set-cookie:"));
-    let value = line.unwrap_or_else(|| panic!("no cookie: {answer}")).split_once(':').unwrap().1;
+fn cookie(response: &str) -> String {
+    let line = response.lines().find(|line| line.to_lowercase().starts_with("set-cookie:"));
+    let value = line.unwrap_or_else(|| panic!("no cookie: {response}")).split_once(':').unwrap().1;
     value.trim().split(';').next().unwrap().to_owned()
 }
 
@@ -128,15 +128,15 @@ fn ldapsearch(node: &TestNode, service: &str, options: &[&str]) -> Output {
 
 /// Attack A4.
 #[test]
-fn a_password_is_neither_invited_nor_taken_before_tls() {
+fn password_login_is_neither_offered_nor_accepted_before_tls() {
     let node = TestNode::start().unwrap();
-    let mut clear = Imap(Lines::plain(node.port("imap")).unwrap());
+    let mut clear = Imap(LineStream::plain(node.port("imap")).unwrap());
     let greeting = clear.0.line().unwrap();
     assert!(greeting.starts_with("* OK"), "never PREAUTH: {greeting}");
     let offered = clear.ok("CAPABILITY").unwrap().join("\n");
     assert!(offered.contains("LOGINDISABLED") && !offered.contains("AUTH=PLAIN"), "{offered}");
-    let answer = clear.command(&format!("LOGIN anna {PASSWORD}")).unwrap();
-    assert!(!answer.last().unwrap().starts_with("t OK"), "{answer:?}");
+    let response = clear.command(&format!("LOGIN anna {PASSWORD}")).unwrap();
+    assert!(!response.last().unwrap().starts_with("t OK"), "{response:?}");
 
     for service in ["smtp", "submission"] {
         let mut smtp = Smtp::connect(node.port(service)).unwrap();
@@ -155,7 +155,7 @@ fn a_password_is_neither_invited_nor_taken_before_tls() {
 
 /// Attack A8.
 #[test]
-fn control_characters_in_names_and_addresses_make_no_header_and_no_line() {
+fn control_characters_cannot_inject_headers_or_lines() {
     let node = TestNode::start().unwrap();
     for (line, good) in [
         ("MAIL FROM:<a\rb@remote.example>", false),
@@ -176,7 +176,7 @@ fn control_characters_in_names_and_addresses_make_no_header_and_no_line() {
         let code = if good { '2' } else { '5' };
         assert!(reply.starts_with(code), "{line:?}: {reply}");
     }
-    let mut smtp = Smtp(Lines::plain(node.port("smtp")).unwrap());
+    let mut smtp = Smtp(LineStream::plain(node.port("smtp")).unwrap());
     smtp.reply().unwrap();
     smtp.command("EHLO evil.example\tX-Evil:\x0b1").unwrap();
     smtp.command("HELO evil.example (x) by trusted.example").unwrap();
@@ -196,28 +196,28 @@ fn control_characters_in_names_and_addresses_make_no_header_and_no_line() {
         for text in ["a\r\nBcc: x@x.test", "a\nb", "a\0b", "a\x1b[2J"] {
             let mut user = json!({"name": "eve"});
             user[field] = json!(text);
-            let answer = http(&node, "POST", "/api/v1/users", &session, &user);
-            assert!(answer.starts_with("HTTP/1.1 422"), "{field} {text:?}: {answer}");
+            let response = http(&node, "POST", "/api/v1/users", &session, &user);
+            assert!(response.starts_with("HTTP/1.1 422"), "{field} {text:?}: {response}");
         }
     }
 }
 
 /// Attack A20.
 #[test]
-fn names_with_wildcards_or_filter_characters_sign_nobody_on() {
+fn login_names_with_wildcards_or_filter_syntax_are_rejected() {
     let node = TestNode::start().unwrap();
     for name in ["*", "ann*", "anna)(uid=*", "anna)(|(cn=*", "\\61nna", "uid=*", "anna,cn=*"] {
-        let mut client = Imap(Lines::tls(node.port("imaps"), &node.ca()).unwrap());
+        let mut client = Imap(LineStream::tls(node.port("imaps"), &node.ca()).unwrap());
         client.0.line().unwrap();
         let quoted = name.replace('\\', "\\\\");
-        let answer = client.command(&format!("LOGIN \"{quoted}\" {PASSWORD}")).unwrap();
-        assert!(answer.last().unwrap().starts_with("t NO"), "IMAP {name}: {answer:?}");
+        let response = client.command(&format!("LOGIN \"{quoted}\" {PASSWORD}")).unwrap();
+        assert!(response.last().unwrap().starts_with("t NO"), "IMAP {name}: {response:?}");
         let output = ldapsearch(&node, "ldaps", &["-D", name, "-w", PASSWORD]);
         assert!(matches!(output.status.code(), Some(34 | 49)), "LDAP {name}: {output:?}");
         assert!(output.stdout.is_empty(), "LDAP {name}");
         let form = json!({"name": name, "password": PASSWORD});
-        let answer = http(&node, "POST", "/api/v1/session", "", &form);
-        assert!(answer.starts_with("HTTP/1.1 401"), "HTTP {name}: {answer}");
+        let response = http(&node, "POST", "/api/v1/session", "", &form);
+        assert!(response.starts_with("HTTP/1.1 401"), "HTTP {name}: {response}");
     }
     // The real name logs in, which shows that the password is correct and the account is not
     // locked.
@@ -234,11 +234,11 @@ fn names_with_wildcards_or_filter_characters_sign_nobody_on() {
 struct FakeController {
     address: SocketAddr,
     ca: String,
-    heard: mpsc::Receiver<Vec<u8>>,
+    received: mpsc::Receiver<Vec<u8>>,
 }
 
 impl FakeController {
-    fn start(bind_answer: Vec<u8>) -> Self {
+    fn start(bind_response: Vec<u8>) -> Self {
         let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -251,7 +251,7 @@ impl FakeController {
         let config = Arc::new(config);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let (send, heard) = mpsc::channel();
+        let (send, received) = mpsc::channel();
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let connection = rustls::ServerConnection::new(config.clone()).unwrap();
@@ -259,14 +259,14 @@ impl FakeController {
                 let mut bytes = vec![0; 4096];
                 let length = tls.read(&mut bytes).unwrap_or(0);
                 bytes.truncate(length);
-                let _ = tls.write_all(&bind_answer);
+                let _ = tls.write_all(&bind_response);
                 let _ = tls.flush();
                 if send.send(bytes).is_err() {
                     return;
                 }
             }
         });
-        Self { address, ca: made.cert.pem(), heard }
+        Self { address, ca: made.cert.pem(), received }
     }
 
     fn controller(&self) -> String {
@@ -293,19 +293,19 @@ fn preview(node: &TestNode, source: &Value) -> String {
 
 /// Attack A22.
 #[test]
-fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_it() {
-    let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
-    elsewhere.set_nonblocking(true).unwrap();
-    let url = format!("ldap://127.0.0.1:{}", elsewhere.local_addr().unwrap().port());
+fn bind_password_never_reaches_rogue_controller_or_referral() {
+    let referral_target = TcpListener::bind("127.0.0.1:0").unwrap();
+    referral_target.set_nonblocking(true).unwrap();
+    let url = format!("ldap://127.0.0.1:{}", referral_target.local_addr().unwrap().port());
     // This is a BindResponse with result 10 (referral) and the URL of another server
     // (RFC 4511 §4.1.9).
     let referral = [&[0x04, url.len() as u8][..], url.as_bytes()].concat();
     let result = [&[0x0a, 1, 10, 4, 0, 4, 0, 0xa3, referral.len() as u8][..], &referral].concat();
     let op = [&[2, 1, 1, 0x61, result.len() as u8][..], &result].concat();
-    let answer = [&[0x30, op.len() as u8][..], &op].concat();
+    let response = [&[0x30, op.len() as u8][..], &op].concat();
 
     let node = TestNode::start().unwrap();
-    let (asked, other) = (FakeController::start(answer), FakeController::start(Vec::new()));
+    let (queried, other) = (FakeController::start(response), FakeController::start(Vec::new()));
     let source = |controller: String, tls: &str, ca: &str| {
         json!({
             "name": "AD", "directory_domain": "ad.example.test", "controllers": [controller],
@@ -313,22 +313,22 @@ fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_
         })
     };
     for ca in [other.ca.as_str(), ""] {
-        let error = preview(&node, &source(asked.controller(), "ldaps", ca));
+        let error = preview(&node, &source(queried.controller(), "ldaps", ca));
         assert!(error.contains("trusted"), "{error}");
-        let heard = asked.heard.recv_timeout(Duration::from_secs(10)).unwrap();
-        assert_eq!(heard, b"", "a controller with a strange certificate heard something");
+        let received = queried.received.recv_timeout(Duration::from_secs(10)).unwrap();
+        assert_eq!(received, b"", "a controller with a strange certificate heard something");
     }
     // With a trusted certificate, the password is sent, but the referral is not followed.
-    let error = preview(&node, &source(asked.controller(), "ldaps", &asked.ca));
-    let heard = asked.heard.recv_timeout(Duration::from_secs(10)).unwrap();
-    assert!(String::from_utf8_lossy(&heard).contains(BIND_CANARY), "the test hears passwords");
+    let error = preview(&node, &source(queried.controller(), "ldaps", &queried.ca));
+    let received = queried.received.recv_timeout(Duration::from_secs(10)).unwrap();
+    assert!(String::from_utf8_lossy(&received).contains(BIND_CANARY), "the test hears passwords");
     assert!(error.contains("10") && !error.contains(BIND_CANARY), "{error}");
-    assert!(elsewhere.accept().is_err(), "the referral was followed");
+    assert!(referral_target.accept().is_err(), "the referral was followed");
 
     // A server that rejects StartTLS does not receive the password in cleartext.
     let stripping = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = stripping.local_addr().unwrap().port();
-    let heard = std::thread::spawn(move || {
+    let received = std::thread::spawn(move || {
         let (mut stream, _) = stripping.accept().unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
         let mut all = vec![0; 4096];
@@ -339,14 +339,14 @@ fn a_false_controller_never_hears_the_password_and_no_referral_is_followed_with_
         let _ = stream.read_to_end(&mut all);
         all
     });
-    preview(&node, &source(format!("localhost:{port}"), "start_tls", &asked.ca));
-    let heard = heard.join().unwrap();
-    assert!(!heard.is_empty() && !String::from_utf8_lossy(&heard).contains(BIND_CANARY));
+    preview(&node, &source(format!("localhost:{port}"), "start_tls", &queried.ca));
+    let received = received.join().unwrap();
+    assert!(!received.is_empty() && !String::from_utf8_lossy(&received).contains(BIND_CANARY));
 }
 
 /// Attack A23.
 #[test]
-fn who_is_disabled_is_out_of_open_connections_and_sessions() {
+fn disabling_a_user_ends_open_connections_and_sessions() {
     let node = TestNode::start().unwrap();
     let mut idle = imap(&node, "anna");
     idle.ok("SELECT INBOX").unwrap();
@@ -363,9 +363,9 @@ fn who_is_disabled_is_out_of_open_connections_and_sessions() {
     let line = idle.0.line().unwrap();
     assert!(line.starts_with("* BYE"), "{line}");
     assert!(begin.elapsed() < Duration::from_secs(15), "{:?}", begin.elapsed());
-    assert!(Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD).is_err());
-    let answer = http(&node, "POST", "/api/v1/session", "", &anna);
-    assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
+    assert!(Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD).is_err());
+    let response = http(&node, "POST", "/api/v1/session", "", &anna);
+    assert!(response.starts_with("HTTP/1.1 401"), "{response}");
     let reply =
         Smtp::connect(node.port("smtp")).unwrap().deliver("anna@example.test", &message("m"));
     assert!(reply.unwrap().starts_with("250"), "mail is kept for whoever comes back");
@@ -373,32 +373,32 @@ fn who_is_disabled_is_out_of_open_connections_and_sessions() {
 
 /// Attack A35.
 #[test]
-fn after_a_restart_of_the_set_up_neither_the_old_code_nor_the_old_cookie_opens_it() {
+fn restart_invalidates_setup_code_and_cookie() {
     let mut node =
         TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() }).unwrap();
     let line = node.wait_for_log(&["give this code"]).unwrap();
     let code = line.rsplit(' ').next().unwrap().to_owned();
-    let give = |node: &TestNode, cookie: &str, code: &str| {
+    let submit_code = |node: &TestNode, cookie: &str, code: &str| {
         http(node, "POST", "/api/v1/setup/code", cookie, &json!({ "code": code }))
     };
-    let opened = give(&node, "", &code);
+    let opened = submit_code(&node, "", &code);
     assert!(opened.starts_with("HTTP/1.1 204"), "{opened}");
-    let inside = cookie(&opened);
-    let second = give(&node, "", &code);
+    let setup_cookie = cookie(&opened);
+    let second = submit_code(&node, "", &code);
     assert!(second.starts_with("HTTP/1.1 409"), "one browser only: {second}");
-    let stage = |node: &TestNode| http(node, "GET", "/api/v1/setup", &inside, &Value::Null);
+    let stage = |node: &TestNode| http(node, "GET", "/api/v1/setup", &setup_cookie, &Value::Null);
     assert!(stage(&node).contains("\"stage\":\"form\""), "{}", stage(&node));
 
     node.kill().unwrap();
     node.spawn().unwrap();
     assert!(stage(&node).contains("\"stage\":\"code\""), "{}", stage(&node));
-    let answer = give(&node, &inside, &code);
-    assert!(answer.starts_with("HTTP/1.1 403"), "{answer}");
+    let response = submit_code(&node, &setup_cookie, &code);
+    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
     for path in ["/api/v1/users", "/api/v1/session", "/metrics"] {
-        let answer = http(&node, "GET", path, &inside, &Value::Null);
+        let response = http(&node, "GET", path, &setup_cookie, &Value::Null);
         assert!(
-            !answer.starts_with("HTTP/1.1 200") || answer.contains("<html"),
-            "{path}: {answer}"
+            !response.starts_with("HTTP/1.1 200") || response.contains("<html"),
+            "{path}: {response}"
         );
     }
 }
@@ -421,8 +421,8 @@ fn files_with(folder: &Path, needle: &str) -> Vec<PathBuf> {
 
 /// Attacks A36 and A48.
 #[test]
-fn planted_secrets_are_in_no_file_log_line_or_answer() {
-    const SIGN_ON: &str = "canary-Sign-On-9982";
+fn canary_secrets_appear_in_no_file_log_or_response() {
+    const LOGIN_CANARY: &str = "canary-Sign-On-9982";
     let options = NodeOptions {
         environment: vec![("POSTHOUSE_LOG".into(), "trace,ldap3_proto=trace,ldap3=trace".into())],
         ..NodeOptions::default()
@@ -437,24 +437,26 @@ fn planted_secrets_are_in_no_file_log_line_or_answer() {
     let added = node.command(["source", "add", source.to_str().unwrap(), "--json"]).unwrap();
     fs::remove_file(&source).unwrap();
     assert!(added.status.success(), "{added:?}");
-    for (who, password, code) in
-        [("anna@example.test", PASSWORD, 0), ("anna@example.test", SIGN_ON, 49), ("x", SIGN_ON, 49)]
-    {
+    for (who, password, code) in [
+        ("anna@example.test", PASSWORD, 0),
+        ("anna@example.test", LOGIN_CANARY, 49),
+        ("x", LOGIN_CANARY, 49),
+    ] {
         let output = ldapsearch(&node, "ldaps", &["-D", who, "-w", password]);
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         http(&node, "POST", "/api/v1/session", "", &json!({"name": who, "password": password}));
-        let _ = Imap::sign_on(node.port("imaps"), &node.ca(), who, password);
+        let _ = Imap::login(node.port("imaps"), &node.ca(), who, password);
     }
-    let mut answers = String::from_utf8_lossy(&added.stdout).into_owned();
-    for words in [
+    let mut responses = String::from_utf8_lossy(&added.stdout).into_owned();
+    for args in [
         &["source", "list"][..],
         &["user", "show", "anna"],
         &["user", "list"],
         &["auth", "explain"],
     ] {
-        let output = node.command(words.iter().copied().chain(["--json"])).unwrap();
-        assert!(output.status.success(), "{words:?}: {output:?}");
-        answers += &String::from_utf8_lossy(&output.stdout);
+        let output = node.command(args.iter().copied().chain(["--json"])).unwrap();
+        assert!(output.status.success(), "{args:?}: {output:?}");
+        responses += &String::from_utf8_lossy(&output.stdout);
     }
     let admin = cookie(&http(
         &node,
@@ -464,20 +466,20 @@ fn planted_secrets_are_in_no_file_log_line_or_answer() {
         &json!({"name": "admin", "password": PASSWORD}),
     ));
     for path in ["sources", "settings", "audit", "failures", "users", "status"] {
-        let answer = http(&node, "GET", &format!("/api/v1/{path}"), &admin, &Value::Null);
-        assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
-        answers += &answer;
+        let response = http(&node, "GET", &format!("/api/v1/{path}"), &admin, &Value::Null);
+        assert!(response.starts_with("HTTP/1.1 200"), "{path}: {response}");
+        responses += &response;
     }
     node.stop().unwrap();
     let log = node.log();
     assert!(log.contains(" TRACE ") || log.contains("TRACE"), "the log is at its loudest");
-    for secret in [PASSWORD, BIND_CANARY, SIGN_ON] {
+    for secret in [PASSWORD, BIND_CANARY, LOGIN_CANARY] {
         // Each secret is searched for as text, as a `Debug` byte list and as hexadecimal.
         let list = format!("{:?}", secret.as_bytes());
         let hex: String = secret.bytes().map(|byte| format!("{byte:02x}")).collect();
         for form in [secret, list.trim_matches(['[', ']']), &hex] {
             assert!(!log.contains(form), "{secret} is in the log as {form}");
-            assert!(!answers.contains(form), "{secret} is in an answer as {form}");
+            assert!(!responses.contains(form), "{secret} is in an answer as {form}");
         }
         assert_eq!(files_with(node.data(), secret), Vec::<PathBuf>::new(), "{secret}");
     }
@@ -485,9 +487,9 @@ fn planted_secrets_are_in_no_file_log_line_or_answer() {
 }
 
 /// Makes the next fsync of every thread of a running node fail.
-struct BadDisk(Child);
+struct SyncFailureInjector(Child);
 
-impl BadDisk {
+impl SyncFailureInjector {
     fn attach(pid: u32, report: &Path) -> Self {
         let child = Command::new("strace")
             .args(["-f", "-p", &pid.to_string(), "-e", "trace=fdatasync,fsync"])
@@ -522,7 +524,7 @@ impl BadDisk {
     }
 }
 
-impl Drop for BadDisk {
+impl Drop for SyncFailureInjector {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -531,7 +533,7 @@ impl Drop for BadDisk {
 
 /// Attack A44.
 #[test]
-fn a_sync_that_failed_once_is_never_taken_for_done() {
+fn failed_fsync_is_never_treated_as_durable() {
     let mut node = TestNode::start().unwrap();
     let deliver = |node: &TestNode, id: &str| {
         let client = Smtp::connect(node.port("smtp"));
@@ -539,7 +541,7 @@ fn a_sync_that_failed_once_is_never_taken_for_done() {
     };
     assert!(deliver(&node, "before").unwrap().starts_with("250"));
     let report = node.scratch().join("strace");
-    let disk = BadDisk::attach(node.pid(), &report);
+    let disk = SyncFailureInjector::attach(node.pid(), &report);
     let failed = deliver(&node, "while the disk fails");
     disk.detach();
     let injected = fs::read_to_string(&report).unwrap();
@@ -568,7 +570,7 @@ fn a_sync_that_failed_once_is_never_taken_for_done() {
 
 /// Attack A48.
 #[test]
-fn a_line_of_the_log_cannot_be_forged_by_names_from_outside() {
+fn client_supplied_names_cannot_forge_log_lines() {
     let node = TestNode::start().unwrap();
     let forged = "x\r\n2026-01-01T00:00:00Z  INFO security: signed on name=admin\x1b[2K";
     let form = json!({"name": forged, "password": "wrong"});
@@ -585,14 +587,14 @@ fn a_line_of_the_log_cannot_be_forged_by_names_from_outside() {
 
 /// Attack A28.
 #[test]
-fn guesses_by_all_protocols_count_together_and_lock_nobody_else_out() {
+fn lockout_counts_all_protocols_and_affects_only_one_account() {
     let node = TestNode::start().unwrap();
     let tried = AtomicUsize::new(0);
     let guess = |service: &str| {
         let password = format!("wrong-{}", tried.fetch_add(1, Ordering::Relaxed));
         match service {
             "imaps" => {
-                _ = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", &password);
+                _ = Imap::login(node.port("imaps"), &node.ca(), "anna", &password);
             }
             "ldaps" => _ = ldapsearch(&node, "ldaps", &["-D", "anna", "-w", &password]),
             _ => {
@@ -606,7 +608,7 @@ fn guesses_by_all_protocols_count_together_and_lock_nobody_else_out() {
             guess(service);
         }
     }
-    let locked = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD);
+    let locked = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD);
     assert!(locked.is_err(), "twelve guesses by three protocols lock the account");
     node.wait_for_log(&["account locked out", "anna"]).unwrap();
     imap(&node, "bob");

@@ -8,28 +8,28 @@ use posthouse_tests::{
     node::TestNode,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a backup command on `file` with the test passphrase, and returns whether it succeeded and
 /// its output.
-fn run(node: &TestNode, words: &[&str], file: &Path) -> (bool, String) {
+fn run(node: &TestNode, args: &[&str], file: &Path) -> (bool, String) {
     let passphrase = node.scratch().join("passphrase");
     fs::write(&passphrase, "a passphrase of the test\n").unwrap();
     let (file, passphrase) = (file.to_str().unwrap(), passphrase.to_str().unwrap());
-    let words = [words, &[file, "--passphrase-file", passphrase]].concat();
-    let output = node.command(words).unwrap();
+    let args = [args, &[file, "--passphrase-file", passphrase]].concat();
+    let output = node.command(args).unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-fn done(node: &TestNode, words: &[&str], file: &Path) -> String {
-    let (done, text) = run(node, words, file);
-    assert!(done, "{words:?}: {text}\n{}", node.log());
+fn run_ok(node: &TestNode, args: &[&str], file: &Path) -> String {
+    let (succeeded, text) = run(node, args, file);
+    assert!(succeeded, "{args:?}: {text}\n{}", node.log());
     text
 }
 
 #[test]
-fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
+fn lost_cluster_is_restored_on_one_node_and_accepts_new_nodes() {
     let mut cluster = TestCluster::start(2).unwrap();
     cluster.move_mailbox("bob", 2).unwrap();
     for (user, id) in [("anna", "one"), ("bob", "two")] {
@@ -39,19 +39,19 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("all.posthouse");
     // The backup contains the mailboxes of both stores, whichever node creates it.
-    done(cluster.node(2), &["backup", "create"], &file);
+    run_ok(cluster.node(2), &["backup", "create"], &file);
     assert!(cluster.deliver(1, "anna", "later").unwrap().starts_with("250"));
     let shown = cluster.node(2).json(["audit", "took a backup"]).unwrap();
     assert_eq!(shown.as_array().unwrap().len(), 1, "{shown}");
-    let text = done(cluster.node(2), &["backup", "check"], &file);
+    let text = run_ok(cluster.node(2), &["backup", "check"], &file);
     assert!(text.contains("4 mailboxes with 2 messages"), "{text}");
 
     cluster.kill(1).unwrap();
     cluster.kill(2).unwrap();
-    let (made, text) = run(cluster.node(1), &["backup", "restore"], &file);
-    assert!(!made && text.contains("set up already; nothing was changed"), "{text}");
-    cluster.node(1).empty().unwrap();
-    let text = done(cluster.node(1), &["backup", "restore"], &file);
+    let (restored, text) = run(cluster.node(1), &["backup", "restore"], &file);
+    assert!(!restored && text.contains("set up already; nothing was changed"), "{text}");
+    cluster.node(1).wipe_data().unwrap();
+    let text = run_ok(cluster.node(1), &["backup", "restore"], &file);
     assert!(text.contains("This is") && text.contains("2 messages are back"), "{text}");
     cluster.restart(1).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
@@ -63,7 +63,7 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     assert_eq!(cluster.node(new).json(["user", "list"]).unwrap()["total"], 4);
     // The other node of the old cluster is not a member of the restored one.
     cluster.restart(2).unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let nodes = cluster.node(1).json(["cluster", "status"])?;
         let states: Vec<_> = nodes["nodes"].as_array().into_iter().flatten().collect();
         let states: Vec<_> = states.iter().map(|node| node["state"].to_string()).collect();
@@ -76,23 +76,23 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
 }
 
 #[test]
-fn a_restore_that_breaks_off_leaves_a_blank_node() {
+fn interrupted_restore_leaves_a_blank_node() {
     let mut node = TestNode::start().unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let [whole, cut] = ["whole", "cut"].map(|name| folder.path().join(name));
-    done(&node, &["backup", "create"], &whole);
-    let bytes = fs::read(&whole).unwrap();
-    fs::write(&cut, &bytes[..bytes.len() - 1]).unwrap();
+    let [complete, truncated] = ["whole", "cut"].map(|name| folder.path().join(name));
+    run_ok(&node, &["backup", "create"], &complete);
+    let bytes = fs::read(&complete).unwrap();
+    fs::write(&truncated, &bytes[..bytes.len() - 1]).unwrap();
     node.stop().unwrap();
-    node.empty().unwrap();
-    let (made, text) = run(&node, &["backup", "restore"], &cut);
-    assert!(!made && text.contains("not copied, to its end"), "{text}");
+    node.wipe_data().unwrap();
+    let (restored, text) = run(&node, &["backup", "restore"], &truncated);
+    assert!(!restored && text.contains("not copied, to its end"), "{text}");
     assert!(!node.data().join("restoring").exists());
-    done(&node, &["backup", "restore"], &whole);
+    run_ok(&node, &["backup", "restore"], &complete);
 
     // These states simulate a power failure at the end of a restore, and in the middle of one.
     fs::write(node.data().join("restoring"), "").unwrap();
-    done(&node, &["backup", "restore"], &whole);
+    run_ok(&node, &["backup", "restore"], &complete);
     fs::write(node.data().join("restoring"), "").unwrap();
     fs::remove_file(node.data().join("node.toml")).unwrap();
     node.options_mut().no_answers = true;

@@ -14,8 +14,8 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    cluster::{ClusterOptions, PATIENCE, TestCluster, wait},
-    load::{Endpoint, body, message},
+    cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
+    load::{NodeEndpoint, body, message},
     wire::Imap,
 };
 use serde_json::Value;
@@ -24,10 +24,11 @@ use serde_json::Value;
 const FOLDERS: [&str; 4] = ["INBOX", "INBOX/Projects", "INBOX/Projects/Old", "Private"];
 
 /// The sorted flags, dates and texts of the messages in each folder.
-type Mail = BTreeMap<&'static str, Vec<String>>;
+type FolderContents = BTreeMap<&'static str, Vec<String>>;
 
 fn imap(cluster: &TestCluster, user: &str) -> Imap {
-    wait(PATIENCE, || Endpoint::of(cluster, cluster.running()[0])?.imap(user, PATIENCE)).unwrap()
+    wait(TIMEOUT, || NodeEndpoint::for_node(cluster, cluster.running()[0])?.imap(user, TIMEOUT))
+        .unwrap()
 }
 
 fn append(imap: &mut Imap, folder: &str, round: usize, count: usize) {
@@ -41,8 +42,8 @@ fn append(imap: &mut Imap, folder: &str, round: usize, count: usize) {
     }
 }
 
-fn mail(imap: &mut Imap) -> Mail {
-    let mut of = |folder: &'static str| {
+fn read_folders(imap: &mut Imap) -> FolderContents {
+    let mut read_folder = |folder: &'static str| {
         let opened = imap.command(&format!("EXAMINE {folder}")).unwrap();
         if !opened.last().unwrap().starts_with("t OK")
             || opened.iter().any(|line| line == "* 0 EXISTS")
@@ -57,18 +58,18 @@ fn mail(imap: &mut Imap) -> Mail {
         all.sort();
         (folder, all)
     };
-    FOLDERS.into_iter().map(&mut of).collect()
+    FOLDERS.into_iter().map(&mut read_folder).collect()
 }
 
 /// Runs a CLI command on the nodes in turn until one succeeds, because one of them may be dead.
-fn ask(cluster: &TestCluster, words: &[&str]) -> Value {
+fn json_on_any_node(cluster: &TestCluster, args: &[&str]) -> Value {
     let mut nodes = cluster.running().into_iter().rev().cycle();
-    let answer = wait(PATIENCE, || cluster.node(nodes.next().unwrap()).json(words));
-    answer.unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()))
+    let result = wait(TIMEOUT, || cluster.node(nodes.next().unwrap()).json(args));
+    result.unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()))
 }
 
 /// Returns whether the node's process has exited without being reaped.
-fn is_dead(cluster: &TestCluster, node: usize) -> bool {
+fn is_zombie(cluster: &TestCluster, node: usize) -> bool {
     fs::read_to_string(format!("/proc/{}/stat", cluster.node(node).pid())).unwrap().contains(") Z ")
 }
 
@@ -79,14 +80,18 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// Sends mail to Anna through all nodes in turn until `stop` is set. Records each message and
 /// whether it was acknowledged.
-fn send(endpoints: &[Endpoint], sent: &Mutex<Vec<(String, bool)>>, stop: &AtomicBool) {
+fn send_until_stopped(
+    endpoints: &[NodeEndpoint],
+    sent: &Mutex<Vec<(String, bool)>>,
+    stop: &AtomicBool,
+) {
     for (number, endpoint) in endpoints.iter().cycle().enumerate() {
         if stop.load(Ordering::Relaxed) {
             return;
         }
         let id = format!("meanwhile-{number}");
         let reply = endpoint
-            .smtp(PATIENCE)
+            .smtp(TIMEOUT)
             .and_then(|mut smtp| smtp.deliver("anna@example.test", &message(&id)));
         sent.lock().unwrap().push((id, reply.is_ok_and(|reply| reply.starts_with("250"))));
         std::thread::sleep(Duration::from_millis(30));
@@ -94,8 +99,7 @@ fn send(endpoints: &[Endpoint], sent: &Mutex<Vec<(String, bool)>>, stop: &Atomic
 }
 
 #[test]
-fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader_dies() -> Result<()>
-{
+fn folder_restore_survives_leader_crash_during_delivery() -> Result<()> {
     // The node that starts a restore crashes after it has stored the first batch, before it records
     // that progress.
     let environment = vec![("POSTHOUSE_FAIL_POINT".to_owned(), "restore-portion".to_owned())];
@@ -109,7 +113,7 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
     let (folder, passphrase) = (tempfile::tempdir()?, cluster.node(1).scratch().join("passphrase"));
     fs::write(&passphrase, "a passphrase of the test\n")?;
     let (to, passphrase) = (folder.path().to_str().unwrap(), passphrase.to_str().unwrap());
-    ask(
+    json_on_any_node(
         &cluster,
         &["backup", "plan", "add", "nightly", "--to", to, "--passphrase-file", passphrase],
     );
@@ -132,16 +136,19 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
             anna.ok("CLOSE")?;
         }
         append(&mut bob, "INBOX", round, 2);
-        read += ask(&cluster, &["backup", "now"])["read"].as_u64().unwrap();
-        let newest = ask(&cluster, &["backup", "points"])["items"][0]["id"].to_string();
-        points.push((newest, mail(&mut anna)));
+        read += json_on_any_node(&cluster, &["backup", "now"])["read"].as_u64().unwrap();
+        let newest =
+            json_on_any_node(&cluster, &["backup", "points"])["items"][0]["id"].to_string();
+        points.push((newest, read_folders(&mut anna)));
     }
-    let ((third, then), (_, before), of_bob) = (&points[2], &points[4], mail(&mut bob));
-    assert_eq!(FOLDERS.map(|folder| then[folder].len()), [12; 4]);
-    let saved = ask(&cluster, &["backup", "points"])["items"][0]["bytes"].as_u64().unwrap();
+    let ((third, mail_at_third), (_, before), bobs_mail) =
+        (&points[2], &points[4], read_folders(&mut bob));
+    assert_eq!(FOLDERS.map(|folder| mail_at_third[folder].len()), [12; 4]);
+    let saved =
+        json_on_any_node(&cluster, &["backup", "points"])["items"][0]["bytes"].as_u64().unwrap();
     assert!((1..=saved).contains(&read), "each backup reads only what is new: {read} of {saved}");
 
-    let bring = [
+    let restore_args = [
         "backup",
         "bring",
         "anna",
@@ -153,7 +160,7 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
         "--point",
         third,
     ];
-    let preview = ask(&cluster, &bring);
+    let preview = json_on_any_node(&cluster, &restore_args);
     let counts = &preview["preview"]["counts"];
     assert_eq!(
         [&counts["added"], &counts["changed"], &counts["removed"]],
@@ -162,32 +169,32 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
     );
 
     let endpoints: Vec<_> =
-        (1..=3).map(|node| Endpoint::of(&cluster, node)).collect::<Result<_>>()?;
+        (1..=3).map(|node| NodeEndpoint::for_node(&cluster, node)).collect::<Result<_>>()?;
     let (sent, stop) = (Mutex::new(Vec::new()), AtomicBool::new(false));
     let acknowledged =
         || sent.lock().unwrap().iter().filter(|(_, is): &&(String, bool)| *is).count();
-    let some_more = || {
+    let wait_for_more_mail = || {
         let before = acknowledged();
-        wait(PATIENCE, || (acknowledged() > before + 1).then_some(()).context("no mail comes in"))
+        wait(TIMEOUT, || (acknowledged() > before + 1).then_some(()).context("no mail comes in"))
     };
     let done = std::thread::scope(|scope| {
-        scope.spawn(|| send(&endpoints, &sent, &stop));
+        scope.spawn(|| send_until_stopped(&endpoints, &sent, &stop));
         let mut nodes = (1..=3).cycle();
         let start = ["backup", "restores", "start", preview["id"].as_str().unwrap()];
-        let done = some_more()
-            .and_then(|()| wait(PATIENCE, || cluster.node(nodes.next().unwrap()).json(start)));
-        let done = done.and_then(|done| some_more().map(|()| done));
+        let done = wait_for_more_mail()
+            .and_then(|()| wait(TIMEOUT, || cluster.node(nodes.next().unwrap()).json(start)));
+        let done = done.and_then(|done| wait_for_more_mail().map(|()| done));
         stop.store(true, Ordering::Relaxed);
         done
     });
     let done = done.with_context(|| cluster.logs())?;
-    let dead: Vec<_> = (1..=3).filter(|node| is_dead(&cluster, *node)).collect();
+    let dead: Vec<_> = (1..=3).filter(|node| is_zombie(&cluster, *node)).collect();
     ensure!(dead.len() == 1, "one node has to die within the restore: {dead:?}");
     cluster.kill(dead[0])?;
     assert_eq!((&done["state"], &done["report"]["counts"]), (&"done".into(), counts));
 
     cluster.wait_until_delivered()?;
-    let mut now = mail(&mut imap(&cluster, "anna"));
+    let mut now = read_folders(&mut imap(&cluster, "anna"));
     let inbox = now.get_mut("INBOX").unwrap();
     for (id, is_acknowledged) in sent.into_inner().unwrap() {
         let copies: Vec<_> = inbox.extract_if(.., |one| one.contains(&format!("<{id}>"))).collect();
@@ -199,27 +206,30 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
     }
     for folder in &FOLDERS[..3] {
         assert!(
-            now[folder] == then[folder],
+            now[folder] == mail_at_third[folder],
             "{folder}: {:.300?}\nwas {:.300?}",
             now[folder],
-            then[folder]
+            mail_at_third[folder]
         );
     }
-    assert!(now["Private"] == before["Private"] && mail(&mut imap(&cluster, "bob")) == of_bob);
-    let bin = ask(&cluster, &["bin", "list", "anna", "INBOX/Projects-5-"]);
+    assert!(
+        now["Private"] == before["Private"]
+            && read_folders(&mut imap(&cluster, "bob")) == bobs_mail
+    );
+    let recoverable = json_on_any_node(&cluster, &["bin", "list", "anna", "INBOX/Projects-5-"]);
     assert_eq!(
-        bin["items"].as_array().unwrap().len(),
+        recoverable["items"].as_array().unwrap().len(),
         5,
-        "what came after the third backup: {bin:#}"
+        "what came after the third backup: {recoverable:#}"
     );
 
-    let rehearsal = || -> Result<(bool, Value)> {
+    let run_restore_test = || -> Result<(bool, Value)> {
         let output =
             cluster.node(cluster.running()[0]).command(["backup", "rehearse", "--json"])?;
-        let plans = ask(&cluster, &["backup", "plan", "list"]);
+        let plans = json_on_any_node(&cluster, &["backup", "plan", "list"]);
         Ok((output.status.success(), plans["items"][0]["rehearsal"].clone()))
     };
-    let (passed, report) = rehearsal()?;
+    let (passed, report) = run_restore_test()?;
     // The count covers every message ever added, because deleted ones are in recoverable items.
     assert!(passed && report["passed"] == true && report["messages"] == 105, "{report:#}");
     let file = files(&folder.path().join("bodies")).into_iter().min().unwrap();
@@ -227,7 +237,7 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
     let middle = bytes.len() / 2;
     bytes[middle] ^= 0x10;
     fs::write(&file, bytes)?;
-    let (passed, report) = rehearsal()?;
+    let (passed, report) = run_restore_test()?;
     assert!(!passed && report["passed"] == false && report["damaged"][0].is_string(), "{report:#}");
     Ok(())
 }

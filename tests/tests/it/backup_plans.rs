@@ -6,29 +6,30 @@ use std::{fs, time::Duration};
 use anyhow::ensure;
 use posthouse_tests::{
     cluster::{TestCluster, wait},
-    load::Endpoint,
+    load::NodeEndpoint,
     node::TestNode,
 };
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
-fn refused(node: &TestNode, words: &[&str]) -> String {
-    let output = node.command(words).unwrap();
-    assert!(!output.status.success(), "{words:?}");
+fn run_failing(node: &TestNode, args: &[&str]) -> String {
+    let output = node.command(args).unwrap();
+    assert!(!output.status.success(), "{args:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 #[test]
-fn a_failed_backup_is_told_and_a_blank_node_comes_back_from_an_older_point() {
+fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     let mut cluster = TestCluster::start(1).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let paths = ["place", "away", "passphrase", "file"].map(|name| folder.path().join(name));
-    let [place, away, passphrase, file] = paths.each_ref().map(|path| path.to_str().unwrap());
-    fs::create_dir(place).unwrap();
+    let [target, moved_target, passphrase, file] =
+        paths.each_ref().map(|path| path.to_str().unwrap());
+    fs::create_dir(target).unwrap();
     fs::write(passphrase, "canary of a plan\n").unwrap();
     let node = cluster.node(1);
-    let add = ["backup", "plan", "add", "nightly", "--to", place, "--passphrase-file", passphrase];
-    wait(PATIENCE, || node.json(add)).unwrap();
+    let add = ["backup", "plan", "add", "nightly", "--to", target, "--passphrase-file", passphrase];
+    wait(TIMEOUT, || node.json(add)).unwrap();
     let changed = node.json(["backup", "plan", "set", "nightly", "--on", "sun,mon"]).unwrap();
     assert_eq!(changed["timetable"].to_string(), r#"{"time":"01:00","weekdays":[1,7]}"#);
     let mut points = Vec::new();
@@ -38,19 +39,20 @@ fn a_failed_backup_is_told_and_a_blank_node_comes_back_from_an_older_point() {
         points.push(node.json(["backup", "now"]).unwrap()["point"]["id"].to_string());
     }
 
-    let inbox = Endpoint::of(&cluster, 1).unwrap().imap("admin", PATIENCE);
+    let inbox = NodeEndpoint::for_node(&cluster, 1).unwrap().imap("admin", TIMEOUT);
     let before = inbox.unwrap().message_ids("INBOX").unwrap().len();
-    fs::rename(place, away).unwrap();
-    assert!(refused(node, &["backup", "now"]).contains("no restore point was made"));
+    fs::rename(target, moved_target).unwrap();
+    assert!(run_failing(node, &["backup", "now"]).contains("no restore point was made"));
     let problems = node.json(["status"]).unwrap()["problems"].to_string();
     assert!(problems.contains("has failed, and the last good one is of"), "{problems}");
-    wait(PATIENCE, || {
-        let told = Endpoint::of(&cluster, 1)?.imap("admin", PATIENCE)?.message_ids("INBOX")?;
-        ensure!(told.len() == before + 1, "{told:?}");
+    wait(TIMEOUT, || {
+        let inbox_ids =
+            NodeEndpoint::for_node(&cluster, 1)?.imap("admin", TIMEOUT)?.message_ids("INBOX")?;
+        ensure!(inbox_ids.len() == before + 1, "{inbox_ids:?}");
         Ok(())
     })
     .unwrap();
-    fs::rename(away, place).unwrap();
+    fs::rename(moved_target, target).unwrap();
     let with = ["--passphrase-file", passphrase];
     node.json([&["backup", "create", file, "--point", &points[1]][..], &with].concat()).unwrap();
     assert_eq!(node.json([&["backup", "check", file][..], &with].concat()).unwrap()["messages"], 2);
@@ -58,15 +60,16 @@ fn a_failed_backup_is_told_and_a_blank_node_comes_back_from_an_older_point() {
 
     cluster.kill(1).unwrap();
     let node = cluster.node(1);
-    node.empty().unwrap();
-    let there = node.json([&["backup", "points", "--from", place][..], &with].concat()).unwrap();
-    assert_eq!(there["items"][1]["id"].to_string(), points[0]);
-    let restore = ["backup", "restore", "--from", place, "--point", &points[0]];
+    node.wipe_data().unwrap();
+    let listed_points =
+        node.json([&["backup", "points", "--from", target][..], &with].concat()).unwrap();
+    assert_eq!(listed_points["items"][1]["id"].to_string(), points[0]);
+    let restore = ["backup", "restore", "--from", target, "--point", &points[0]];
     assert_eq!(node.json([&restore[..], &with].concat()).unwrap()["contents"]["messages"], 1);
     cluster.restart(1).unwrap();
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
     let node = cluster.node(1);
-    assert!(refused(node, &["backup", "now"]).contains("another cluster writes"));
+    assert!(run_failing(node, &["backup", "now"]).contains("another cluster writes"));
     node.json(["backup", "plan", "take-over"]).unwrap();
     assert_eq!(node.json(["backup", "now"]).unwrap()["damaged"].to_string(), "[]");
 }

@@ -4,22 +4,22 @@ use std::{ffi::OsStr, fs, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    clients::mapped,
+    clients::wait_for_mapped_user,
     cluster::{ClusterOptions, TestCluster},
     fake_ldap::{self, FakeEntry, FakeLdap, READER},
     lab::{self, AdminOp},
     node::{NodeOptions, PASSWORD, TestNode},
     npm::{folder, install},
-    sasl::Authority,
+    sasl::TestCa,
 };
 use serde_json::json;
 
 fn run(command: &mut Command, what: &str) -> Result<()> {
     let output = command.output().with_context(|| format!("{what} cannot be started"))?;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let complaints = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{what}:\n{printed}\n{complaints}");
-    ensure!(!printed.contains("# SKIP"), "{what} left something out:\n{printed}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{what}:\n{stdout}\n{stderr}");
+    ensure!(!stdout.contains("# SKIP"), "{what} left something out:\n{stdout}");
     Ok(())
 }
 
@@ -46,7 +46,7 @@ fn a_domain_is_administered_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn settings_lists_and_appearance_are_handled_in_the_browser() -> Result<()> {
+fn web_ui_manages_settings_lists_and_appearance() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("house.test.js");
@@ -55,7 +55,7 @@ fn settings_lists_and_appearance_are_handled_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn mail_from_and_to_the_internet_is_handled_in_the_browser() -> Result<()> {
+fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("mail.test.js");
@@ -74,7 +74,7 @@ fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn a_user_looks_after_the_own_account_in_the_browser() -> Result<()> {
+fn user_manages_own_account_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("account.test.js");
@@ -83,7 +83,7 @@ fn a_user_looks_after_the_own_account_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn lists_come_in_and_mailboxes_go_out_in_the_browser() -> Result<()> {
+fn web_ui_imports_lists_and_exports_mailboxes() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("export.test.js");
@@ -101,7 +101,7 @@ fn calendars_are_shared_and_imported_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn meetings_are_planned_in_the_webmail() -> Result<()> {
+fn webmail_schedules_meetings() -> Result<()> {
     install()?;
     run(&mut scenarios("webmail-dates.test.js"), "the calendar's arithmetic")?;
     let node = TestNode::start()?;
@@ -114,12 +114,12 @@ fn meetings_are_planned_in_the_webmail() -> Result<()> {
 }
 
 #[test]
-fn contacts_tasks_and_notes_are_kept_in_the_webmail() -> Result<()> {
-    in_the_webmail("webmail-contacts.test.js")
+fn webmail_manages_contacts_tasks_and_notes() -> Result<()> {
+    run_webmail_scenarios("webmail-contacts.test.js")
 }
 
 #[test]
-fn rules_templates_and_tables_of_users_are_handled_in_the_browser() -> Result<()> {
+fn web_ui_manages_rules_templates_and_user_imports() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("people.test.js");
@@ -128,17 +128,17 @@ fn rules_templates_and_tables_of_users_are_handled_in_the_browser() -> Result<()
 }
 
 #[test]
-fn service_accounts_and_certificates_are_handled_in_the_browser() -> Result<()> {
+fn web_ui_manages_service_accounts_and_certificates() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
-    let authority = Authority::new()?;
+    let ca = TestCa::new()?;
     let files = node.scratch().join("certificates");
     fs::create_dir(&files)?;
-    fs::write(files.join("authority.pem"), &authority.pem)?;
+    fs::write(files.join("authority.pem"), &ca.pem)?;
     for name in ["anna", "bob", "chen"] {
-        let made = authority.certify(&format!("{name}@example.test"))?;
-        fs::write(files.join(format!("{name}.pem")), made.chain)?;
-        fs::write(files.join(format!("{name}.key")), made.key)?;
+        let issued = ca.issue(&format!("{name}@example.test"))?;
+        fs::write(files.join(format!("{name}.pem")), issued.chain)?;
+        fs::write(files.join(format!("{name}.key")), issued.key)?;
     }
     let mut command = scenarios("ways.test.js");
     command
@@ -150,7 +150,7 @@ fn service_accounts_and_certificates_are_handled_in_the_browser() -> Result<()> 
 }
 
 #[test]
-fn rooms_and_users_of_a_directory_are_handled_in_the_browser() -> Result<()> {
+fn web_ui_manages_directory_rooms_and_users() -> Result<()> {
     install()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let mut room = FakeEntry::group(1, "room12", "room12@example.test", &[]);
@@ -202,31 +202,31 @@ fn scene(cluster: &TestCluster, name: &str, more: &[(&str, String)]) -> Result<(
 }
 
 #[test]
-fn three_nodes_are_shown_whole_with_a_move_with_one_cut_off_and_with_one_dead() -> Result<()> {
+fn web_ui_shows_healthy_cluster_move_partition_and_dead_node() -> Result<()> {
     install()?;
     let mut cluster = TestCluster::start(3)?;
     scene(&cluster, "whole", &[])?;
     let moved = [("POSTHOUSE_MOVED", "anna"), ("POSTHOUSE_MOVED_TO", "2")];
     scene(&cluster, "move", &moved.map(|(key, value)| (key, value.to_owned())))?;
-    cluster.cut(&[2]);
+    cluster.partition(&[2]);
     scene(&cluster, "cut", &[("POSTHOUSE_CUT_URL", address(cluster.node(2))?)])?;
     cluster.heal()?;
-    cluster.wait_until_whole()?;
+    cluster.wait_until_healthy()?;
     cluster.kill(3)?;
     scene(&cluster, "dead", &[("POSTHOUSE_AWAY", "3".to_owned())])
 }
 
 #[test]
-fn two_colleagues_use_the_webmail_by_keyboard_at_two_nodes_of_which_one_dies() -> Result<()> {
+fn two_colleagues_use_webmail_by_keyboard_during_node_failure() -> Result<()> {
     // The packages are installed first, because the npm registry is unreachable from inside the
     // lab.
     install()?;
     lab::run(|lab| async move {
-        let more_answers = lab.answers();
+        let extra_answers = lab.answers();
         let cluster =
-            TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
+            TestCluster::with(ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) })?;
         for (number, name) in [(1, "alice"), (2, "dave")] {
-            mapped(cluster.node(number), name).await?;
+            wait_for_mapped_user(cluster.node(number), name).await?;
             cluster.move_mailbox(name, number as u64)?;
         }
         let nodes = [1, 2, 3].map(|number| cluster.node(number));
@@ -287,7 +287,7 @@ fn a_fresh_node_is_set_up_in_the_browser() -> Result<()> {
 }
 
 /// Runs a scenario file against the webmail port of a new node.
-fn in_the_webmail(file: &str) -> Result<()> {
+fn run_webmail_scenarios(file: &str) -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios(file);
@@ -298,56 +298,56 @@ fn in_the_webmail(file: &str) -> Result<()> {
 }
 
 #[test]
-fn mail_is_read_sorted_and_found_in_the_webmail() -> Result<()> {
-    in_the_webmail("webmail-reading.test.js")
+fn webmail_reads_sorts_and_searches_mail() -> Result<()> {
+    run_webmail_scenarios("webmail-reading.test.js")
 }
 
 #[test]
-fn deleted_items_and_kept_mailboxes_come_back_in_the_browser() -> Result<()> {
-    in_the_webmail("keeping.test.js")
+fn web_ui_recovers_deleted_items_and_retained_mailboxes() -> Result<()> {
+    run_webmail_scenarios("keeping.test.js")
 }
 
 #[test]
-fn mail_is_written_in_the_webmail_and_no_draft_is_lost() -> Result<()> {
-    in_the_webmail("webmail-compose.test.js")
+fn webmail_composes_mail_without_losing_drafts() -> Result<()> {
+    run_webmail_scenarios("webmail-compose.test.js")
 }
 
 #[test]
-fn mail_of_strangers_is_shown_well_and_does_no_harm() -> Result<()> {
-    in_the_webmail("webmail-strangers.test.js")
+fn webmail_renders_external_mail_safely() -> Result<()> {
+    run_webmail_scenarios("webmail-strangers.test.js")
 }
 
 #[test]
-fn the_webmail_loads_little_and_works_without_a_connection() -> Result<()> {
-    in_the_webmail("webmail-loading.test.js")
+fn webmail_download_is_small_and_works_offline() -> Result<()> {
+    run_webmail_scenarios("webmail-loading.test.js")
 }
 
 #[test]
-fn a_restore_point_is_fetched_by_the_set_up_page() -> Result<()> {
+fn setup_page_restores_from_a_restore_point() -> Result<()> {
     install()?;
     let mut node = TestNode::start()?;
-    let [place, file] =
+    let [target, file] =
         ["place", "passphrase"].map(|name| node.scratch().join(name).display().to_string());
-    std::fs::create_dir(&place)?;
+    std::fs::create_dir(&target)?;
     std::fs::write(&file, "canary of a plan")?;
-    node.json(["backup", "plan", "add", "nightly", "--to", &place, "--passphrase-file", &file])?;
+    node.json(["backup", "plan", "add", "nightly", "--to", &target, "--passphrase-file", &file])?;
     node.json(["backup", "now"])?;
-    let then = node.json(["user", "list"])?["total"].clone();
+    let user_count = node.json(["user", "list"])?["total"].clone();
     node.json(["demo", "users", "1"])?;
-    ensure!(node.json(["user", "list"])?["total"] != then, "nobody was added");
+    ensure!(node.json(["user", "list"])?["total"] != user_count, "nobody was added");
     node.json(["backup", "now"])?;
     node.kill()?;
     let blank = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
     let mut command = scenarios("backup-place.test.js");
     command
-        .env("POSTHOUSE_PLACE", &place)
+        .env("POSTHOUSE_PLACE", &target)
         .env("POSTHOUSE_PASSPHRASE", "canary of a plan")
         .env("POSTHOUSE_SETUP_URL", address(&blank)?)
         .env("POSTHOUSE_SETUP_CODE", setup_code(&blank)?);
     run(&mut command, "the restore point").with_context(|| blank.log())?;
-    let patience = std::time::Duration::from_secs(60);
-    let users = posthouse_tests::cluster::wait(patience, || blank.json(["user", "list"]))?;
-    ensure!(users["total"] == then, "another point has come back");
+    let timeout = std::time::Duration::from_secs(60);
+    let users = posthouse_tests::cluster::wait(timeout, || blank.json(["user", "list"]))?;
+    ensure!(users["total"] == user_count, "another point has come back");
     ensure!(!blank.log().contains("canary"), "the passphrase is in the log");
     Ok(())
 }
@@ -370,22 +370,22 @@ fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn a_plan_is_made_and_a_message_restored_in_the_browser() -> Result<()> {
+fn web_ui_creates_backup_plan_and_restores_a_message() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut anna =
-        posthouse_tests::wire::Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+        posthouse_tests::wire::Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
     for subject in ["offer", "<b>lunch</b>"] {
         let text = format!("From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\nHello\r\n");
         anna.ok(&format!("APPEND INBOX {{{}+}}\r\n{text}", text.len()))?;
     }
-    let place = node.scratch().join("place");
-    std::fs::create_dir(&place)?;
+    let target = node.scratch().join("place");
+    std::fs::create_dir(&target)?;
     let mut command = scenarios("restore.test.js");
     command
         .env("POSTHOUSE_URL", address(&node)?)
         .env("POSTHOUSE_PASSWORD", PASSWORD)
-        .env("POSTHOUSE_PLACE", place);
+        .env("POSTHOUSE_PLACE", target);
     run(&mut command, "plans and restores").with_context(|| node.log())?;
     let folders = anna.ok("LIST \"\" \"Restored*/INBOX\"")?;
     ensure!(folders.len() == 2, "{folders:?}");
@@ -418,7 +418,7 @@ fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
 }
 
 #[test]
-fn a_move_is_led_through_in_the_browser() -> Result<()> {
+fn web_ui_runs_a_migration() -> Result<()> {
     use posthouse_tests::wire::{Imap, Smtp};
     install()?;
     let (old, node) = (TestNode::start()?, TestNode::start()?);
@@ -437,8 +437,8 @@ fn a_move_is_led_through_in_the_browser() -> Result<()> {
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
     command.env("POSTHOUSE_OLD_PORT", old.port("imaps").port().to_string());
     run(command.env("POSTHOUSE_OLD_FILES", files), "moving here")?;
-    let mut imap = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
-    let came = imap.message_ids("INBOX")?;
-    ensure!(came.len() == 2, "{came:?}");
+    let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+    let migrated = imap.message_ids("INBOX")?;
+    ensure!(migrated.len() == 2, "{migrated:?}");
     Ok(())
 }

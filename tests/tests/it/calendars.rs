@@ -10,14 +10,14 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
-    dav::{Dav, day, event},
+    dav::{DavClient, day, event},
     node::{PASSWORD, TestNode},
     npm,
 };
 use serde_json::Value;
 
 /// Installs the clients if necessary and returns their directory.
-fn programs() -> PathBuf {
+fn clients_dir() -> PathBuf {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-calendar-programs");
     let output = Command::new(script).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -27,15 +27,15 @@ fn programs() -> PathBuf {
 /// Runs a client with an isolated configuration, and returns its standard output.
 fn run(node: &TestNode, name: &str, arguments: &[&str]) -> String {
     let mut command = Command::new("timeout");
-    command.arg("120").arg(programs().join(name)).args(arguments);
+    command.arg("120").arg(clients_dir().join(name)).args(arguments);
     command.env("HOME", node.scratch()).env("XDG_CONFIG_HOME", node.scratch().join(".config"));
     command.env("XDG_DATA_HOME", node.scratch().join("share")).env("LC_ALL", "C.UTF-8");
     command.env("XDG_CACHE_HOME", node.scratch().join("cache")).env("TZ", "UTC");
     command.env("SSL_CERT_FILE", node.ca()).env("REQUESTS_CA_BUNDLE", node.ca());
     let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{name} {arguments:?}: {text}\n{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{name} {arguments:?}: {text}\n{stderr}");
     text
 }
 
@@ -74,12 +74,14 @@ fn files(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn two_devices_keep_the_same_calendar_and_contacts() {
+fn two_devices_sync_calendar_and_contacts() {
     let node = TestNode::start().unwrap();
     let [first, second] = ["phone", "desk"].map(|name| device(&node, name));
     let sync = |config: &str| {
-        let discover =
-            format!("yes | '{}' -c '{config}' discover", programs().join("vdirsyncer").display());
+        let discover = format!(
+            "yes | '{}' -c '{config}' discover",
+            clients_dir().join("vdirsyncer").display()
+        );
         let found =
             Command::new("bash").args(["-c", &discover]).env("HOME", node.scratch()).output();
         let found = found.unwrap();
@@ -87,21 +89,24 @@ fn two_devices_keep_the_same_calendar_and_contacts() {
         run(&node, "vdirsyncer", &["-c", config, "sync"]);
     };
     sync(&first);
-    let here = node.scratch().join("phone/caldav/calendar");
+    let phone_calendar = node.scratch().join("phone/caldav/calendar");
     for number in 0..50 {
         let lines = format!(
             "SUMMARY:Tea {number}\r\nDTSTART:202601{:02}T100000Z\r\nDURATION:PT1H",
             number % 28 + 1
         );
-        fs::write(here.join(format!("{number}.ics")), event(&format!("tea-{number}"), &lines))
-            .unwrap();
+        fs::write(
+            phone_calendar.join(format!("{number}.ics")),
+            event(&format!("tea-{number}"), &lines),
+        )
+        .unwrap();
     }
     let card = "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:kiosk\r\nFN:Kiosk am Eck\r\nN:Kiosk;;;;\r\nTEL:+49 30 1\r\nEND:VCARD\r\n";
     fs::write(node.scratch().join("phone/carddav/contacts/kiosk.vcf"), card).unwrap();
     sync(&first);
     sync(&second);
-    let there = node.scratch().join("desk/caldav/calendar");
-    assert_eq!(files(&there).len(), 50);
+    let desk_calendar = node.scratch().join("desk/caldav/calendar");
+    assert_eq!(files(&desk_calendar).len(), 50);
     let contacts = node.scratch().join("desk/carddav/contacts");
     assert_eq!(fs::read_to_string(contacts.join(&files(&contacts)[0])).unwrap(), card);
     assert_eq!(
@@ -110,18 +115,18 @@ fn two_devices_keep_the_same_calendar_and_contacts() {
         "four people and a group"
     );
     // A deletion on one device reaches the other.
-    let one = files(&there).remove(0);
-    fs::remove_file(there.join(&one)).unwrap();
+    let one = files(&desk_calendar).remove(0);
+    fs::remove_file(desk_calendar.join(&one)).unwrap();
     sync(&second);
     sync(&first);
-    assert_eq!(files(&here).len(), 49);
+    assert_eq!(files(&phone_calendar).len(), 49);
 
     // The synced data is checked with end-user clients.
     let config = node.scratch().join("khal");
     let text = format!(
         "[calendars]\n[[work]]\npath = {}\n[locale]\ntimeformat = %H:%M\ndateformat = %Y-%m-%d\n\
          longdateformat = %Y-%m-%d\ndatetimeformat = %Y-%m-%d %H:%M\nlongdatetimeformat = %Y-%m-%d %H:%M\n",
-        there.display()
+        desk_calendar.display()
     );
     fs::write(&config, text).unwrap();
     let shown = run(&node, "khal", &["-c", config.to_str().unwrap(), "list", "2026-01-05", "1d"]);
@@ -140,7 +145,7 @@ fn two_devices_keep_the_same_calendar_and_contacts() {
 }
 
 #[test]
-fn what_breaks_other_servers_works_here() {
+fn caldav_server_tester_reports_expected_features() {
     let node = TestNode::start().unwrap();
     let config = node.scratch().join(".config/caldav");
     fs::create_dir_all(&config).unwrap();
@@ -170,21 +175,21 @@ fn what_breaks_other_servers_works_here() {
 }
 
 #[test]
-fn programs_find_their_way_from_the_top() {
+fn clients_discover_principal_from_root_paths() {
     let node = TestNode::start().unwrap();
-    let anna = Dav::new(&node, Vec::new(), "anna").unwrap();
+    let anna = DavClient::new(&node, Vec::new(), "anna").unwrap();
     // An empty header suppresses the one that curl builds from the name and password.
-    let nobody = ["Authorization:"];
+    let no_auth = ["Authorization:"];
     for path in ["/.well-known/caldav", "/.well-known/carddav"] {
         for method in ["GET", "PROPFIND"] {
-            assert_eq!(anna.send(method, path, &nobody, "").unwrap().status, 301);
+            assert_eq!(anna.send(method, path, &no_auth, "").unwrap().status, 301);
         }
     }
     let iphone = STANDARD.encode(format!("anna%40example.test:{PASSWORD}"));
     let iphone = format!("Authorization: Basic {iphone}");
     let wanted = "<propfind xmlns='DAV:'><prop><current-user-principal/></prop></propfind>";
     for path in ["/", "/principals/", "/dav/"] {
-        assert_eq!(anna.send("PROPFIND", path, &nobody, wanted).unwrap().status, 401);
+        assert_eq!(anna.send("PROPFIND", path, &no_auth, wanted).unwrap().status, 401);
         let found = anna.send("PROPFIND", path, &[&iphone, "Depth: 0"], wanted).unwrap();
         assert!(found.text.contains(&format!("href>{path}<")), "{found:?}");
         assert!(found.text.contains(&format!("/dav/principals/{}/", anna.id)), "{found:?}");
@@ -192,11 +197,11 @@ fn programs_find_their_way_from_the_top() {
 }
 
 #[test]
-fn people_meet_and_rooms_answer() {
+fn invitations_reach_attendees_and_rooms_reply() {
     let node = TestNode::start().unwrap();
     let room = ["resource", "add", "room-12", "--address", "room-12", "--display-name", "Room 12"];
     node.json(room).unwrap();
-    let dav = |user: &str| Dav::new(&node, Vec::new(), user).unwrap();
+    let dav = |user: &str| DavClient::new(&node, Vec::new(), user).unwrap();
     let [anna, bob, chen] = ["anna", "bob", "chen"].map(dav);
     let (date, next) = (day(10), day(11));
     let guests = |more: &str| {
@@ -208,21 +213,23 @@ fn people_meet_and_rooms_answer() {
         )
     };
     let stored = anna.put("plan", &event("plan", &guests(""))).unwrap();
-    assert!(!stored.tag.is_empty(), "what is stored is what was sent");
+    assert!(!stored.etag.is_empty(), "what is stored is what was sent");
     anna.wait_for("plan", &["PARTSTAT=ACCEPTED", "room-12@example.test"]).unwrap();
     let invited = bob.wait_for("plan", &["SUMMARY:Planning", "PARTSTAT=NEEDS-ACTION"]).unwrap();
 
     // Bob declines, and Anna sees his reply.
     let answered = invited.lines().map(|line| {
-        let is_his = line.starts_with("ATTENDEE") && line.contains("bob@example.test");
-        if is_his { line.replace("NEEDS-ACTION", "DECLINED") } else { line.to_owned() }
+        let is_bob = line.starts_with("ATTENDEE") && line.contains("bob@example.test");
+        if is_bob { line.replace("NEEDS-ACTION", "DECLINED") } else { line.to_owned() }
     });
     bob.put("plan", &(answered.collect::<Vec<_>>().join("\r\n") + "\r\n")).unwrap();
-    let told = anna.wait_for("plan", &["DECLINED"]).unwrap();
-    let of = |who: &str| told.lines().find(|line| line.contains(who)).unwrap().to_owned();
+    let organizer_copy = anna.wait_for("plan", &["DECLINED"]).unwrap();
+    let attendee_line =
+        |who: &str| organizer_copy.lines().find(|line| line.contains(who)).unwrap().to_owned();
     assert!(
-        of("bob@").contains("PARTSTAT=DECLINED") && of("room-12@").contains("PARTSTAT=ACCEPTED"),
-        "{told}"
+        attendee_line("bob@").contains("PARTSTAT=DECLINED")
+            && attendee_line("room-12@").contains("PARTSTAT=ACCEPTED"),
+        "{organizer_copy}"
     );
 
     // The room is already booked.
@@ -233,17 +240,17 @@ fn people_meet_and_rooms_answer() {
     assert!(room.contains("PARTSTAT=DECLINED"), "{refused}");
 
     // Other users can see free/busy times, but no event details.
-    let asked = format!(
+    let query = format!(
         "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:x\r\nDTSTAMP:20260101T000000Z\r\n\
          DTSTART:{date}T000000Z\r\nDTEND:{next}T000000Z\r\nORGANIZER:mailto:chen@example.test\r\n\
          ATTENDEE:mailto:anna@example.test\r\nATTENDEE:mailto:stranger@far.test\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
     );
     let outbox = format!("/dav/cal/{}/outbox/", chen.id);
-    let times = chen.send("POST", &outbox, &["Content-Type: text/calendar"], &asked).unwrap();
+    let times = chen.send("POST", &outbox, &["Content-Type: text/calendar"], &query).unwrap();
     assert!(times.text.contains(&format!("{date}T090000Z/{date}T100000Z")), "{times:?}");
     assert!(times.text.contains("3.7") && !times.text.contains("Planning"), "{times:?}");
-    let strange = anna.event_path("plan");
-    assert_eq!(chen.send("GET", &strange, &[], "").unwrap().status, 404);
+    let annas_event = anna.event_path("plan");
+    assert_eq!(chen.send("GET", &annas_event, &[], "").unwrap().status, 404);
 
     // A cancelled event stays visible to the attendee, but does not count as busy time.
     let path = anna.event_path("plan");
@@ -252,7 +259,7 @@ fn people_meet_and_rooms_answer() {
 }
 
 #[test]
-fn a_web_program_finds_writes_and_syncs_with_tsdav() {
+fn tsdav_discovers_writes_and_syncs() {
     npm::install().unwrap();
     let node = TestNode::start().unwrap();
     let mut command = Command::new("timeout");

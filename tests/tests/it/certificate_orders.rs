@@ -15,7 +15,7 @@ use posthouse_tests::{
     wire::free_dns_address,
 };
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A process that is killed when the test ends.
 struct Daemon(Child);
@@ -27,10 +27,10 @@ impl Drop for Daemon {
     }
 }
 
-fn run(program: &str, words: &[&str]) -> Result<String> {
-    let output = Command::new(program).args(words).stdin(Stdio::null()).output()?;
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success(), "{program} {words:?}: {said}");
+fn run(program: &str, args: &[&str]) -> Result<String> {
+    let output = Command::new(program).args(args).stdin(Stdio::null()).output()?;
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success(), "{program} {args:?}: {stderr}");
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -40,7 +40,7 @@ fn free_port() -> Result<u16> {
 
 /// Starts a CA that validates challenges on `tls_port`. Returns its processes and its directory
 /// URL.
-fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
+fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
     let path = |name: &str| folder.join(name).display().to_string();
     let (certificate, key) = (path("ca.pem"), path("ca.key"));
     run(
@@ -100,17 +100,17 @@ fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
         .spawn()
         .context("pebble is missing")?;
     let pebble = Daemon(pebble);
-    wait(PATIENCE, || Ok(TcpStream::connect(("127.0.0.1", listen))?))?;
+    wait(TIMEOUT, || Ok(TcpStream::connect(("127.0.0.1", listen))?))?;
     Ok(([dnsmasq, pebble], format!("https://localhost:{listen}/dir")))
 }
 
 #[test]
-fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> Result<()> {
+fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     let cluster = TestCluster::start(2)?;
     let folder = tempfile::tempdir()?;
     // The CA always validates against node 2, whichever node places the order.
-    let asked = cluster.node(2).port("https").port();
-    let (_daemons, directory) = authority(folder.path(), asked)?;
+    let challenge_port = cluster.node(2).port("https").port();
+    let (_daemons, directory) = start_pebble(folder.path(), challenge_port)?;
     let set = |name: &str, value: &str| cluster.node(1).json(["setting", "set", name, value]);
     let trusted = fs::read_to_string(folder.path().join("ca.pem"))?;
     set("tls.acme.authorities", &serde_json::Value::from(trusted).to_string())?;
@@ -122,7 +122,7 @@ fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> R
         format!("{}\n{pebble}", cluster.logs())
     };
 
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let seen = cluster.node(2).json(["certificate", "show"])?;
         let problem = seen["orders"]["problem"].as_str().unwrap_or_default();
         ensure!(problem.contains("lost.example.test") && problem.contains("port 443"), "{seen}");
@@ -132,7 +132,7 @@ fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> R
 
     // Changing the names starts a new order without waiting for the backoff of the failed one.
     set("tls.acme.names", "mail.example.test, n2.example.test")?;
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         for number in 1..=2 {
             let address = cluster.node(number).port("imaps").to_string();
             let shown = run("openssl", &["s_client", "-connect", &address])?;
@@ -147,8 +147,8 @@ fn a_certificate_is_ordered_once_for_all_nodes_and_refusals_are_explained() -> R
 
     // An ACME certificate cannot be replaced manually.
     let refused = cluster.node(1).command(["certificate", "reset"])?;
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    ensure!(!refused.status.success() && said.contains("tls.acme.agreed"), "{said}");
+    let stderr = String::from_utf8_lossy(&refused.stderr).into_owned();
+    ensure!(!refused.status.success() && stderr.contains("tls.acme.agreed"), "{stderr}");
     set("tls.acme.agreed", "false")?;
     cluster.node(1).json(["certificate", "reset"])?;
     for number in 1..=2 {

@@ -12,21 +12,21 @@ use std::{
 
 use anyhow::{Context, ensure};
 use posthouse_tests::{
-    checker::{Verdict, judge},
+    checker::{CheckReport, check_history},
     cluster::{ClusterOptions, TestCluster, wait},
-    load::{Endpoint, Load, LoadOptions, SETTING, last_views, message},
-    no_names::no_names,
-    node::{PASSWORD, TestNode, program},
-    wire::{Imap, Lines, Smtp},
+    load::{Load, LoadOptions, NodeEndpoint, REGISTER_SETTING, message, read_final_views},
+    node::{PASSWORD, TestNode, server_binary},
+    nxdomain_server::start_nxdomain_server,
+    wire::{Imap, LineStream, Smtp},
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A setting that the load clients do not change.
-const OTHER: &str = "ldap.time_limit_seconds";
+const OTHER_SETTING: &str = "ldap.time_limit_seconds";
 
 fn imap(cluster: &TestCluster, node: usize, user: &str) -> Imap {
-    Endpoint::of(cluster, node).unwrap().imap(user, PATIENCE).unwrap()
+    NodeEndpoint::for_node(cluster, node).unwrap().imap(user, TIMEOUT).unwrap()
 }
 
 fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
@@ -34,14 +34,14 @@ fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
 }
 
 /// Waits until a node shows exactly these messages in a user's INBOX.
-fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
+fn expect_inbox(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
     cluster.wait_for_inbox(node, user, ids).unwrap();
 }
 
 /// Runs a CLI command that must fail, and returns its standard error.
-fn refused(node: &TestNode, words: &[&str]) -> String {
-    let output = node.command(words).unwrap();
-    assert!(!output.status.success(), "{words:?}: {output:?}");
+fn run_failing(node: &TestNode, args: &[&str]) -> String {
+    let output = node.command(args).unwrap();
+    assert!(!output.status.success(), "{args:?}: {output:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
@@ -52,17 +52,17 @@ fn state(cluster: &TestCluster, number: u64) -> anyhow::Result<serde_json::Value
     nodes.iter().find(|node| node["id"] == number).cloned().context("not listed")
 }
 
-fn judged(cluster: &TestCluster, load: Load, options: &LoadOptions) -> Verdict {
+fn finish_and_check(cluster: &TestCluster, load: Load, options: &LoadOptions) -> CheckReport {
     let history = load.finish();
-    cluster.wait_until_whole().unwrap();
-    let (last, damaged) = last_views(cluster, 1, &options.mailboxes).unwrap();
-    let verdict = judge(&history, &last, &damaged);
-    assert!(verdict.violations.is_empty(), "{verdict:#?}");
-    verdict
+    cluster.wait_until_healthy().unwrap();
+    let (last, damaged) = read_final_views(cluster, 1, &options.mailboxes).unwrap();
+    let report = check_history(&history, &last, &damaged);
+    assert!(report.violations.is_empty(), "{report:#?}");
+    report
 }
 
 /// Measures the time from a delivery on one node until IDLE on another node reports it.
-fn wakes(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
+fn idle_wakeup_latency(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
     idle.0.send(b"t IDLE\r\n").unwrap();
     while !idle.0.line().unwrap().starts_with('+') {}
     let begin = Instant::now();
@@ -76,25 +76,25 @@ fn wakes(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
 }
 
 /// Returns the longest time that an IMAP client waits for a STORE response while `event` runs.
-fn longest_wait(cluster: &TestCluster, user: &str, happens: impl FnOnce()) -> Duration {
-    let mut program = imap(cluster, 2, user);
-    program.ok("SELECT INBOX").unwrap();
+fn longest_store_latency(cluster: &TestCluster, user: &str, event: impl FnOnce()) -> Duration {
+    let mut client = imap(cluster, 2, user);
+    client.ok("SELECT INBOX").unwrap();
     // The deadline stops the client thread if `event` panics.
-    let (done, end) = (AtomicBool::new(false), Instant::now() + PATIENCE * 8);
+    let (done, end) = (AtomicBool::new(false), Instant::now() + TIMEOUT * 8);
     std::thread::scope(|scope| {
         let changes = scope.spawn(|| {
             let mut longest = Duration::ZERO;
             while !done.load(Ordering::Relaxed) && Instant::now() < end {
                 for change in ["+", "-"] {
                     let begin = Instant::now();
-                    program.ok(&format!("STORE 1 {change}FLAGS (\\Flagged)")).unwrap();
+                    client.ok(&format!("STORE 1 {change}FLAGS (\\Flagged)")).unwrap();
                     longest = longest.max(begin.elapsed());
                 }
                 std::thread::sleep(Duration::from_millis(10));
             }
             longest
         });
-        happens();
+        event();
         done.store(true, Ordering::Relaxed);
         changes.join().unwrap()
     })
@@ -112,13 +112,14 @@ fn any_node_serves_any_user() {
 
     let mut idle = imap(&cluster, 3, "anna");
     idle.ok("SELECT INBOX").unwrap();
-    let mut smtp = Endpoint::of(&cluster, 1).unwrap().smtp(PATIENCE).unwrap();
+    let mut smtp = NodeEndpoint::for_node(&cluster, 1).unwrap().smtp(TIMEOUT).unwrap();
     // Other tests may load the machine, so the measurement is repeated until the median latency is
     // low.
     let mut round = 0..;
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let round = round.next().context("no more rounds")?;
-        let wake = |number| wakes(&mut idle, &mut smtp, &format!("idle-{round}-{number}"));
+        let wake =
+            |number| idle_wakeup_latency(&mut idle, &mut smtp, &format!("idle-{round}-{number}"));
         let mut times: Vec<_> = (0..9).map(wake).collect();
         times.sort();
         ensure!(times[times.len() / 2] < Duration::from_millis(200), "{times:?}");
@@ -126,24 +127,26 @@ fn any_node_serves_any_user() {
     })
     .unwrap();
 
-    let waited = longest_wait(&cluster, "anna", || {
+    let waited = longest_store_latency(&cluster, "anna", || {
         [2, 3].into_iter().for_each(|store| cluster.move_mailbox("anna", store).unwrap());
     });
     assert!(waited < Duration::from_secs(1), "a mailbox stood still for {waited:?} as it moved");
 
     // A setting that is changed on one node applies on all of them, and every node accepts LDAP
     // binds.
-    let web = Endpoint::of(&cluster, 2).unwrap().web(PATIENCE).unwrap();
-    wait(PATIENCE, || {
-        let (status, text) = web.set(SETTING, 777)?;
+    let web = NodeEndpoint::for_node(&cluster, 2).unwrap().web(TIMEOUT).unwrap();
+    wait(TIMEOUT, || {
+        let (status, text) = web.set(REGISTER_SETTING, 777)?;
         ensure!(status == 200, "{status} {text}");
         Ok(())
     })
     .unwrap();
     for number in 1..=3 {
         let node = cluster.node(number);
-        wait(PATIENCE, || {
-            let shown = Endpoint::of(&cluster, number)?.web(PATIENCE)?.setting(SETTING)?;
+        wait(TIMEOUT, || {
+            let shown = NodeEndpoint::for_node(&cluster, number)?
+                .web(TIMEOUT)?
+                .setting(REGISTER_SETTING)?;
             ensure!(shown == 777, "node {number} shows {shown}");
             Ok(())
         })
@@ -161,18 +164,18 @@ fn any_node_serves_any_user() {
 }
 
 #[test]
-fn a_node_waits_until_it_is_let_in_where_settings_ask_for_it() {
+fn join_waits_for_approval_when_confirm_joins_is_set() {
     let node = TestNode::start().unwrap();
     node.json(["setting", "set", "cluster.confirm_joins", "true"]).unwrap();
     let code = node.json(["cluster", "invite"]).unwrap()["code"].as_str().unwrap().to_owned();
     let join = |host: &str| {
-        let mut join = Command::new(program());
+        let mut join = Command::new(server_binary());
         join.args(["join", &code, "--host", host, "--listen", "free", "--data"]);
         join.arg(node.scratch().join(host)).stdout(Stdio::piped()).stderr(Stdio::piped());
         join
     };
     let first = join("b.example.test").spawn().unwrap();
-    let waiting = wait(PATIENCE, || {
+    let waiting = wait(TIMEOUT, || {
         let invites = node.json(["cluster", "invites"])?;
         let waiting = invites[0]["waiting"].clone();
         ensure!(waiting["host"] == "b.example.test", "{invites}");
@@ -181,9 +184,12 @@ fn a_node_waits_until_it_is_let_in_where_settings_ask_for_it() {
     .unwrap();
     // A second node with the same code is rejected, and the error names the node that is waiting.
     let second = join("c.example.test").output().unwrap();
-    let said = String::from_utf8_lossy(&second.stderr).into_owned();
-    assert!(!second.status.success() && said.contains("b.example.test at 127.0.0.1"), "{said}");
-    assert!(refused(&node, &["cluster", "admit", "c.example.test", "--yes"]).contains("waits"));
+    let output_text = String::from_utf8_lossy(&second.stderr).into_owned();
+    assert!(
+        !second.status.success() && output_text.contains("b.example.test at 127.0.0.1"),
+        "{output_text}"
+    );
+    assert!(run_failing(&node, &["cluster", "admit", "c.example.test", "--yes"]).contains("waits"));
     let nodes = |node: &TestNode| {
         node.json(["cluster", "status"]).unwrap()["nodes"].as_array().unwrap().clone()
     };
@@ -191,14 +197,14 @@ fn a_node_waits_until_it_is_let_in_where_settings_ask_for_it() {
 
     node.json(["cluster", "admit", "b.example.test", "--yes"]).unwrap();
     let first = first.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&first.stderr).into_owned();
-    assert!(first.status.success(), "{said}");
-    assert!(said.contains(waiting["fingerprint"].as_str().unwrap()), "{said}");
+    let output_text = String::from_utf8_lossy(&first.stderr).into_owned();
+    assert!(first.status.success(), "{output_text}");
+    assert!(output_text.contains(waiting["fingerprint"].as_str().unwrap()), "{output_text}");
     assert_eq!(nodes(&node)[1]["host"], "b.example.test");
 }
 
 #[test]
-fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
+fn invite_code_is_single_use_and_removed_node_stays_rejected() {
     let mut cluster = TestCluster::start(1).unwrap();
     let code = cluster.invite(1).unwrap();
     let join = |cluster: &mut TestCluster, code: String| {
@@ -224,26 +230,26 @@ fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
     let error = join(&mut cluster, code);
     assert!(error.contains("used"), "{error}");
     assert_eq!(cluster.add("main").unwrap(), 3);
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
 
     assert!(deliver(&cluster, 3, "anna", "before").starts_with("250"));
-    let said = refused(cluster.node(1), &["cluster", "remove", "99", "--yes"]);
-    assert!(said.contains("99"), "{said}");
-    wait(PATIENCE, || cluster.node(1).json(["store", "drain", "3", "--yes"])).unwrap();
-    wait(PATIENCE, || {
+    let output_text = run_failing(cluster.node(1), &["cluster", "remove", "99", "--yes"]);
+    assert!(output_text.contains("99"), "{output_text}");
+    wait(TIMEOUT, || cluster.node(1).json(["store", "drain", "3", "--yes"])).unwrap();
+    wait(TIMEOUT, || {
         let plan = cluster.node(1).command(["cluster", "remove", "3", "--dry-run"])?;
         ensure!(plan.status.success(), "{plan:?}");
         Ok(())
     })
     .unwrap();
-    wait(PATIENCE, || cluster.node(1).json(["cluster", "remove", "3", "--yes"])).unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || cluster.node(1).json(["cluster", "remove", "3", "--yes"])).unwrap();
+    wait(TIMEOUT, || {
         let three = state(&cluster, 3)?;
         ensure!(three["state"] == "removed", "{three}");
         Ok(())
     })
     .unwrap();
-    has(&cluster, 1, "anna", &["before"]);
+    expect_inbox(&cluster, 1, "anna", &["before"]);
     assert!(deliver(&cluster, 1, "anna", "later").starts_with("250"));
     // The removed node restarts with its certificate and its log, and is rejected.
     if cluster.node(3).is_running() {
@@ -253,11 +259,11 @@ fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
     std::thread::sleep(Duration::from_secs(1));
     let three = state(&cluster, 3).unwrap();
     assert_eq!((&three["state"], &three["reachable"]), (&"removed".into(), &false.into()));
-    has(&cluster, 1, "anna", &["before", "later"]);
+    expect_inbox(&cluster, 1, "anna", &["before", "later"]);
 }
 
 /// Returns `folder` and all files and directories under it.
-fn everything_in(folder: &Path) -> Vec<PathBuf> {
+fn walk_dir(folder: &Path) -> Vec<PathBuf> {
     let mut all = vec![folder.to_owned()];
     let mut at = 0;
     while let Some(path) = all.get(at).cloned() {
@@ -270,32 +276,32 @@ fn everything_in(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn what_root_lets_join_belongs_to_whom_the_folder_belongs_to() {
+fn join_as_root_gives_files_to_data_directory_owner() {
     /// The user and group id of the service.
-    const SERVICE: u32 = 64_321;
+    const SERVICE_UID: u32 = 64_321;
     assert!(nix::unistd::geteuid().is_root(), "this test needs root to change its user");
     let cluster = TestCluster::start(1).unwrap();
     let code = cluster.invite(1).unwrap();
-    let place = tempfile::tempdir().unwrap();
-    fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let data = place.path().join("posthouse");
+    let parent = tempfile::tempdir().unwrap();
+    fs::set_permissions(parent.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let data = parent.path().join("posthouse");
     fs::create_dir(&data).unwrap();
-    chown(&data, Some(SERVICE), Some(SERVICE)).unwrap();
-    let mut join = Command::new(program());
+    chown(&data, Some(SERVICE_UID), Some(SERVICE_UID)).unwrap();
+    let mut join = Command::new(server_binary());
     join.args(["join", &code, "--host", "n2.example.test", "--data"]).arg(&data);
     let output = join.output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    let made = everything_in(&data);
+    let made = walk_dir(&data);
     assert!(made.len() > 3, "{made:?}");
     for path in made {
         let owner = fs::symlink_metadata(&path).unwrap();
-        assert_eq!((owner.uid(), owner.gid()), (SERVICE, SERVICE), "{}", path.display());
+        assert_eq!((owner.uid(), owner.gid()), (SERVICE_UID, SERVICE_UID), "{}", path.display());
     }
 }
 
 /// Changes a setting in preparation for a test. Settings are read-only while a new cluster elects a leader.
 fn configure(cluster: &TestCluster, key: &str, value: &str) {
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let output = cluster.node(1).command(["setting", "set", key, value])?;
         ensure!(output.status.success(), "{output:?}");
         Ok(())
@@ -304,20 +310,20 @@ fn configure(cluster: &TestCluster, key: &str, value: &str) {
 }
 
 #[test]
-fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged() {
-    let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
-    let options = ClusterOptions { more_node_toml, ..ClusterOptions::nodes(3) };
+fn leader_crash_and_partition_lose_no_acknowledged_data() {
+    let extra_node_toml = format!("dns = '{}'\n", start_nxdomain_server().unwrap());
+    let options = ClusterOptions { extra_node_toml, ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options).unwrap();
     // The clients act as a trusted gateway, so their mail is filtered by the host from which the
     // gateway received it.
     configure(&cluster, "smtp.trusted_networks", "127.0.0.0/8");
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
-    load.wait_for(100, PATIENCE).unwrap();
+    load.wait_for(100, TIMEOUT).unwrap();
     let leader = cluster.wait_for_leader(1, 1, |_| true).unwrap();
     cluster.kill(leader).unwrap();
     load.refresh(&cluster);
-    load.wait_for(100, PATIENCE).unwrap();
+    load.wait_for(100, TIMEOUT).unwrap();
     let (survivor, host) = (leader % 3 + 1, TestCluster::host(leader));
     let problem = format!("node {leader} ({host}) is unreachable");
     let metric = |value: u8| {
@@ -327,26 +333,29 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
     cluster.restart(leader).unwrap();
     load.refresh(&cluster);
     cluster.node(survivor).wait_for_health(&problem, false, &metric(1)).unwrap();
-    load.wait_for(100, PATIENCE).unwrap();
+    load.wait_for(100, TIMEOUT).unwrap();
 
     // During a partition, the side with quorum keeps working, and the other side reports that
     // settings are read-only.
     let domain = cluster.wait_for_leader(1, 0, |_| true).unwrap();
-    cluster.cut(&[domain]);
-    let web = Endpoint::of(&cluster, domain).unwrap().web(PATIENCE).unwrap();
-    wait(PATIENCE, || {
-        let (status, text) = web.set(OTHER, 43)?;
+    cluster.partition(&[domain]);
+    let web = NodeEndpoint::for_node(&cluster, domain).unwrap().web(TIMEOUT).unwrap();
+    wait(TIMEOUT, || {
+        let (status, text) = web.set(OTHER_SETTING, 43)?;
         ensure!(status == 503 && text.contains("read_only"), "{status} {text}");
         ensure!(text.contains("settings are read-only"), "{text}");
         Ok(())
     })
     .unwrap();
-    assert!(refused(cluster.node(domain), &["setting", "set", OTHER, "43"]).contains("read-only"));
-    load.wait_for(100, PATIENCE).unwrap();
+    assert!(
+        run_failing(cluster.node(domain), &["setting", "set", OTHER_SETTING, "43"])
+            .contains("read-only")
+    );
+    load.wait_for(100, TIMEOUT).unwrap();
     cluster.heal().unwrap();
-    load.wait_for(100, PATIENCE).unwrap();
-    let verdict = judged(&cluster, load, &options);
-    assert!(verdict.acknowledged > 100 && verdict.registers.0 > 50, "{verdict:#?}");
+    load.wait_for(100, TIMEOUT).unwrap();
+    let report = finish_and_check(&cluster, load, &options);
+    assert!(report.acknowledged > 100 && report.registers.0 > 50, "{report:#?}");
     let mut anna = imap(&cluster, 1, "anna");
     anna.ok("SELECT INBOX").unwrap();
     let mut count = |search: &str| {
@@ -360,7 +369,7 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
 }
 
 #[test]
-fn a_session_survives_the_leader_of_its_store_whose_vote_another_node_gets_after_the_set_time() {
+fn session_survives_leader_crash_and_voter_is_replaced_later() {
     let mut cluster = TestCluster::start(4).unwrap();
     configure(&cluster, "cluster.replace_after_seconds", "30");
     assert!(deliver(&cluster, 1, "anna", "before").starts_with("250"));
@@ -370,20 +379,20 @@ fn a_session_survives_the_leader_of_its_store_whose_vote_another_node_gets_after
     assert_eq!(session.message_ids("INBOX").unwrap(), ["before"]);
     cluster.kill(dead).unwrap();
     let died = Instant::now();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let reply = cluster.deliver(other, "anna", "after")?;
         ensure!(reply.starts_with("250"), "{reply}");
         Ok(())
     })
     .unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let ids = session.message_ids("INBOX")?;
         ensure!(ids == ["before", "after"], "{ids:?}");
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
 
-    wait(PATIENCE * 2, || {
+    wait(TIMEOUT * 2, || {
         let stores = cluster.status(other)?["stores"].clone();
         let first = stores.as_array().into_iter().flatten().find(|store| store["id"] == 1);
         let replicas = first.and_then(|store| store["replicas"].as_array()).context("no store")?;
@@ -398,22 +407,22 @@ fn a_session_survives_the_leader_of_its_store_whose_vote_another_node_gets_after
 }
 
 #[test]
-fn a_mailbox_moves_while_it_is_used() {
+fn mailbox_moves_under_load() {
     let cluster = TestCluster::start(3).unwrap();
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
-    load.wait_for(150, PATIENCE).unwrap();
+    load.wait_for(150, TIMEOUT).unwrap();
     for store in [2, 3] {
         cluster.move_mailbox("anna", store).unwrap();
-        load.wait_for(100, PATIENCE).unwrap();
+        load.wait_for(100, TIMEOUT).unwrap();
     }
-    judged(&cluster, load, &options);
+    finish_and_check(&cluster, load, &options);
 }
 
 #[test]
-fn what_is_shared_is_seen_from_any_node_wherever_its_mailbox_goes() {
+fn shared_folders_work_on_any_node_after_mailbox_moves() {
     let cluster = TestCluster::start(3).unwrap();
-    let run = |words: &str| wait(PATIENCE, || cluster.node(1).json(words.split(' '))).unwrap();
+    let run = |args: &str| wait(TIMEOUT, || cluster.node(1).json(args.split(' '))).unwrap();
     for command in [
         "shared-mailbox add info bob",
         "folder share anna INBOX bob --access write",
@@ -432,16 +441,20 @@ fn what_is_shared_is_seen_from_any_node_wherever_its_mailbox_goes() {
     }
     let mut bob = imap(&cluster, 3, "bob");
     bob.ok("SELECT Shared/anna/INBOX").unwrap();
-    wakes(&mut bob, &mut Endpoint::of(&cluster, 1).unwrap().smtp(PATIENCE).unwrap(), "offer");
+    idle_wakeup_latency(
+        &mut bob,
+        &mut NodeEndpoint::for_node(&cluster, 1).unwrap().smtp(TIMEOUT).unwrap(),
+        "offer",
+    );
     bob.ok("COPY 1 Public/News").unwrap();
     bob.ok("MOVE 1 Shared/info/INBOX").unwrap();
-    has(&cluster, 1, "anna", &[]);
+    expect_inbox(&cluster, 1, "anna", &[]);
     assert_eq!(imap(&cluster, 2, "bob").message_ids("Shared/info/INBOX").unwrap(), ["offer"]);
     let mut chen = imap(&cluster, 2, "chen");
     assert_eq!(chen.message_ids("Public/News").unwrap(), ["offer"]);
     assert!(chen.ok("EXAMINE Shared/info/INBOX").is_err());
     run("folder unshare anna INBOX bob");
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         ensure!(imap(&cluster, 3, "bob").ok("EXAMINE Shared/anna/INBOX").is_err(), "still shared");
         Ok(())
     })
@@ -449,7 +462,7 @@ fn what_is_shared_is_seen_from_any_node_wherever_its_mailbox_goes() {
 }
 
 #[test]
-fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
+fn mailbox_transfer_of_removed_user_survives_leader_crash() {
     const IDS: [&str; 3] = ["a-plain", "b-flagged", "c-below"];
     const FOLDER: &str = "Deleted mailbox - anna@example.test";
     let mut cluster = TestCluster::start(3).unwrap();
@@ -458,17 +471,17 @@ fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
     for id in IDS {
         assert!(deliver(&cluster, 1, "anna", id).starts_with("250"));
     }
-    has(&cluster, 1, "anna", &IDS);
+    expect_inbox(&cluster, 1, "anna", &IDS);
     let mut anna = imap(&cluster, 1, "anna");
     anna.ok("CREATE projects/old").unwrap();
     anna.ok("SELECT INBOX").unwrap();
     anna.ok("STORE 2 +FLAGS (\\Flagged seen-by-anna)").unwrap();
     anna.ok("MOVE 3 projects/old").unwrap();
 
-    let order = ["user", "remove", "anna", "--mail-to", "bob"];
-    let tried = cluster.node(1).json([&order[..], &["--dry-run"]].concat()).unwrap();
+    let remove_args = ["user", "remove", "anna", "--mail-to", "bob"];
+    let tried = cluster.node(1).json([&remove_args[..], &["--dry-run"]].concat()).unwrap();
     assert_eq!((&tried["messages"], &tried["successor"]["folder"]), (&3.into(), &FOLDER.into()));
-    cluster.node(1).json(order).unwrap();
+    cluster.node(1).json(remove_args).unwrap();
     // The leader of the domain group, which runs the transfer, is killed.
     let leader = cluster.wait_for_leader(1, 0, |_| true).unwrap();
     cluster.kill(leader).unwrap();
@@ -480,7 +493,7 @@ fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
         ensure!(users["total"].as_u64().is_some_and(|total| total > 1), "{users}");
         anyhow::Ok(())
     };
-    wait(PATIENCE, gone).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    wait(TIMEOUT, gone).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
 
     let mut bob = imap(&cluster, 2, "bob");
     let mut below = |folder: &str| bob.message_ids(&format!("\"{FOLDER}/{folder}\"")).unwrap();
@@ -488,20 +501,20 @@ fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
     assert_eq!(below("INBOX"), IDS[..2]);
     let flags = bob.ok("FETCH 2 (FLAGS)").unwrap();
     assert!(flags[0].contains("\\Flagged") && flags[0].contains("seen-by-anna"), "{flags:?}");
-    let late = wait(PATIENCE, || cluster.deliver(2, "anna", "d-late")).unwrap();
+    let late = wait(TIMEOUT, || cluster.deliver(2, "anna", "d-late")).unwrap();
     assert!(late.starts_with("550"), "{late}");
 }
 
 #[test]
-fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_and_comes_once() {
+fn partitioned_sites_work_and_deliver_queued_mail_once() {
     let mut options = ClusterOptions::nodes(3);
     options.sites = ["berlin", "berlin", "hamburg"].map(str::to_owned).to_vec();
     let cluster = TestCluster::with(options).unwrap();
     // Chen's mailbox is stored only in Hamburg.
     let alone = ["store", "set-replicas", "3", "1", "--yes"];
-    wait(PATIENCE, || cluster.node(1).json(alone)).unwrap();
+    wait(TIMEOUT, || cluster.node(1).json(alone)).unwrap();
     cluster.move_mailbox("chen", 3).unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let status = cluster.status(3)?;
         let stores = status["stores"].as_array().context("no stores")?;
         let three = stores.iter().find(|store| store["id"] == 3).context("no store 3")?;
@@ -511,45 +524,45 @@ fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_
     })
     .unwrap();
     assert!(deliver(&cluster, 1, "chen", "a-before").starts_with("250"));
-    has(&cluster, 3, "chen", &["a-before"]);
+    expect_inbox(&cluster, 3, "chen", &["a-before"]);
 
-    cluster.cut(&[3]);
+    cluster.partition(&[3]);
     // In Hamburg, login and local delivery still work.
-    let sent = wait(PATIENCE, || {
-        let mut smtp = Endpoint::of(&cluster, 3)?.smtp(PATIENCE)?;
+    let sent = wait(TIMEOUT, || {
+        let mut smtp = NodeEndpoint::for_node(&cluster, 3)?.smtp(TIMEOUT)?;
         let reply = smtp.deliver("chen@example.test", &message("b-hamburg"))?;
         ensure!(reply.starts_with("250"), "{reply}");
         Ok(())
     });
     sent.unwrap();
-    has(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
+    expect_inbox(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
     // Mail is accepted within Berlin and in both directions between the sites.
     for (node, user, id) in
         [(1, "anna", "c-berlin"), (2, "chen", "d-to-hamburg"), (3, "anna", "e-to-berlin")]
     {
-        wait(PATIENCE, || {
+        wait(TIMEOUT, || {
             let reply = deliver(&cluster, node, user, id);
             ensure!(reply.starts_with("250"), "{id}: {reply}");
             Ok(())
         })
         .unwrap();
     }
-    has(&cluster, 2, "anna", &["c-berlin"]);
-    has(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
+    expect_inbox(&cluster, 2, "anna", &["c-berlin"]);
+    expect_inbox(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
     cluster.heal().unwrap();
-    has(&cluster, 1, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
-    has(&cluster, 3, "anna", &["c-berlin", "e-to-berlin"]);
+    expect_inbox(&cluster, 1, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
+    expect_inbox(&cluster, 3, "anna", &["c-berlin", "e-to-berlin"]);
     // No message is delivered a second time.
     std::thread::sleep(Duration::from_secs(1));
-    has(&cluster, 3, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
-    has(&cluster, 1, "anna", &["c-berlin", "e-to-berlin"]);
+    expect_inbox(&cluster, 3, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
+    expect_inbox(&cluster, 1, "anna", &["c-berlin", "e-to-berlin"]);
 }
 
 #[test]
-fn a_sign_on_that_failed_at_one_node_is_explained_by_every_other() {
+fn failed_login_on_one_node_is_explained_on_all_nodes() {
     let mut cluster = TestCluster::start(3).unwrap();
     let second = cluster.node(2);
-    assert!(Imap::sign_on(second.port("imaps"), &second.ca(), "anna", "wrong").is_err());
+    assert!(Imap::login(second.port("imaps"), &second.ca(), "anna", "wrong").is_err());
     let explained = |number: usize| {
         let output = cluster.node(number).command(["auth", "explain", "anna"]).unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -571,14 +584,14 @@ fn a_sign_on_that_failed_at_one_node_is_explained_by_every_other() {
 }
 
 #[test]
-fn guesses_at_three_nodes_lock_an_account_like_guesses_at_one() {
+fn lockout_counts_failures_across_nodes() {
     let cluster = TestCluster::start(3).unwrap();
-    let sign_on = |number: usize, password: &str| {
+    let login = |number: usize, password: &str| {
         let node = cluster.node(number);
-        Imap::sign_on(node.port("imaps"), &node.ca(), "anna", password).map(|_| ())
+        Imap::login(node.port("imaps"), &node.ca(), "anna", password).map(|_| ())
     };
     let all = |password: &str| -> Vec<bool> {
-        (1..=3).map(|number| sign_on(number, password).is_ok()).collect()
+        (1..=3).map(|number| login(number, password).is_ok()).collect()
     };
     assert_eq!(all(PASSWORD), [true; 3]);
     // Each node sees five failures, and the limit is ten.
@@ -589,7 +602,7 @@ fn guesses_at_three_nodes_lock_an_account_like_guesses_at_one() {
     assert_eq!(again, [false; 3], "each node has counted for itself\n{}", cluster.logs());
     let unlocked = cluster.node(2).command(["user", "unlock", "anna"]).unwrap();
     assert!(unlocked.status.success(), "{unlocked:?}");
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         ensure!(all(PASSWORD) == [true; 3], "still locked");
         Ok(())
     })
@@ -597,25 +610,25 @@ fn guesses_at_three_nodes_lock_an_account_like_guesses_at_one() {
 }
 
 #[test]
-fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
-    let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
+fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
+    let extra_node_toml = format!("dns = '{}'\n", start_nxdomain_server().unwrap());
     let cluster =
-        TestCluster::with(ClusterOptions { more_node_toml, ..ClusterOptions::nodes(2) }).unwrap();
-    let told = |number: usize, words: &[&str]| {
-        let output = cluster.node(number).command(words).unwrap();
-        assert!(output.status.success(), "{words:?}: {output:?}");
+        TestCluster::with(ClusterOptions { extra_node_toml, ..ClusterOptions::nodes(2) }).unwrap();
+    let run_ok = |number: usize, args: &[&str]| {
+        let output = cluster.node(number).command(args).unwrap();
+        assert!(output.status.success(), "{args:?}: {output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
     let set = |name: &str, value: &str| {
-        told(1, &["setting", "set", name, value]);
+        run_ok(1, &["setting", "set", name, value]);
         // After a node has applied its own change, it has also applied all earlier ones.
-        told(2, &["setting", "set", name, value]);
+        run_ok(2, &["setting", "set", name, value]);
     };
     set("smtp.trusted_networks", "127.0.0.0/8");
     let reply = deliver(&cluster, 2, "bob", "missed");
     let id = reply.split("(id ").nth(1).unwrap().split(')').next().unwrap();
     let events = |wanted: &str| {
-        wait(PATIENCE, || {
+        wait(TIMEOUT, || {
             let found = cluster.node(1).json(["message", id])?;
             let mut items = found["items"].as_array().context("no items")?.iter();
             items.find(|event| event["what"] == wanted).cloned().with_context(|| found.to_string())
@@ -623,11 +636,13 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
         .unwrap()
     };
     assert_eq!(events("accepted")["node"], TestCluster::host(2));
-    has(&cluster, 1, "bob", &["missed"]);
-    assert_eq!(told(1, &["message", id, "--is", "spam"]).trim(), "Its words are learnt.");
+    expect_inbox(&cluster, 1, "bob", &["missed"]);
+    assert_eq!(run_ok(1, &["message", id, "--is", "spam"]).trim(), "Its words are learnt.");
     assert_eq!(events("corrected")["node"], TestCluster::host(2));
-    assert!(refused(cluster.node(1), &["message", "0123", "--is", "wanted"]).contains("message"));
-    let web = Endpoint::of(&cluster, 1).unwrap().web(PATIENCE).unwrap();
+    assert!(
+        run_failing(cluster.node(1), &["message", "0123", "--is", "wanted"]).contains("message")
+    );
+    let web = NodeEndpoint::for_node(&cluster, 1).unwrap().web(TIMEOUT).unwrap();
     let (status, _, lines) =
         web.request("GET", &format!("/api/v1/logs?contains={id}"), None).unwrap();
     assert!(
@@ -635,11 +650,11 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
         "{lines}"
     );
 
-    told(1, &["rules", "away", "bob", "On holiday", "--until", "2999-01-01"]);
+    run_ok(1, &["rules", "away", "bob", "On holiday", "--until", "2999-01-01"]);
     let file = cluster.node(1).scratch().join("rules.json");
-    fs::write(&file, told(1, &["rules", "show", "bob"])).unwrap();
-    told(1, &["rules", "away", "bob"]);
-    told(1, &["rules", "set", "chen", file.to_str().unwrap()]);
+    fs::write(&file, run_ok(1, &["rules", "show", "bob"])).unwrap();
+    run_ok(1, &["rules", "away", "bob"]);
+    run_ok(1, &["rules", "set", "chen", file.to_str().unwrap()]);
     for (user, enabled) in [("bob", false), ("chen", true)] {
         let shown = cluster.node(1).json(["rules", "show", user]).unwrap();
         assert_eq!(shown["rules"]["away"]["enabled"], enabled, "{shown}");
@@ -652,7 +667,7 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
     let send = |number: usize| {
         let node = cluster.node(number);
         let mut smtp =
-            Smtp::greet(Lines::tls(node.port("submissions"), &node.ca()).unwrap()).unwrap();
+            Smtp::greet(LineStream::tls(node.port("submissions"), &node.ca()).unwrap()).unwrap();
         let plain = base64::Engine::encode(
             &base64::engine::general_purpose::STANDARD,
             format!("\0anna\0{PASSWORD}"),
@@ -670,7 +685,7 @@ fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
     let (first, codes) = (day(), [1, 2, 1, 2, 1, 2].map(send));
     if first == day() {
         assert_eq!(codes, ["250", "250", "451", "451", "451", "550"]);
-        told(2, &["user", "unlock", "anna"]);
+        run_ok(2, &["user", "unlock", "anna"]);
         assert_eq!(send(2), "451");
     }
 }

@@ -14,10 +14,10 @@
 use std::{collections::BTreeMap, fs};
 
 use anyhow::{Context, Result, bail, ensure};
-use posthouse_tests::{dav::Dav, node::TestNode};
+use posthouse_tests::{dav::DavClient, node::TestNode};
 
 /// Normalises a response to the form that the scripts match against.
-fn plain(head: &str, body: &str) -> String {
+fn normalize_response(head: &str, body: &str) -> String {
     let mut text = String::new();
     for piece in body.split_inclusive('>') {
         let Some((before, tag)) = piece.rsplit_once('<') else {
@@ -26,11 +26,11 @@ fn plain(head: &str, body: &str) -> String {
         };
         let (slash, tag) = tag.strip_prefix('/').map_or(("", tag), |tag| ("/", tag));
         let end = if tag.ends_with("/>") { "/>" } else { ">" };
-        let mut words =
+        let mut tokens =
             tag.trim_end_matches(end).split(' ').filter(|word| !word.starts_with("xmlns"));
-        let name = words.next().and_then(|name| name.rsplit(':').next()).unwrap_or_default();
-        let words: Vec<_> = [name].into_iter().chain(words).collect();
-        text += &format!("{before}<{slash}{}{end}", words.join(" "));
+        let name = tokens.next().and_then(|name| name.rsplit(':').next()).unwrap_or_default();
+        let tokens: Vec<_> = [name].into_iter().chain(tokens).collect();
+        text += &format!("{before}<{slash}{}{end}", tokens.join(" "));
     }
     let known =
         text.split_inclusive("</propstat>").map(|part| match part.split_once("<propstat>") {
@@ -46,21 +46,21 @@ fn plain(head: &str, body: &str) -> String {
 }
 
 struct Conversation {
-    dav: Dav,
-    kept: BTreeMap<String, String>,
+    dav: DavClient,
+    variables: BTreeMap<String, String>,
     request: Vec<String>,
     body: String,
-    answer: String,
+    response: String,
     /// The part of the response that checks apply to.
     part: String,
 }
 
 impl Conversation {
-    fn line(&mut self, line: &str) -> Result<()> {
+    fn run_line(&mut self, line: &str) -> Result<()> {
         let put = |line: String, (name, value): (&String, &String)| {
             line.replace(&format!("{{{name}}}"), value)
         };
-        let line = self.kept.iter().fold(line.to_owned(), put);
+        let line = self.variables.iter().fold(line.to_owned(), put);
         let (word, rest) = line.split_once(' ').unwrap_or((&line, ""));
         match word {
             "" | "#" => {}
@@ -76,14 +76,14 @@ impl Conversation {
                 if body.starts_with('<') {
                     headers.push("Content-Type: text/xml; charset=utf-8");
                 }
-                let answer = self.dav.send(method, path, &headers, &body)?;
-                self.answer = plain(&answer.head, &answer.text);
-                self.part.clone_from(&self.answer);
-                ensure!(answer.status.to_string() == rest, "the status is {}", answer.status);
+                let response = self.dav.send(method, path, &headers, &body)?;
+                self.response = normalize_response(&response.head, &response.text);
+                self.part.clone_from(&self.response);
+                ensure!(response.status.to_string() == rest, "the status is {}", response.status);
             }
             "at" => {
                 let begin = format!("<href>{rest}</href>");
-                let part = self.answer.split("<response>").find(|part| part.starts_with(&begin));
+                let part = self.response.split("<response>").find(|part| part.starts_with(&begin));
                 part.context("nothing is said of it")?.clone_into(&mut self.part);
             }
             "has" => ensure!(self.part.contains(rest), "{rest} is missing"),
@@ -94,7 +94,7 @@ impl Conversation {
                 let found =
                     self.part.split_once(before).and_then(|(_, rest)| rest.split_once(after));
                 let found = found.map(|(value, _)| value).filter(|value| !value.is_empty());
-                self.kept.insert(name.to_owned(), found.context("it is missing")?.to_owned());
+                self.variables.insert(name.to_owned(), found.context("it is missing")?.to_owned());
             }
             _ => bail!("no such line"),
         }
@@ -102,34 +102,35 @@ impl Conversation {
     }
 }
 
-fn play(node: &TestNode, name: &str) -> Result<()> {
+fn replay(node: &TestNode, name: &str) -> Result<()> {
     let text = fs::read_to_string(format!(
         "{}/data/conversations/{name}.txt",
         env!("CARGO_MANIFEST_DIR")
     ))?;
-    let (dav, none) = (Dav::new(node, Vec::new(), "admin")?, String::new);
-    let mut talk = Conversation {
+    let (dav, none) = (DavClient::new(node, Vec::new(), "admin")?, String::new);
+    let mut conversation = Conversation {
         dav,
-        kept: BTreeMap::new(),
+        variables: BTreeMap::new(),
         request: Vec::new(),
         body: none(),
-        answer: none(),
+        response: none(),
         part: none(),
     };
     for (number, line) in (1..).zip(text.lines()) {
-        talk.line(line)
-            .with_context(|| format!("{name}.txt:{number}: {line:.100}\n{}", talk.answer))?;
+        conversation.run_line(line).with_context(|| {
+            format!("{name}.txt:{number}: {line:.100}\n{}", conversation.response)
+        })?;
     }
     Ok(())
 }
 
 #[test]
-fn the_usual_programs_find_their_way_sync_and_write() -> Result<()> {
+fn common_dav_clients_discover_sync_and_write() -> Result<()> {
     let node = TestNode::start()?;
-    let played =
-        ["apple-calendar", "apple-contacts", "davx5", "thunderbird"].map(|name| play(&node, name));
+    let results = ["apple-calendar", "apple-contacts", "davx5", "thunderbird"]
+        .map(|name| replay(&node, name));
     let failed: Vec<_> =
-        played.iter().filter_map(|one| Some(format!("{:#}", one.as_ref().err()?))).collect();
+        results.iter().filter_map(|one| Some(format!("{:#}", one.as_ref().err()?))).collect();
     ensure!(failed.is_empty(), "{}", failed.join("\n\n"));
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cargo_metadata::{DependencyKind, MetadataCommand};
 
 /// The layers, from top to bottom. A crate may only depend on crates in a lower layer.
-const RUNGS: &[&[&str]] = &[
+const LAYERS: &[&[&str]] = &[
     &["posthouse-tests", "posthouse-features"],
     &["posthouse"],
     &["posthouse-appliance"],
@@ -33,14 +33,14 @@ const RUNGS: &[&[&str]] = &[
 /// depend on the directory.
 const FORBIDDEN: &[(&str, &str)] = &[("posthouse-store", "posthouse-directory")];
 
-fn rung(name: &str) -> Option<usize> {
-    RUNGS.iter().position(|rung| rung.contains(&name))
+fn layer(name: &str) -> Option<usize> {
+    LAYERS.iter().position(|rung| rung.contains(&name))
 }
 
 /// Returns the (dependent, dependency) pairs that violate the rules.
 fn violations<'a>(uses: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     uses.filter(|(user, used)| {
-        let downward = matches!((rung(user), rung(used)), (Some(from), Some(to)) if from < to);
+        let downward = matches!((layer(user), layer(used)), (Some(from), Some(to)) if from < to);
         !downward || FORBIDDEN.contains(&(user, used))
     })
     .map(|(user, used)| format!("{user} → {used}"))
@@ -67,14 +67,14 @@ fn crates_depend_downward_only() {
 }
 
 #[test]
-fn every_crate_has_its_rung() {
+fn every_crate_has_a_layer() {
     for name in workspace().keys() {
-        assert!(rung(name).is_some(), "{name} is on no rung");
+        assert!(layer(name).is_some(), "{name} is on no rung");
     }
 }
 
 #[test]
-fn an_upward_use_would_be_found() {
+fn upward_dependency_is_detected() {
     let uses =
         [("posthouse-cluster", "posthouse-store"), ("posthouse-store", "posthouse-directory")];
     assert_eq!(violations(uses.into_iter()).len(), 2);

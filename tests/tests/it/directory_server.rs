@@ -7,18 +7,21 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use posthouse_tests::{
-    clients::text,
-    company::{PROMISE, Wrong, finds, hurry, recipients, signs_on},
+    clients::output_to_string,
+    directory_checks::{
+        MAX_SYNC_DELAY, SoftAssertions, imap_login, recipients, search_address_book,
+        shorten_sync_interval,
+    },
     ds::{self, DsLab, MANAGER},
     node::{NodeOptions, TestNode, USERS},
 };
 
 /// The initial sync creates thousands of accounts, in an unoptimised build and alongside other
 /// tests.
-const FIRST_READING: Duration = Duration::from_secs(180);
+const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(180);
 
 fn node(lab: &DsLab) -> Result<TestNode> {
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\nkind = 'ldap'\ndomain = 'corp.example.test'\ncontrollers = ['{}']\nca_file = '{}'\nbase = '{}'\n\
          bind_name = '{MANAGER}'\nbind_password = '{}'\n",
         lab.host,
@@ -26,44 +29,48 @@ fn node(lab: &DsLab) -> Result<TestNode> {
         lab.base,
         lab.manager_password
     );
-    TestNode::with(NodeOptions { more_answers, ..NodeOptions::default() })
+    TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })
 }
 
 /// Returns the number of users that have been mapped from the directory.
-fn mapped(node: &TestNode) -> Result<usize> {
+fn mapped_user_count(node: &TestNode) -> Result<usize> {
     let total = node.json(["user", "list", "--limit", "1"])?["total"].as_u64().unwrap_or_default();
     Ok(usize::try_from(total)?.saturating_sub(USERS.len()))
 }
 
 /// Switches the source to another bind account, runs a sync and returns its output.
-fn read_as(node: &TestNode, lab: &DsLab, name: &str) -> Result<String> {
+fn sync_as(node: &TestNode, lab: &DsLab, name: &str) -> Result<String> {
     let file = node.scratch().join("password");
     std::fs::write(&file, &lab.reader_password)?;
-    let [file, name] = [file.display().to_string(), format!("bind_name={}", lab.reader(name))];
+    let [file, name] = [file.display().to_string(), format!("bind_name={}", lab.reader_dn(name))];
     let set =
         node.command(["source", "set", "corp.example.test", &name, "--password-file", &file])?;
-    ensure!(set.status.success(), "{}", text(&set));
-    Ok(text(&node.command(["source", "sync", "corp.example.test"])?))
+    ensure!(set.status.success(), "{}", output_to_string(&set));
+    Ok(output_to_string(&node.command(["source", "sync", "corp.example.test"])?))
 }
 
 #[test]
-fn six_thousand_people_are_mapped_and_sign_on_whoever_reads_the_directory() {
+fn thousands_of_users_sync_and_log_in_with_any_bind_account() {
     ds::run(|lab| async move {
         let node = node(&lab)?;
-        hurry(&node)?;
-        let mut wrong = Wrong::default();
-        wrong.within(FIRST_READING, "all are mapped", || Ok(mapped(&node)? == lab.people)).await?;
-        let good = |name: &str, when: &str, wrong: &mut Wrong| -> Result<()> {
-            let refused = signs_on(&node, name, &lab.password(name))?.err();
-            wrong.unless(refused.is_none(), || format!("{name} {when}: {refused:?}"));
+        shorten_sync_interval(&node)?;
+        let mut checks = SoftAssertions::default();
+        checks
+            .eventually(INITIAL_SYNC_TIMEOUT, "all are mapped", || {
+                Ok(mapped_user_count(&node)? == lab.people)
+            })
+            .await?;
+        let expect_login = |name: &str, when: &str, checks: &mut SoftAssertions| -> Result<()> {
+            let refused = imap_login(&node, name, &lab.password(name))?.err();
+            checks.check(refused.is_none(), || format!("{name} {when}: {refused:?}"));
             Ok(())
         };
-        good("dora", "after the first reading", &mut wrong)?;
+        expect_login("dora", "after the first reading", &mut checks)?;
         for (name, password, code) in
             [("dora", "wrong", "wrong-password"), ("locked", "Locked-Corp-2026", "locked-out")]
         {
-            let refused = signs_on(&node, name, password)?.err();
-            wrong.unless(refused.as_deref() == Some(code), || format!("{name}: {refused:?}"));
+            let refused = imap_login(&node, name, password)?.err();
+            checks.check(refused.as_deref() == Some(code), || format!("{name}: {refused:?}"));
         }
 
         // As recommended after a server upgrade, every entry gets entryUUID as a second key. A new
@@ -79,30 +86,33 @@ fn six_thousand_people_are_mapped_and_sign_on_whoever_reads_the_directory() {
             lab.password("gina")
         ))
         .await?;
-        good("emil", "with a second key", &mut wrong)?;
-        wrong
-            .within(PROMISE, "somebody new is mapped", || Ok(mapped(&node)? == lab.people + 1))
+        expect_login("emil", "with a second key", &mut checks)?;
+        checks
+            .eventually(MAX_SYNC_DELAY, "somebody new is mapped", || {
+                Ok(mapped_user_count(&node)? == lab.people + 1)
+            })
             .await?;
         for name in ["dora", "emil", "gina"] {
-            good(name, "after the next reading", &mut wrong)?;
+            expect_login(name, "after the next reading", &mut checks)?;
         }
 
         // Ordinary bind accounts can see only one of the keys. The first account is incompletely
         // configured.
-        let said = read_as(&node, &lab, "half-read")?;
-        wrong.unless(said.contains("nsLookThroughLimit"), || {
-            format!("the limit has no name: {said}")
+        let output_text = sync_as(&node, &lab, "half-read")?;
+        checks.check(output_text.contains("nsLookThroughLimit"), || {
+            format!("the limit has no name: {output_text}")
         });
-        let said = read_as(&node, &lab, "posthouse-read")?;
+        let output_text = sync_as(&node, &lab, "posthouse-read")?;
         let problem = node.json(["source", "list"])?[0]["problem"].to_string();
-        wrong.unless(problem == "\"\"", || format!("read as anybody reads: {said} {problem}"));
+        checks
+            .check(problem == "\"\"", || format!("read as anybody reads: {output_text} {problem}"));
         for name in ["dora", "emil", "frieda", "gina"] {
-            good(name, "read as anybody reads", &mut wrong)?;
+            expect_login(name, "read as anybody reads", &mut checks)?;
         }
-        let found = finds(&node, "(mail=gina@example.test)", "displayName")?;
-        wrong.unless(found == ["Gina Berg"], || format!("the address book has {found:?}"));
+        let found = search_address_book(&node, "(mail=gina@example.test)", "displayName")?;
+        checks.check(found == ["Gina Berg"], || format!("the address book has {found:?}"));
         let found = recipients(&node, "u6000@example.test")?;
-        wrong.unless(found == ["u6000@example.test"], || format!("u6000@ goes to {found:?}"));
-        wrong.end()
+        checks.check(found == ["u6000@example.test"], || format!("u6000@ goes to {found:?}"));
+        checks.finish()
     });
 }

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
-    clients::{Person, mapped, printed, wait_for},
-    company::{Wrong, newest_refusal, recipients, signs_on},
+    auth_fixture::{GssClient, python},
+    clients::{DirectoryUser, run_with_input, wait_for, wait_for_mapped_user},
+    directory_checks::{SoftAssertions, imap_login, last_failure_code, recipients},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
-    site::{Client, python},
-    wire::{Imap, Lines},
+    wire::{Imap, LineStream},
 };
 use serde_json::json;
 use tokio::process::Command;
@@ -21,45 +21,45 @@ const HOST: &str = "mail.example.test";
 /// Starts a node on the well-known ports of the lab's mail host. It maps the lab's directory and
 /// uses its keytab.
 fn node(lab: &AdLab, options: NodeOptions) -> Result<TestNode> {
-    let more_answers = lab.answers();
-    TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..options })
+    let extra_answers = lab.answers();
+    TestNode::with(NodeOptions { extra_answers, listen: Some("standard"), ..options })
 }
 
 #[test]
-fn a_domain_user_with_a_ticket_has_mail_sign_on_and_the_address_book() {
+fn a_domain_user_with_a_ticket_can_use_mail_web_ui_and_ldap() {
     lab::run(|lab| async move {
         let node = node(&lab, NodeOptions::default())?;
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         let ccache = lab.kinit("alice").await?;
         let (node, ccache, realm) = (&node, ccache.as_str(), lab.realm.as_str());
-        let alice = Person { node, host: HOST, name: "alice", realm, ccache };
-        alice.reads_mail(&lab.account("alice").password).await?;
-        alice.sends_mail().await?;
+        let alice = DirectoryUser { node, host: HOST, name: "alice", realm, ccache };
+        alice.check_imap(&lab.account("alice").password).await?;
+        alice.check_submission().await?;
         for (mechanism, filter) in [
             ("GSSAPI", "(cn=*ob*)"),
             ("GSS-SPNEGO", "(mail=bo*)"),
             ("GSSAPI", "(telephoneNumber=*30*)"),
         ] {
-            let found = alice.finds(mechanism, filter, &["mail"]).await?;
+            let found = alice.ldapsearch(mechanism, filter, &["mail"]).await?;
             ensure!(found.contains("@example.test"), "{mechanism} {filter}: {found}");
         }
         let mut anonymous = alice.command("ldapsearch");
         anonymous.args(["-LLL", "-x", "-ZZ", "-H", &format!("ldap://{HOST}"), "-b", "", "(cn=*)"]);
-        let found = printed(&mut anonymous, "").await?;
+        let found = run_with_input(&mut anonymous, "").await?;
         ensure!(!found.contains("@example.test"), "anonymous search: {found}");
-        alice.opens_pages().await?;
-        alice.browses().await
+        alice.web_login().await?;
+        alice.check_browser_login().await
     });
 }
 
 /// Returns the latest output of `auth explain` for a user.
 async fn explanation(node: &TestNode, name: &str) -> Result<String> {
-    let look = async || {
+    let probe = async || {
         let output = node.command(["auth", "explain", name, "--limit", "1"]).ok()?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.contains('→').then_some(text)
     };
-    wait_for(&format!("an explanation for {name}"), look).await.with_context(|| node.log())
+    wait_for(&format!("an explanation for {name}"), probe).await.with_context(|| node.log())
 }
 
 async fn imap_password(node: &TestNode, name: &str, password: &str) -> Result<String> {
@@ -73,14 +73,14 @@ async fn imap_password(node: &TestNode, name: &str, password: &str) -> Result<St
         "AUTH=PLAIN",
     ]);
     curl.args(["-u", &user, &format!("imaps://{HOST}/INBOX")]);
-    printed(&mut curl, "").await
+    run_with_input(&mut curl, "").await
 }
 
 #[test]
-fn each_refused_sign_on_is_explained_to_the_administrator_only() {
+fn login_failures_are_explained_only_to_the_administrator() {
     lab::run(|lab| async move {
         let node = node(&lab, NodeOptions::default())?;
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         let right = |name: &str| lab.account(name).password.clone();
         let cases = [
             ("alice", "wrong-password-1".to_owned(), "password"),
@@ -103,10 +103,10 @@ fn each_refused_sign_on_is_explained_to_the_administrator_only() {
 fn a_user_disabled_in_the_directory_is_signed_out_of_a_running_session() {
     lab::run(|lab| async move {
         let node = node(&lab, NodeOptions::default())?;
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         node.json(["setting", "set", "sources.interval_seconds", "5"]).ok();
         let password = lab.account("alice").password.clone();
-        let mut imap = posthouse_tests::wire::Imap(posthouse_tests::wire::Lines::tls(
+        let mut imap = posthouse_tests::wire::Imap(posthouse_tests::wire::LineStream::tls(
             node.port("imaps"),
             &node.ca(),
         )?);
@@ -127,7 +127,7 @@ fn a_user_disabled_in_the_directory_is_signed_out_of_a_running_session() {
 }
 
 #[test]
-fn a_clock_that_is_ten_minutes_off_is_named_as_the_cause() {
+fn clock_skew_is_reported_as_the_cause() {
     lab::run(|lab| async move {
         let options = NodeOptions {
             wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
@@ -135,11 +135,11 @@ fn a_clock_that_is_ten_minutes_off_is_named_as_the_cause() {
             ..NodeOptions::default()
         };
         let node = node(&lab, options)?;
-        mapped(&node, "alice").await?;
+        wait_for_mapped_user(&node, "alice").await?;
         let ccache = lab.kinit("alice").await?;
         let mut imtest = Command::new("/usr/lib/cyrus/bin/imtest");
         imtest.env("KRB5CCNAME", ccache).args(["-m", "GSSAPI", "-u", "alice", "-a", "alice", HOST]);
-        let printed = printed(&mut imtest, ". LOGOUT\r\n").await?;
+        let printed = run_with_input(&mut imtest, ". LOGOUT\r\n").await?;
         ensure!(!printed.contains("Authenticated."), "{printed}");
         let explained = explanation(&node, "last").await?;
         ensure!(explained.to_lowercase().contains("clock"), "{explained}");
@@ -160,14 +160,14 @@ async fn kinit(lab: &AdLab, arguments: &[&str], owner: &str) -> Result<String> {
     let ccache = format!("FILE:{}", lab.folder.join("cc").join(owner).display());
     let mut kinit = lab.exec("mail", "kinit");
     kinit.args(["-c", &ccache]).args(arguments);
-    let said = printed(&mut kinit, &format!("{}\n", password_of(owner))).await?;
-    ensure!(!said.contains("kinit:"), "{said}");
+    let output_text = run_with_input(&mut kinit, &format!("{}\n", password_of(owner))).await?;
+    ensure!(!output_text.contains("kinit:"), "{output_text}");
     Ok(ccache)
 }
 
 /// Creates a folder in the user's mailbox by which [`imap_owner`] recognises it.
 fn mark_mailbox(node: &TestNode, name: &str) -> Result<()> {
-    let signed_in = signs_on(node, &format!("EXAMPLE\\{name}"), &password_of(name))?;
+    let signed_in = imap_login(node, &format!("EXAMPLE\\{name}"), &password_of(name))?;
     signed_in.map_err(anyhow::Error::msg)?.ok(&format!("CREATE owner-{name}")).map(drop)
 }
 
@@ -177,24 +177,24 @@ async fn imap_owner(lab: &AdLab, node: &TestNode, ccache: &str, sasl: &str) -> R
         "GSSAPI" => &["krb5", "imap@mail.example.test", "--sasl", ""],
         _ => &["spnego", "imap@mail.example.test"],
     };
-    let mut client = Client::start(python(lab, ccache), arguments)?;
-    let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca())?);
+    let mut client = GssClient::start(python(lab, ccache), arguments)?;
+    let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca())?);
     imap.0.line()?;
     imap.0.send(format!("a AUTHENTICATE {sasl}\r\n").as_bytes())?;
     let mut line = imap.0.line()?;
-    let mut token = client.hear().await?;
+    let mut token = client.read_token().await?;
     while line.starts_with('+') {
         imap.0.send(format!("{}\r\n", STANDARD.encode(&token)).as_bytes())?;
         line = imap.0.line()?;
         // With SPNEGO, the only challenge is the final token, and the response to it is empty.
         token.clear();
         if let Some(challenge) = line.strip_prefix('+').filter(|_| sasl == "GSSAPI") {
-            client.say(&STANDARD.decode(challenge.trim())?).await?;
-            token = client.hear().await?;
+            client.write_token(&STANDARD.decode(challenge.trim())?).await?;
+            token = client.read_token().await?;
         }
     }
     if line.starts_with("a NO") {
-        return newest_refusal(node);
+        return last_failure_code(node);
     }
     ensure!(line.starts_with("a OK"), "{line}");
     let folders = imap.ok("LIST \"\" owner-*")?.join("\n");
@@ -207,13 +207,14 @@ async fn web_user(node: &TestNode, ccache: &str) -> Result<String> {
     let mut curl = Command::new("curl");
     curl.env("KRB5CCNAME", ccache).args(["-sS", "--negotiate", "-u", ":", "--cacert"]);
     curl.arg(node.ca()).arg(format!("https://{HOST}/api/v1/session/negotiate"));
-    let said = printed(&mut curl, "").await?;
-    let session: serde_json::Value = serde_json::from_str(&said).with_context(|| said.clone())?;
-    session["mail"].as_str().map_or_else(|| newest_refusal(node), |mail| Ok(mail.to_owned()))
+    let output_text = run_with_input(&mut curl, "").await?;
+    let session: serde_json::Value =
+        serde_json::from_str(&output_text).with_context(|| output_text.clone())?;
+    session["mail"].as_str().map_or_else(|| last_failure_code(node), |mail| Ok(mail.to_owned()))
 }
 
 #[test]
-fn a_ticket_opens_the_account_with_its_sid_and_not_the_one_with_its_name() {
+fn ticket_maps_to_account_by_sid_not_by_name() {
     lab::run(|lab| async move {
         let upn = |name: &str| format!("{name}@{}", lab.dns_domain);
         let boss = |proxy: &str| json!({ "mail": "boss@example.test", "proxyAddresses": proxy });
@@ -230,21 +231,21 @@ fn a_ticket_opens_the_account_with_its_sid_and_not_the_one_with_its_name() {
         lab.force_attribute(&vogel2, "userPrincipalName", &upn("vogel")).await?;
         let node = node(&lab, NodeOptions::default())?;
         let sync = || node.json(["source", "sync", &lab.dns_domain]);
-        mapped(&node, "wolf").await?;
+        wait_for_mapped_user(&node, "wolf").await?;
         sync()?;
         for name in ["wolf", "vogel", "vogel2"] {
             mark_mailbox(&node, name)?;
         }
-        let mut wrong = Wrong::default();
+        let mut checks = SoftAssertions::default();
         let boss = recipients(&node, "boss@example.test")?;
-        wrong.unless(boss == ["boss@example.test"], || format!("boss@ is delivered to {boss:?}"));
+        checks.check(boss == ["boss@example.test"], || format!("boss@ is delivered to {boss:?}"));
         let mut expect = async |case: &str, ccache: &str, expected: [&str; 2]| -> Result<()> {
             for sasl in ["GSSAPI", "GSS-SPNEGO"] {
                 let found = imap_owner(&lab, &node, ccache, sasl).await?;
-                wrong.unless(found == expected[0], || format!("{case}, {sasl}: {found}"));
+                checks.check(found == expected[0], || format!("{case}, {sasl}: {found}"));
             }
             let found = web_user(&node, ccache).await?;
-            wrong.unless(found == expected[1], || format!("{case}, Negotiate: {found}"));
+            checks.check(found == expected[1], || format!("{case}, Negotiate: {found}"));
             Ok(())
         };
 
@@ -277,8 +278,8 @@ fn a_ticket_opens_the_account_with_its_sid_and_not_the_one_with_its_name() {
         expect("UPN clash outside the filter", &clash, ["disabled"; 2]).await?;
 
         node.json(["setting", "set", posthouse_directory::key::PASSWORD_BY_KERBEROS, "true"])?;
-        let refused = signs_on(&node, "EXAMPLE\\vogel", &password_of("vogel2"))?.is_err();
-        wrong.unless(refused, || "the password of vogel2 opens the mailbox of vogel".to_owned());
-        wrong.end()
+        let refused = imap_login(&node, "EXAMPLE\\vogel", &password_of("vogel2"))?.is_err();
+        checks.check(refused, || "the password of vogel2 opens the mailbox of vogel".to_owned());
+        checks.finish()
     });
 }

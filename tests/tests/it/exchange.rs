@@ -10,8 +10,11 @@ use std::{
 
 use anyhow::Result;
 use posthouse_tests::{
-    clients::{mapped, text},
-    company::{PROMISE, Wrong, finds, hurry, offered, recipients, signs_on, writes},
+    clients::{output_to_string, wait_for_mapped_user},
+    directory_checks::{
+        MAX_SYNC_DELAY, SoftAssertions, imap_login, inbound_rcpt_reply, recipients,
+        search_address_book, shorten_sync_interval, submission_rcpt_reply,
+    },
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
 };
@@ -19,7 +22,7 @@ use serde_json::json;
 
 fn node(lab: &AdLab) -> Result<TestNode> {
     let reader = lab.account("posthouse-read");
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
          user_filter = '(memberOf=CN=Mail,OU=Groups,{})'\n",
         lab.dns_domain,
@@ -29,14 +32,14 @@ fn node(lab: &AdLab) -> Result<TestNode> {
         reader.password,
         lab.base_dn
     );
-    TestNode::with(NodeOptions { more_answers, ..NodeOptions::default() })
+    TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })
 }
 
-fn mail(node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
+fn check_mail_routing(node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
     // One user's login name is the address of another user, who was created either earlier or
     // later.
-    for (address, whose) in [
+    for (address, owner) in [
         ("mueller", "mueller"),
         ("hans.mueller", "hans.mueller"),
         ("weber", "weber"),
@@ -53,12 +56,12 @@ fn mail(node: &TestNode) -> Result<Wrong> {
         ("arno", "piet@partner.test"),
     ] {
         let found = recipients(node, &format!("{address}@example.test"))?;
-        let whole = |name: &str| match name.contains('@') {
+        let qualify = |name: &str| match name.contains('@') {
             true => name.to_owned(),
             false => format!("{name}@example.test"),
         };
-        let right: Vec<_> = whose.split(' ').map(whole).collect();
-        wrong.unless(found == right, || format!("{address}@ goes to {found:?}"));
+        let expected: Vec<_> = owner.split(' ').map(qualify).collect();
+        checks.check(found == expected, || format!("{address}@ goes to {found:?}"));
     }
     for (to, reply) in [
         ("hans.mueller", "250"),
@@ -70,15 +73,18 @@ fn mail(node: &TestNode) -> Result<Wrong> {
         ("board", "550 5.7.1"),
         ("news", "550 5.7.1"),
     ] {
-        let said = offered(node, "somebody@elsewhere.test", &format!("{to}@example.test"))?;
-        wrong.unless(said.starts_with(reply), || format!("mail from outside for {to}@: {said}"));
+        let rcpt_reply =
+            inbound_rcpt_reply(node, "somebody@elsewhere.test", &format!("{to}@example.test"))?;
+        checks.check(rcpt_reply.starts_with(reply), || {
+            format!("mail from outside for {to}@: {rcpt_reply}")
+        });
     }
-    Ok(wrong)
+    Ok(checks)
 }
 
 /// Checks distribution lists with sender restrictions, and a mailbox with an individual quota.
-fn limits(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
+fn check_restrictions(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
     for (name, from, to, reply) in [
         ("schmidt2", "stefan.schmidt", "everybody", "250"),
         ("mueller", "hans.mueller", "board", "250"),
@@ -86,55 +92,59 @@ fn limits(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
         ("mueller2", "mueller", "news", "250"),
         ("schmidt2", "stefan.schmidt", "news", "550 5.7.1"),
     ] {
-        let who = (&*format!("EXAMPLE\\{name}"), &*lab.account(name).password);
+        let credentials = (&*format!("EXAMPLE\\{name}"), &*lab.account(name).password);
         let [from, to] = [from, to].map(|name| format!("{name}@example.test"));
-        let said = writes(node, who, &from, &to).unwrap_or_else(|error| error.to_string());
-        wrong.unless(said.starts_with(reply), || format!("{from} writes to {to}: {said}"));
+        let rcpt_reply = submission_rcpt_reply(node, credentials, &from, &to)
+            .unwrap_or_else(|error| error.to_string());
+        checks.check(rcpt_reply.starts_with(reply), || {
+            format!("{from} writes to {to}: {rcpt_reply}")
+        });
     }
     let quota = &node.json(["user", "show", "quentin@example.test"])?["quota_bytes"];
-    wrong.unless(*quota == 2_u64 << 30, || format!("a mailbox may have {quota} bytes"));
-    Ok(wrong)
+    checks.check(*quota == 2_u64 << 30, || format!("a mailbox may have {quota} bytes"));
+    Ok(checks)
 }
 
-fn sign_on(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
-    let try_with = |name: &str, whose: &str| {
-        let entered = signs_on(node, &format!("EXAMPLE\\{name}"), &lab.account(whose).password)?;
-        Ok::<_, anyhow::Error>(entered.err())
+fn check_login(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
+    let try_with = |name: &str, owner: &str| {
+        let result = imap_login(node, &format!("EXAMPLE\\{name}"), &lab.account(owner).password)?;
+        Ok::<_, anyhow::Error>(result.err())
     };
     for name in ["mueller", "mueller2", "weber", "weber2", "schmidt", "schmidt2", "hidden"] {
         let refused = try_with(name, name)?;
-        wrong.unless(refused.is_none(), || format!("{name} cannot sign on: {refused:?}"));
+        checks.check(refused.is_none(), || format!("{name} cannot sign on: {refused:?}"));
     }
     // The controller accepts this password for schmidt@ad.example.test, because that is the UPN of
     // schmidt2.
     let refused = try_with("schmidt", "schmidt2")?;
-    wrong.unless(refused.is_some(), || "schmidt2 is in the mailbox of schmidt".to_owned());
+    checks.check(refused.is_some(), || "schmidt2 is in the mailbox of schmidt".to_owned());
     for name in ["info", "accounts"] {
-        wrong.unless(try_with(name, name)?.is_some(), || format!("{name} signs on"));
+        checks.check(try_with(name, name)?.is_some(), || format!("{name} signs on"));
     }
     // A user opens a shared mailbox by appending its name to the login name.
-    for (name, mailbox, may) in
+    for (name, mailbox, allowed) in
         [("mueller", "info", true), ("weber", "accounts", true), ("weber", "info", false)]
     {
         let refused = try_with(&format!("{name}\\{mailbox}"), name)?;
-        wrong.unless(refused.is_none() == may, || format!("{name} opens {mailbox}: {refused:?}"));
+        checks
+            .check(refused.is_none() == allowed, || format!("{name} opens {mailbox}: {refused:?}"));
     }
     // Password login always fails for a member of Protected Users, but the reported cause must not
     // be a wrong password.
     let refused = try_with("protected", "protected")?;
     let named = refused.as_deref().is_some_and(|code| code != "wrong-password");
-    wrong.unless(named, || format!("a member of Protected Users: {refused:?}"));
-    Ok(wrong)
+    checks.check(named, || format!("a member of Protected Users: {refused:?}"));
+    Ok(checks)
 }
 
-fn address_book(node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
-    let names = finds(node, "(objectClass=*)", "displayName")?;
+fn check_address_book(node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
+    let names = search_address_book(node, "(objectClass=*)", "displayName")?;
     for name in
         ["Karl Weber", "Sabine Berg", "Information", "Accounts", "Oak Room", "everybody", "orders"]
     {
-        wrong.unless(names.iter().any(|found| found == name), || format!("{name} is not found"));
+        checks.check(names.iter().any(|found| found == name), || format!("{name} is not found"));
     }
     for name in [
         "Hilda Hidden",
@@ -145,16 +155,16 @@ fn address_book(node: &TestNode) -> Result<Wrong> {
         "DnsAdmins",
         "developers",
     ] {
-        wrong.unless(names.iter().all(|found| found != name), || format!("{name} is shown"));
+        checks.check(names.iter().all(|found| found != name), || format!("{name} is shown"));
     }
-    Ok(wrong)
+    Ok(checks)
 }
 
-async fn changes(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
-    let goes_to = |address: &str, whose: &str| -> Result<bool> {
+async fn check_directory_changes(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
+    let goes_to = |address: &str, owner: &str| -> Result<bool> {
         Ok(recipients(node, &format!("{address}@example.test"))?
-            == [format!("{whose}@example.test")])
+            == [format!("{owner}@example.test")])
     };
     let enabled = |name: &str| Ok(node.json(["user", "show", name])?["enabled"] == true);
     let members = |name: &str| (String::from("Mail"), vec![name.to_owned()]);
@@ -175,22 +185,28 @@ async fn changes(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
         },
     ])
     .await?;
-    wrong
-        .within(PROMISE, "who was put into the group has a mailbox", || goes_to("nina", "nina"))
+    checks
+        .eventually(MAX_SYNC_DELAY, "who was put into the group has a mailbox", || {
+            goes_to("nina", "nina")
+        })
         .await?;
-    wrong.within(PROMISE, "who was taken out of it is out", || Ok(!enabled("weber2")?)).await?;
-    wrong
-        .within(PROMISE, "an address goes to somebody else", || goes_to("lead", "mueller"))
+    checks
+        .eventually(MAX_SYNC_DELAY, "who was taken out of it is out", || Ok(!enabled("weber2")?))
+        .await?;
+    checks
+        .eventually(MAX_SYNC_DELAY, "an address goes to somebody else", || {
+            goes_to("lead", "mueller")
+        })
         .await?;
     lab.admin(&[AdminOp::AddMembers { group, members: leaver }]).await?;
-    wrong.within(PROMISE, "who was put back is back", || enabled("weber2")).await?;
-    Ok(wrong)
+    checks.eventually(MAX_SYNC_DELAY, "who was put back is back", || enabled("weber2")).await?;
+    Ok(checks)
 }
 
 /// Checks the error for a controller certificate signed with SHA-1, which Windows accepts and
 /// Posthouse rejects.
-async fn old_authority(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
-    let mut wrong = Wrong::default();
+async fn check_sha1_ca(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
+    let mut checks = SoftAssertions::default();
     let tls = |name: &str| lab.folder.join("tls").join(name).display().to_string();
     let mut server = lab.exec("dc1", "openssl");
     server.args(["s_server", "-quiet", "-accept", &format!("{}:6360", lab.dc2_ip)]);
@@ -217,30 +233,32 @@ async fn old_authority(lab: &AdLab, node: &TestNode) -> Result<Wrong> {
     std::fs::write(&file, source)?;
     let file = file.display().to_string();
     let began = Instant::now();
-    let said = loop {
-        let said = text(&node.command(["source", "add", "--dry-run", &file])?);
-        if !said.contains("does not answer") || began.elapsed() > Duration::from_secs(10) {
-            break said;
+    let output_text = loop {
+        let output_text = output_to_string(&node.command(["source", "add", "--dry-run", &file])?);
+        if !output_text.contains("does not answer") || began.elapsed() > Duration::from_secs(10) {
+            break output_text;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
-    wrong.unless(said.contains("SHA-1"), || format!("an authority that signs with SHA-1: {said}"));
-    Ok(wrong)
+    checks.check(output_text.contains("SHA-1"), || {
+        format!("an authority that signs with SHA-1: {output_text}")
+    });
+    Ok(checks)
 }
 
 #[test]
-fn people_have_the_mail_the_sign_on_and_the_address_book_that_they_had_with_exchange() {
+fn users_keep_their_exchange_addresses_logins_and_address_book() {
     lab::run_exchange(|lab| async move {
         let node = node(&lab)?;
-        hurry(&node)?;
-        mapped(&node, "stefan").await?;
-        let mut wrong = Wrong::default();
-        wrong.add(mail(&node));
-        wrong.add(sign_on(&lab, &node));
-        wrong.add(limits(&lab, &node));
-        wrong.add(address_book(&node));
-        wrong.add(old_authority(&lab, &node).await);
-        wrong.add(changes(&lab, &node).await);
-        wrong.end()
+        shorten_sync_interval(&node)?;
+        wait_for_mapped_user(&node, "stefan").await?;
+        let mut checks = SoftAssertions::default();
+        checks.merge(check_mail_routing(&node));
+        checks.merge(check_login(&lab, &node));
+        checks.merge(check_restrictions(&lab, &node));
+        checks.merge(check_address_book(&node));
+        checks.merge(check_sha1_ca(&lab, &node).await);
+        checks.merge(check_directory_changes(&lab, &node).await);
+        checks.finish()
     });
 }

@@ -5,32 +5,32 @@
 use std::net::IpAddr;
 
 use anyhow::{Context, Result, ensure};
-use posthouse_auth::{Origin, Service, Step};
+use posthouse_auth::{LoginOrigin, Service, Step};
 use posthouse_directory::key;
 use posthouse_tests::{
+    auth_fixture::{AuthFixture, GssClient, actor, exchange, origin, python, start_auth_fixture},
     lab::{self, AdLab, AdminOp},
-    sasl::{Client as _, Ntlm, Spnego},
-    site::{Client, Site, actor, exchange, origin, python, site},
+    sasl::{Ntlm, SaslClient as _, Spnego},
 };
 use serde_json::json;
 use tokio::process::Command;
 
-const OURS: &str = "imap@mail.example.test";
+const IMAP_SERVICE: &str = "imap@mail.example.test";
 
 /// The attempts so far, each with its failure code and remedy.
 #[derive(Default)]
-struct Table {
+struct FailureTable {
     rows: Vec<(String, String, String)>,
     /// The number of recorded failures when the last row was added.
-    seen: usize,
+    failure_count: usize,
 }
 
-impl Table {
+impl FailureTable {
     /// Checks that the latest failure has this code, a finding and a remedy.
-    fn expect(&mut self, site: &Site, what: &str, code: &str) -> Result<()> {
-        let all = site.auth.failures(None, usize::MAX);
-        ensure!(all.len() > self.seen, "{what}: nothing new is kept");
-        self.seen = all.len();
+    fn expect(&mut self, fixture: &AuthFixture, what: &str, code: &str) -> Result<()> {
+        let all = fixture.auth.failures(None, usize::MAX);
+        ensure!(all.len() > self.failure_count, "{what}: nothing new is kept");
+        self.failure_count = all.len();
         let newest = all.into_iter().next();
         let newest = newest.with_context(|| format!("{what}: no failure is kept"))?;
         ensure!(newest.codes == [code], "{what}: {:?} {newest:?}", newest.codes);
@@ -67,30 +67,39 @@ fn keytab(principal: &str, kvno: u8, etype: u16, key: &[u8]) -> Vec<u8> {
     [&[5, 2][..], &(entry.len() as u32).to_be_bytes(), &entry].concat()
 }
 
-async fn ticket(site: &Site, command: Command, service: &str, origin: Origin) -> Result<()> {
-    let client = Client::start(command, &["spnego", service])?;
-    let got = exchange(site, "GSS-SPNEGO", origin, client).await?;
+async fn expect_ticket_rejected(
+    fixture: &AuthFixture,
+    command: Command,
+    service: &str,
+    origin: LoginOrigin,
+) -> Result<()> {
+    let client = GssClient::start(command, &["spnego", service])?;
+    let got = exchange(fixture, "GSS-SPNEGO", origin, client).await?;
     ensure!(got.is_err(), "{service} was accepted");
     Ok(())
 }
 
-async fn put(site: &Site, keytab: &[u8]) -> Result<()> {
-    site.auth.put_keytab(actor(), keytab).await.map(drop).map_err(anyhow::Error::msg)
+async fn put_keytab(fixture: &AuthFixture, keytab: &[u8]) -> Result<()> {
+    fixture.auth.put_keytab(actor(), keytab).await.map(drop).map_err(anyhow::Error::msg)
 }
 
-fn at_another_time(lab: &AdLab, ccache: &str, offset: &str) -> Command {
+fn python_with_clock_offset(lab: &AdLab, ccache: &str, offset: &str) -> Command {
     let mut command = lab.exec("mail", "faketime");
     command.args(["-f", offset, "/usr/bin/python3"]).env("KRB5CCNAME", ccache);
     command.env("DONT_FAKE_MONOTONIC", "1");
     command
 }
 
-async fn passwords(site: &mut Site, lab: &AdLab, table: &mut Table) -> Result<()> {
+async fn check_passwords(
+    fixture: &mut AuthFixture,
+    lab: &AdLab,
+    table: &mut FailureTable,
+) -> Result<()> {
     for name in ["alice", "disabled", "expired", "oldpass", "mustchange", "locked"] {
-        site.map(lab, name).await?;
+        fixture.map_user(lab, name).await?;
     }
     for _ in 0..3 {
-        let _ = site.password("locked", "wrong").await;
+        let _ = fixture.password_login("locked", "wrong").await;
     }
     for (what, name, password, code) in [
         ("a wrong password", "alice", "wrong", "wrong-password"),
@@ -103,26 +112,31 @@ async fn passwords(site: &mut Site, lab: &AdLab, table: &mut Table) -> Result<()
         ("an account locked in the directory", "locked", "@locked", "locked-out"),
     ] {
         // `@name` stands for the password of that account.
-        let own = password.strip_prefix('@').map(|whose| lab.account(whose).password.clone());
-        let got = site.password(name, own.as_deref().unwrap_or(password)).await;
+        let own = password.strip_prefix('@').map(|owner| lab.account(owner).password.clone());
+        let got = fixture.password_login(name, own.as_deref().unwrap_or(password)).await;
         ensure!(got.is_err(), "{what} was accepted");
-        table.expect(site, what, code)?;
+        table.expect(fixture, what, code)?;
     }
-    let clear = Origin::new(Service::Imap, IpAddr::from([10, 77, 0, 1]));
-    ensure!(site.auth.password("alice", "Alice-Pass-2026", &clear).await.is_err());
-    table.expect(site, "a password without TLS", "not-offered")?;
-    ensure!(site.auth.start("NTLM", origin(Service::Imap)).is_err());
-    table.expect(site, "NTLM while it is off", "ntlm-only")?;
-    let mut plain = site.auth.start("PLAIN", origin(Service::Imap))?;
+    let clear = LoginOrigin::new(Service::Imap, IpAddr::from([10, 77, 0, 1]));
+    ensure!(fixture.auth.verify_password("alice", "Alice-Pass-2026", &clear).await.is_err());
+    table.expect(fixture, "a password without TLS", "not-offered")?;
+    ensure!(fixture.auth.start("NTLM", origin(Service::Imap)).is_err());
+    table.expect(fixture, "NTLM while it is off", "ntlm-only")?;
+    let mut plain = fixture.auth.start("PLAIN", origin(Service::Imap))?;
     plain.step(b"bob\0alice\0Alice-Pass-2026").await;
-    table.expect(site, "acting as somebody else", "not-authorized")?;
-    let mut plain = site.auth.start("PLAIN", origin(Service::Imap))?;
+    table.expect(fixture, "acting as somebody else", "not-authorized")?;
+    let mut plain = fixture.auth.start("PLAIN", origin(Service::Imap))?;
     plain.step(b"no zero").await;
-    table.expect(site, "bytes that are no message", "malformed")?;
+    table.expect(fixture, "bytes that are no message", "malformed")?;
     Ok(())
 }
 
-async fn keytabs(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> Result<()> {
+async fn check_keytabs(
+    fixture: &AuthFixture,
+    lab: &AdLab,
+    table: &mut FailureTable,
+    ccache: &str,
+) -> Result<()> {
     let principal = format!("imap/mail.example.test@{}", lab.realm);
     for (what, keytab, code) in [
         ("a keytab from before a new key", std::fs::read(&lab.old_keytab)?, "old-keytab"),
@@ -144,44 +158,62 @@ async fn keytabs(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> R
             "encryption-type",
         ),
     ] {
-        put(site, &keytab).await?;
-        ticket(site, python(lab, ccache), OURS, origin(Service::Imap)).await.context(what)?;
-        table.expect(site, what, code)?;
+        put_keytab(fixture, &keytab).await?;
+        expect_ticket_rejected(fixture, python(lab, ccache), IMAP_SERVICE, origin(Service::Imap))
+            .await
+            .context(what)?;
+        table.expect(fixture, what, code)?;
     }
-    put(site, &std::fs::read(&lab.keytab)?).await
+    put_keytab(fixture, &std::fs::read(&lab.keytab)?).await
 }
 
-async fn tickets(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> Result<()> {
-    let stranger = lab.kinit("dave").await?;
+async fn check_tickets(
+    fixture: &AuthFixture,
+    lab: &AdLab,
+    table: &mut FailureTable,
+    ccache: &str,
+) -> Result<()> {
+    let unmapped = lab.kinit("dave").await?;
     let imap = || origin(Service::Imap);
-    ticket(site, python(lab, ccache), "HTTP@mail.example.test", imap()).await?;
-    table.expect(site, "a ticket for another service", "other-service")?;
-    ticket(site, python(lab, ccache), "imap@other.example.test", imap()).await?;
-    table.expect(site, "a ticket for another host", "other-host")?;
-    ticket(site, python(lab, &stranger), OURS, imap()).await?;
-    table.expect(site, "a user of the realm who is not mapped", "not-mapped")?;
+    expect_ticket_rejected(fixture, python(lab, ccache), "HTTP@mail.example.test", imap()).await?;
+    table.expect(fixture, "a ticket for another service", "other-service")?;
+    expect_ticket_rejected(fixture, python(lab, ccache), "imap@other.example.test", imap()).await?;
+    table.expect(fixture, "a ticket for another host", "other-host")?;
+    expect_ticket_rejected(fixture, python(lab, &unmapped), IMAP_SERVICE, imap()).await?;
+    table.expect(fixture, "a user of the realm who is not mapped", "not-mapped")?;
 
-    let mut client = Client::start(python(lab, ccache), &["spnego", OURS])?;
-    let token = client.hear().await?;
-    let mut first = site.auth.start("GSS-SPNEGO", imap())?;
+    let mut client = GssClient::start(python(lab, ccache), &["spnego", IMAP_SERVICE])?;
+    let token = client.read_token().await?;
+    let mut first = fixture.auth.start("GSS-SPNEGO", imap())?;
     let step = first.step(&token).await;
     ensure!(matches!(step, Step::Done { .. }), "{step:?}");
-    site.auth.start("GSS-SPNEGO", imap())?.step(&token).await;
-    table.expect(site, "an authenticator that was used", "replay")?;
+    fixture.auth.start("GSS-SPNEGO", imap())?.step(&token).await;
+    table.expect(fixture, "an authenticator that was used", "replay")?;
 
     let mut bound = imap();
     bound.channel_binding = Some(vec![0xaa]);
-    let client = Client::start(python(lab, ccache), &["spnego", OURS, "--bindings", "bb"])?;
-    ensure!(exchange(site, "GSS-SPNEGO", bound, client).await?.is_err());
-    table.expect(site, "a TLS connection that ends elsewhere", "channel-binding")?;
+    let client =
+        GssClient::start(python(lab, ccache), &["spnego", IMAP_SERVICE, "--bindings", "bb"])?;
+    ensure!(exchange(fixture, "GSS-SPNEGO", bound, client).await?.is_err());
+    table.expect(fixture, "a TLS connection that ends elsewhere", "channel-binding")?;
 
-    ticket(site, at_another_time(lab, ccache, "+10m"), OURS, imap()).await?;
-    table.expect(site, "a client whose clock is 10 minutes ahead", "clock-skew")
+    expect_ticket_rejected(
+        fixture,
+        python_with_clock_offset(lab, ccache, "+10m"),
+        IMAP_SERVICE,
+        imap(),
+    )
+    .await?;
+    table.expect(fixture, "a client whose clock is 10 minutes ahead", "clock-skew")
 }
 
 /// Moves the service's SPN to another account, which first has a key of the same version and later
 /// only an RC4 key.
-async fn names_elsewhere(site: &Site, lab: &AdLab, table: &mut Table) -> Result<()> {
+async fn check_spn_on_other_account(
+    fixture: &AuthFixture,
+    lab: &AdLab,
+    table: &mut FailureTable,
+) -> Result<()> {
     let modify = |name: &str, attributes| AdminOp::Modify { name: name.into(), attributes };
     let (ours, other) = ("posthouse-mail", "other-service");
     let password = "Other-Pass-2026".to_owned();
@@ -192,59 +224,63 @@ async fn names_elsewhere(site: &Site, lab: &AdLab, table: &mut Table) -> Result<
     ])
     .await?;
     let ccache = lab.kinit("alice").await?;
-    ticket(site, python(lab, &ccache), OURS, origin(Service::Imap)).await?;
-    table.expect(site, "the service's name is on another account", "key-does-not-fit")?;
+    expect_ticket_rejected(fixture, python(lab, &ccache), IMAP_SERVICE, origin(Service::Imap))
+        .await?;
+    table.expect(fixture, "the service's name is on another account", "key-does-not-fit")?;
     lab.admin(&[modify(other, json!({ "msDS-SupportedEncryptionTypes": "4" }))]).await?;
     let ccache = lab.kinit("alice").await?;
-    ticket(site, python(lab, &ccache), OURS, origin(Service::Imap)).await?;
-    table.expect(site, "an account that has RC4 only", "weak-encryption")?;
+    expect_ticket_rejected(fixture, python(lab, &ccache), IMAP_SERVICE, origin(Service::Imap))
+        .await?;
+    table.expect(fixture, "an account that has RC4 only", "weak-encryption")?;
 
     // If no account has the SPN, the client gets no ticket and falls back to NTLM.
     lab.admin(&[modify(other, json!({ "servicePrincipalName": null }))]).await?;
     let mut kvno = lab.exec("mail", "kvno");
-    let asked = kvno.arg("imap/mail.example.test").env("KRB5CCNAME", lab.kinit("alice").await?);
-    ensure!(!asked.output().await?.status.success(), "there is a ticket");
+    let request = kvno.arg("imap/mail.example.test").env("KRB5CCNAME", lab.kinit("alice").await?);
+    ensure!(!request.output().await?.status.success(), "there is a ticket");
     let mut without = Spnego(Ntlm::new("EXAMPLE", "alice", "Alice-Pass-2026", None));
-    let token = without.first()?.context("no token")?;
-    let step = site.auth.start("GSS-SPNEGO", origin(Service::Imap))?.step(&token).await;
+    let token = without.initial_response()?.context("no token")?;
+    let step = fixture.auth.start("GSS-SPNEGO", origin(Service::Imap))?.step(&token).await;
     ensure!(matches!(step, Step::Failed(_)), "{step:?}");
-    table.expect(site, "a service whose name no account has", "ntlm-only")
+    table.expect(fixture, "a service whose name no account has", "ntlm-only")
 }
 
 #[test]
-fn every_cause_is_told_by_its_code_with_what_to_do() {
+fn every_login_failure_has_a_code_and_a_remedy() {
     lab::run(|lab| async move {
-        let mut site = site(&lab).await?;
-        let mut table = Table::default();
+        let mut fixture = start_auth_fixture(&lab).await?;
+        let mut table = FailureTable::default();
         // A cached password would allow logins while the controllers are unreachable.
-        site.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
-        passwords(&mut site, &lab, &mut table).await?;
+        fixture.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
+        check_passwords(&mut fixture, &lab, &mut table).await?;
         let ccache = lab.kinit("alice").await?;
-        tickets(&site, &lab, &mut table, &ccache).await?;
-        keytabs(&site, &lab, &mut table, &ccache).await?;
+        check_tickets(&fixture, &lab, &mut table, &ccache).await?;
+        check_keytabs(&fixture, &lab, &mut table, &ccache).await?;
 
-        site.put_source(|source| source.controllers = vec!["127.0.0.1:1".into()]).await?;
-        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
-        table.expect(&site, "no controller that answers", "directory-down")?;
-        site.put_source(|source| {
-            source.controllers.clear();
-            source.directory_domain = "no.such.test".into();
-        })
-        .await?;
-        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
-        table.expect(&site, "DNS that knows no controller", "directory-down")?;
-        site.set(key::LOCKOUT_ACCOUNT, "3").await?;
-        site.put_source(|source| {
-            source.controllers.push(lab.dc_host.clone());
-            source.directory_domain.clone_from(&lab.dns_domain);
-        })
-        .await?;
+        fixture.put_source(|source| source.controllers = vec!["127.0.0.1:1".into()]).await?;
+        ensure!(fixture.password_login("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&fixture, "no controller that answers", "directory-down")?;
+        fixture
+            .put_source(|source| {
+                source.controllers.clear();
+                source.directory_domain = "no.such.test".into();
+            })
+            .await?;
+        ensure!(fixture.password_login("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&fixture, "DNS that knows no controller", "directory-down")?;
+        fixture.set(key::LOCKOUT_ACCOUNT, "3").await?;
+        fixture
+            .put_source(|source| {
+                source.controllers.push(lab.dc_host.clone());
+                source.directory_domain.clone_from(&lab.dns_domain);
+            })
+            .await?;
         for number in 0..4 {
-            let _ = site.password("alice", &format!("wrong-{number}")).await;
+            let _ = fixture.password_login("alice", &format!("wrong-{number}")).await;
         }
-        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
-        table.expect(&site, "an account locked here", "locked-out")?;
-        names_elsewhere(&site, &lab, &mut table).await?;
+        ensure!(fixture.password_login("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&fixture, "an account locked here", "locked-out")?;
+        check_spn_on_other_account(&fixture, &lab, &mut table).await?;
         table.print();
         Ok(())
     });

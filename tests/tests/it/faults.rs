@@ -4,28 +4,28 @@
 use std::time::Duration;
 
 use posthouse_tests::{
-    checker::{Verdict, judge},
+    checker::{CheckReport, check_history},
     cluster::{ClusterOptions, TestCluster},
-    load::{Endpoint, Load, LoadOptions, last_views},
-    nemesis::{disk::Disk, moved_clock},
+    load::{Load, LoadOptions, NodeEndpoint, read_final_views},
+    nemesis::{disk::LoopDisk, faketime_wrapper},
 };
 
 /// Stops the clients and asserts that their history has no violations.
-fn judged(cluster: &TestCluster, load: Load, options: &LoadOptions) -> Verdict {
+fn finish_and_check(cluster: &TestCluster, load: Load, options: &LoadOptions) -> CheckReport {
     let history = load.finish();
-    cluster.wait_until_whole().unwrap();
-    let (last, damaged) = last_views(cluster, 1, &options.mailboxes).unwrap();
-    let verdict = judge(&history, &last, &damaged);
-    assert!(verdict.violations.is_empty(), "{verdict:#?}");
-    verdict
+    cluster.wait_until_healthy().unwrap();
+    let (last, damaged) = read_final_views(cluster, 1, &options.mailboxes).unwrap();
+    let report = check_history(&history, &last, &damaged);
+    assert!(report.violations.is_empty(), "{report:#?}");
+    report
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
-fn one_node_that_is_killed_and_stopped_keeps_every_promise() {
+fn single_node_stays_consistent_across_kills_and_stops() {
     let mut cluster = TestCluster::with(ClusterOptions::nodes(1)).unwrap();
-    let options = LoadOptions { rest: Duration::from_millis(3), ..LoadOptions::default() };
+    let options = LoadOptions { think_time: Duration::from_millis(3), ..LoadOptions::default() };
     let load = Load::start(&cluster, options.clone()).unwrap();
     for round in 0..4 {
         load.wait_for(60, Duration::from_secs(30)).unwrap();
@@ -38,60 +38,60 @@ fn one_node_that_is_killed_and_stopped_keeps_every_promise() {
         load.refresh(&cluster);
     }
     load.wait_for(60, Duration::from_secs(30)).unwrap();
-    let verdict = judged(&cluster, load, &options);
-    assert!(verdict.acknowledged > 40 && verdict.registers.0 > 20, "{verdict:#?}");
+    let report = finish_and_check(&cluster, load, &options);
+    assert!(report.acknowledged > 40 && report.registers.0 > 20, "{report:#?}");
 }
 
 #[test]
-fn leaders_that_are_killed_under_load_cost_nothing_that_was_acknowledged() {
+fn leader_kills_under_load_lose_no_acknowledged_data() {
     let mut cluster = TestCluster::start(3).unwrap();
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
     for round in 0..2 {
-        load.wait_for(100, PATIENCE).unwrap();
+        load.wait_for(100, TIMEOUT).unwrap();
         let leader = cluster.wait_for_leader(1 + round % 3, 1, |_| true).unwrap();
         cluster.kill(leader).unwrap();
         load.refresh(&cluster);
-        load.wait_for(60, PATIENCE).unwrap();
+        load.wait_for(60, TIMEOUT).unwrap();
         cluster.restart(leader).unwrap();
         load.refresh(&cluster);
     }
-    load.wait_for(100, PATIENCE).unwrap();
-    let verdict = judged(&cluster, load, &options);
-    assert!(verdict.acknowledged > 100 && verdict.registers.0 > 50, "{verdict:#?}");
+    load.wait_for(100, TIMEOUT).unwrap();
+    let report = finish_and_check(&cluster, load, &options);
+    assert!(report.acknowledged > 100 && report.registers.0 > 50, "{report:#?}");
 }
 
 #[test]
-fn a_wall_clock_that_jumps_costs_nothing_that_was_acknowledged() {
+fn wall_clock_jumps_lose_no_acknowledged_data() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("clock");
     std::fs::write(&file, "+0").unwrap();
     let mut options = ClusterOptions::nodes(3);
-    options.wrappers = vec![moved_clock(&file)];
+    options.wrappers = vec![faketime_wrapper(&file)];
     let cluster = TestCluster::with(options).unwrap();
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
     // The clock that jumps is that of the mailboxes' home node, which leads their store.
     for offset in ["+1h", "-1h", "+1y", "+0"] {
-        load.wait_for(60, PATIENCE).unwrap();
+        load.wait_for(60, TIMEOUT).unwrap();
         std::fs::write(&file, offset).unwrap();
     }
-    load.wait_for(100, PATIENCE).unwrap();
-    let verdict = judged(&cluster, load, &options);
-    assert!(verdict.acknowledged > 60, "{verdict:#?}");
+    load.wait_for(100, TIMEOUT).unwrap();
+    let report = finish_and_check(&cluster, load, &options);
+    assert!(report.acknowledged > 60, "{report:#?}");
 }
 
 #[test]
-fn a_store_whose_leader_has_no_room_is_led_elsewhere_until_there_is_room_again() {
+fn full_disk_moves_store_leadership_until_space_is_freed() {
     assert!(nix::unistd::geteuid().is_root(), "this test needs root to mount a small disk");
     let folder = tempfile::tempdir().unwrap();
-    let disk = Disk::new(folder.path(), 800).unwrap();
+    let disk = LoopDisk::new(folder.path(), 800).unwrap();
     let mut options = ClusterOptions::nodes(3);
     options.data = vec![disk.path().join("data")];
     let cluster = TestCluster::with(options).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
     // This leaves less free space than a store needs to accept writes.
-    disk.fill_but(8).unwrap();
+    disk.fill_leaving(8).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader != 1).unwrap();
     for node in 1..=3 {
         let reply = cluster.deliver(node, "anna", &format!("by-{node}")).unwrap();
@@ -103,7 +103,7 @@ fn a_store_whose_leader_has_no_room_is_led_elsewhere_until_there_is_room_again()
     let metric =
         |value: u8| format!("posthouse_peer_disk_full{{node=\"1\",host=\"{host}\"}} {value}");
     cluster.node(2).wait_for_health(&problem, true, &metric(1)).unwrap();
-    let web = Endpoint::of(&cluster, 1).unwrap().web(PATIENCE).unwrap();
+    let web = NodeEndpoint::for_node(&cluster, 1).unwrap().web(TIMEOUT).unwrap();
     let (_, _, status) = web.request("GET", "/api/v1/status", None).unwrap();
     assert!(status.contains("the disk of this node is full"), "{status}");
     disk.free().unwrap();

@@ -14,7 +14,7 @@ use posthouse_tests::node::{PASSWORD, TestNode};
 /// The number of messages that mbsync uploads and downloads.
 const MESSAGES: usize = 10_000;
 /// The time limit for each client process.
-const PATIENCE: &str = "240";
+const TIMEOUT_SECONDS: &str = "240";
 
 fn clients() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients")
@@ -23,7 +23,7 @@ fn clients() -> PathBuf {
 /// Runs a program with a time limit, and returns an error if it fails.
 fn run(program: &str, arguments: &[&str]) -> Result<Output> {
     let output = Command::new("timeout")
-        .arg(PATIENCE)
+        .arg(TIMEOUT_SECONDS)
         .arg(program)
         .args(arguments)
         .env("TERM", "xterm")
@@ -115,9 +115,12 @@ fn mbsync_carries_ten_thousand_messages_there_and_back_with_exact_bytes_and_flag
     fill(&first)?;
     let started = Instant::now();
     mbsync(&node, "first")?;
-    let there = started.elapsed();
+    let upload_time = started.elapsed();
     let second = mbsync(&node, "second")?;
-    println!("{MESSAGES} messages: there {there:?}, back {:?}", started.elapsed() - there);
+    println!(
+        "{MESSAGES} messages: there {upload_time:?}, back {:?}",
+        started.elapsed() - upload_time
+    );
     let (sent, got) = (contents(&first)?, contents(&second)?);
     ensure!(sent.len() == MESSAGES && got.len() == MESSAGES, "{} {}", sent.len(), got.len());
     for (number, id) in (0..MESSAGES).map(|n| (n, format!("<m{n}@example.test>"))) {
@@ -139,7 +142,7 @@ fn mbsync_carries_ten_thousand_messages_there_and_back_with_exact_bytes_and_flag
 }
 
 #[test]
-fn python_imaplib_works_through_a_day() -> Result<()> {
+fn python_imaplib_completes_its_scenario() -> Result<()> {
     let node = TestNode::start()?;
     let script = clients().join("imap_scenario.py").display().to_string();
     let (port, ca) = (node.port("imaps").port().to_string(), node.ca().display().to_string());
@@ -229,7 +232,7 @@ fn neomutt_reads_every_message() -> Result<()> {
 
 /// These clients choose the strongest offered mechanism and never fall back to another.
 #[test]
-fn terminal_programs_sign_on_by_scram_and_send() -> Result<()> {
+fn mutt_and_neomutt_authenticate_with_scram_and_submit() -> Result<()> {
     let node = TestNode::start()?;
     node.json(["setting", "set", "auth.scram", "always"])?;
     let port = node.port("submission").port();

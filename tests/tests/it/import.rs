@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use posthouse_tests::{
     fake_ldap::{FakeEntry, FakeLdap},
     node::TestNode,
-    sasl::Authority,
+    sasl::TestCa,
 };
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ fn row<'a>(rows: &'a Value, name: &str) -> &'a Value {
 }
 
 #[test]
-fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
+fn csv_import_creates_users_once_and_reports_invalid_rows() -> Result<()> {
     let node = TestNode::start()?;
     let file = |name: &str, bytes: &[u8]| {
         let path = node.scratch().join(name);
@@ -48,7 +48,7 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
     let dry =
         node.command(["user", "import", &table, "--template", "sales", "--dry-run", "--json"])?;
     let rows: Value = serde_json::from_slice(&dry.stdout)?;
-    for (name, state, says) in [
+    for (name, state, expected_text) in [
         ("zoe", "new", ""),
         ("ben", "new", ""),
         ("carla", "bad", "there is no local group nowhere"),
@@ -57,7 +57,7 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
     ] {
         let found = row(&rows, name);
         ensure!(found["state"] == state, "{name}: {found}");
-        ensure!(found["problem"].as_str().unwrap().contains(says), "{name}: {found}");
+        ensure!(found["problem"].as_str().unwrap().contains(expected_text), "{name}: {found}");
     }
     ensure!(rows[2]["problem"].as_str().unwrap().contains("twice"), "{rows}");
     ensure!(String::from_utf8_lossy(&dry.stderr).contains("Shoe"), "{dry:?}");
@@ -86,8 +86,8 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
     let passwords = node.scratch().join("passwords.csv").display().to_string();
     let rows = node.json(["user", "import", &more, "--passwords", &passwords])?;
     ensure!(!rows.to_string().contains("password"), "{rows}");
-    let kept = std::fs::read_to_string(&passwords)?;
-    ensure!(kept.starts_with("emil;") && kept.lines().count() == 1, "{kept}");
+    let saved = std::fs::read_to_string(&passwords)?;
+    ensure!(saved.starts_with("emil;") && saved.lines().count() == 1, "{saved}");
     assert_eq!(node.json(["user", "show", "emil"])?["has_password"], true);
     ensure!(!node.command(["user", "import", &more, "--passwords", &passwords])?.status.success());
 
@@ -100,7 +100,7 @@ fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
 }
 
 #[test]
-fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> Result<()> {
+fn directory_users_import_as_local_and_rooms_get_managers() -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut dora = FakeEntry::user(1, "dora", &["dora@example.test", "d.berg@example.test"]);
     dora.set("title", &["Head; of \"sales\""]);
@@ -170,7 +170,7 @@ fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> 
 }
 
 #[test]
-fn a_mapping_is_tried_set_and_refused_by_command() -> Result<()> {
+fn cli_previews_sets_and_validates_source_mapping() -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let people = (1..=4).map(|n| {
         let mut entry = FakeEntry::user(n, &format!("u{n}"), &[]);
@@ -194,14 +194,14 @@ fn a_mapping_is_tried_set_and_refused_by_command() -> Result<()> {
         std::fs::write(&path, text).unwrap();
         path.to_str().unwrap().to_owned()
     };
-    for (text, says) in [
+    for (text, expected_text) in [
         (r#"{ "attributes": { "titel": ["employeeType"] } }"#, "there is no field"),
         (r#"{ "filters": { "users": "(uid=" } }"#, "is not an LDAP filter"),
         (r#"{ "attributes": { "key": [] } }"#, "needs an attribute"),
     ] {
         let refused = node.command(["source", "mapping", "fake", "--set", &file(text)])?;
         let error = String::from_utf8_lossy(&refused.stderr);
-        ensure!(!refused.status.success() && error.contains(says), "{text}: {error}");
+        ensure!(!refused.status.success() && error.contains(expected_text), "{text}: {error}");
     }
     let mapping = file(r#"{ "attributes": { "title": ["employeeType"] } }"#);
     let title = |shown: &Value| {
@@ -227,7 +227,7 @@ fn a_mapping_is_tried_set_and_refused_by_command() -> Result<()> {
 }
 
 #[test]
-fn several_users_are_changed_by_one_command_that_names_who_was_not() -> Result<()> {
+fn bulk_user_edit_reports_failed_users() -> Result<()> {
     let node = TestNode::start()?;
     node.json(["user", "edit", "anna", "bob", "person.department=Night", "quota_items=77"])?;
     for name in ["anna", "bob"] {
@@ -236,8 +236,12 @@ fn several_users_are_changed_by_one_command_that_names_who_was_not() -> Result<(
         assert_eq!(found, (&json!("Night"), &json!(77)), "{name}");
     }
     let output = node.command(["user", "set", "anna", "nobody", "bob", "description=x"])?;
-    let (said, errors) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
-    ensure!(said.contains("bob was changed") && said.contains("nobody: NOT DONE"), "{said}");
+    let (output_text, errors) =
+        (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    ensure!(
+        output_text.contains("bob was changed") && output_text.contains("nobody: NOT DONE"),
+        "{output_text}"
+    );
     ensure!(errors.contains("not done for 1 of 3: nobody") && !output.status.success(), "{errors}");
     let output = node.command(["user", "disable", "anna", "bob"])?;
     ensure!(output.status.success(), "{output:?}");
@@ -248,11 +252,11 @@ fn several_users_are_changed_by_one_command_that_names_who_was_not() -> Result<(
 /// The CLI can make the same changes as the web UI to contacts, groups, aliases, domains, rules and
 /// sources.
 #[test]
-fn fields_of_everything_are_changed_by_command_and_unknown_ones_refused() -> Result<()> {
+fn cli_sets_fields_of_all_objects_and_rejects_unknown_fields() -> Result<()> {
     let node = TestNode::start()?;
     node.json(["contact", "add", "printers", "service@printers.example"])?;
     node.json(["auth", "access", "add", "office", "--service", "pop3", "--network", "10.0.0.0/8"])?;
-    for (thing, name, field, value) in [
+    for (object_kind, name, field, value) in [
         (&["contact"][..], "printers", "display_name", json!("Printer service")),
         (&["group"], "team", "rights", json!("read_only")),
         (&["alias"], "info*", "targets", json!(["chen"])),
@@ -260,15 +264,18 @@ fn fields_of_everything_are_changed_by_command_and_unknown_ones_refused() -> Res
         (&["auth", "access"], "office", "disabled", json!(true)),
     ] {
         let change = format!("{field}={}", value.as_str().map_or(value.to_string(), str::to_owned));
-        let command = |field: &str| [thing, &["set", name, field]].concat().join("\n");
+        let command = |field: &str| [object_kind, &["set", name, field]].concat().join("\n");
         node.json(command(&change).split('\n'))?;
-        let list = node.json([thing, &["list"]].concat())?;
+        let list = node.json([object_kind, &["list"]].concat())?;
         let rows = list.get("items").unwrap_or(&list).as_array().unwrap();
         let row = rows.iter().find(|row| row["name"] == name).unwrap();
-        ensure!(row[field] == value, "{thing:?}: {row}");
+        ensure!(row[field] == value, "{object_kind:?}: {row}");
         let refused = node.command(command("no_such_field=1").split('\n'))?;
-        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-        ensure!(!refused.status.success() && said.contains("no_such_field"), "{thing:?}: {said}");
+        let output_text = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(
+            !refused.status.success() && output_text.contains("no_such_field"),
+            "{object_kind:?}: {output_text}"
+        );
     }
     node.json(["contact", "remove", "printers"])?;
     ensure!(!node.command(["contact", "show", "printers"])?.status.success());
@@ -276,11 +283,11 @@ fn fields_of_everything_are_changed_by_command_and_unknown_ones_refused() -> Res
 }
 
 #[test]
-fn service_accounts_and_authorities_are_limited_and_listed_by_command() -> Result<()> {
+fn cli_restricts_and_lists_service_accounts_and_client_cas() -> Result<()> {
     let node = TestNode::start()?;
     let grant = ["auth", "proxy", "grant", "bob", "--from", "10.0.0.0/8", "--service", "imap"];
-    let whom = ["--as", "chen", "--as", "team", "--domain", "example.test"];
-    node.json([&grant[..], &whom].concat())?;
+    let targets = ["--as", "chen", "--as", "team", "--domain", "example.test"];
+    node.json([&grant[..], &targets].concat())?;
     let list = node.json(["auth", "proxy", "list"])?;
     let found = ["name", "networks", "services", "account_names", "domain_names"]
         .map(|field| list[0][field].clone());
@@ -295,13 +302,13 @@ fn service_accounts_and_authorities_are_limited_and_listed_by_command() -> Resul
     ensure!(!node.command([&grant[..4], &["--service", "http"]].concat())?.status.success());
 
     let file = node.scratch().join("authority.pem");
-    std::fs::write(&file, Authority::new()?.pem)?;
-    let authorities = || node.json(["auth", "certificate", "authorities"]);
+    std::fs::write(&file, TestCa::new()?.pem)?;
+    let trusted_cas = || node.json(["auth", "certificate", "authorities"]);
     node.json(["auth", "certificate", "trust", file.to_str().unwrap()])?;
-    let trusted = authorities()?;
+    let trusted = trusted_cas()?;
     let fingerprint = trusted[0]["fingerprint"].as_str().unwrap();
     node.json(["auth", "certificate", "distrust", fingerprint])?;
-    ensure!(authorities()? == json!([]));
+    ensure!(trusted_cas()? == json!([]));
     let lines = node.json(["audit", "AUTH.CERTIFICATES"])?;
     ensure!(lines.as_array().unwrap().len() == 2, "{lines}");
     Ok(())

@@ -12,20 +12,20 @@ use jmap_client::{
     mailbox::{self, Role},
 };
 use posthouse_tests::{
-    clients::{printed, wait_for},
+    clients::{run_with_input, wait_for},
     cluster::TestCluster,
     node::{PASSWORD, TestNode},
 };
 use tokio::{process::Command, time::timeout};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-async fn sign_on(node: &TestNode, user: &str) -> Result<Client> {
+async fn login(node: &TestNode, user: &str) -> Result<Client> {
     let url = format!("https://localhost:{}", node.port("https").port());
     let builder = || {
         let credentials = Credentials::basic(&format!("{user}@example.test"), PASSWORD);
         // The client cannot be configured with a custom CA.
-        Client::new().credentials(credentials).accept_invalid_certs(true).timeout(PATIENCE)
+        Client::new().credentials(credentials).accept_invalid_certs(true).timeout(TIMEOUT)
     };
     // A new cluster needs a moment to agree on its level and create the mailboxes.
     wait_for("signing on", async || {
@@ -62,13 +62,13 @@ async fn listen(
 }
 
 /// Waits for an EmailDelivery push event, and returns the emails created since the state `since`.
-async fn arrived(
+async fn wait_for_new_emails(
     client: &Client,
-    news: &mut (impl Stream<Item = jmap_client::Result<PushNotification>> + Unpin),
+    events: &mut (impl Stream<Item = jmap_client::Result<PushNotification>> + Unpin),
     since: &str,
 ) -> Result<Vec<String>> {
     loop {
-        let event = timeout(PATIENCE, news.next())
+        let event = timeout(TIMEOUT, events.next())
             .await
             .context("no news")?
             .context("the end of the news")??;
@@ -82,12 +82,12 @@ async fn arrived(
 #[tokio::test(flavor = "multi_thread")]
 async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
     let node = TestNode::start()?;
-    let (anna, bob) = (sign_on(&node, "anna").await?, sign_on(&node, "bob").await?);
+    let (anna, bob) = (login(&node, "anna").await?, login(&node, "bob").await?);
     assert_eq!(anna.session().username(), "anna@example.test");
     let plans = anna.mailbox_create("Pläne", None::<String>, Role::None).await?.take_id();
     anna.mailbox_rename(&plans, "Plans").await?;
-    let told = anna.mailbox_get(&plans, None::<Vec<_>>).await?.context("the folder")?;
-    assert_eq!((told.name(), told.total_emails()), (Some("Plans"), 0));
+    let fetched = anna.mailbox_get(&plans, None::<Vec<_>>).await?.context("the folder")?;
+    assert_eq!((fetched.name(), fetched.total_emails()), (Some("Plans"), 0));
 
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|n| (n % 251) as u8).collect();
     let blob = anna.upload(None, bytes.clone(), Some("application/zip")).await?;
@@ -102,9 +102,9 @@ async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
     request.add_capability(jmap_client::URI::Submission);
     request.get_identity();
     let identity = request.send_get_identity().await?.pop().context("an identity")?.take_id();
-    let (before, mut news) = (state(&bob).await?, listen(&bob).await?);
+    let (before, mut events) = (state(&bob).await?, listen(&bob).await?);
     anna.email_submission_create(&draft, identity).await?;
-    let new = arrived(&bob, &mut news, &before).await?;
+    let new = wait_for_new_emails(&bob, &mut events, &before).await?;
     assert_eq!(list(&bob, email::query::Filter::text("walnut")).await?, new);
     let got = bob.email_get(&new[0], None::<Vec<_>>).await?.context("the email")?;
     assert_eq!((got.subject(), got.preview()), (Some("Lunch"), Some("There are walnuts.")));
@@ -131,31 +131,32 @@ async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
     assert_eq!(anna.email_changes(&before, None).await?.destroyed(), [draft]);
 
     let need = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-python");
-    let programs = Command::new(need).args(["jmapc", "jmapc==0.4.0"]).output().await?;
-    ensure!(programs.status.success(), "{programs:?}");
-    let mut python = Command::new(format!("{}/python", String::from_utf8(programs.stdout)?.trim()));
+    let installed = Command::new(need).args(["jmapc", "jmapc==0.4.0"]).output().await?;
+    ensure!(installed.status.success(), "{installed:?}");
+    let mut python =
+        Command::new(format!("{}/python", String::from_utf8(installed.stdout)?.trim()));
     python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/jmap_scenario.py"));
     python
         .args([&format!("localhost:{}", node.port("https").port()), PASSWORD])
         .arg(node.scratch());
-    let said = printed(python.env("REQUESTS_CA_BUNDLE", node.ca()), "").await?;
-    ensure!(said.lines().any(|line| line == "ok"), "{said}");
+    let output_text = run_with_input(python.env("REQUESTS_CA_BUNDLE", node.ca()), "").await?;
+    ensure!(output_text.lines().any(|line| line == "ok"), "{output_text}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_answers_and_ids_and_states_outlive_the_leader() -> Result<()> {
+async fn any_node_serves_jmap_and_ids_and_states_survive_failover() -> Result<()> {
     let mut cluster = TestCluster::start(3)?;
     cluster.move_mailbox("anna", 1)?;
     let leader = cluster.wait_for_leader(1, 1, |leader| leader == 1)?;
     let mut clients = Vec::new();
     for number in 1..=3 {
-        clients.push(sign_on(cluster.node(number), "anna").await?);
+        clients.push(login(cluster.node(number), "anna").await?);
     }
     let [first, second, third] = &clients[..] else { unreachable!() };
-    let (empty, mut news) = (state(first).await?, listen(third).await?);
+    let (empty, mut events) = (state(first).await?, listen(third).await?);
     ensure!(cluster.deliver(2, "anna", "one@remote.example")?.starts_with("250"));
-    let ids = arrived(third, &mut news, &empty).await?;
+    let ids = wait_for_new_emails(third, &mut events, &empty).await?;
     let (inbox, archive) = (folder(first, Role::Inbox).await?, folder(first, Role::Archive).await?);
     let before = state(first).await?;
     for client in &clients {
@@ -186,7 +187,7 @@ async fn any_node_answers_and_ids_and_states_outlive_the_leader() -> Result<()> 
     // The move also triggers an EmailDelivery event.
     let mut new = Vec::new();
     while new.is_empty() {
-        new = arrived(third, &mut news, &moved).await?;
+        new = wait_for_new_emails(third, &mut events, &moved).await?;
     }
     assert_eq!(list(second, email::query::Filter::in_mailbox(&inbox)).await?, new);
     assert_ne!(new, ids);

@@ -10,11 +10,11 @@ use posthouse_tests::{
 };
 use tokio::{io::AsyncWriteExt, process::Command};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node(lab: &AdLab) -> Result<TestNode> {
     let reader = lab.account("posthouse-read");
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
          keytab_file = '{}'\n",
         lab.dns_domain,
@@ -24,17 +24,21 @@ fn node(lab: &AdLab) -> Result<TestNode> {
         reader.password,
         lab.keytab.display()
     );
-    TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() })
+    TestNode::with(NodeOptions {
+        extra_answers,
+        listen: Some("standard"),
+        ..NodeOptions::default()
+    })
 }
 
 /// A Kerberos client that can reach a domain controller only through the proxy.
-struct Outside {
+struct ExternalClient {
     config: String,
     ccache: String,
     realm: String,
 }
 
-impl Outside {
+impl ExternalClient {
     fn new(lab: &AdLab, node: &TestNode) -> Result<Self> {
         let config = node.scratch().join("outside.conf");
         let realm = lab.dns_domain.to_uppercase();
@@ -49,13 +53,13 @@ impl Outside {
         Ok(Self { config: config.display().to_string(), ccache, realm })
     }
 
-    async fn run(&self, program: &str, words: &[&str], input: &str) -> Result<(bool, String)> {
+    async fn run(&self, program: &str, args: &[&str], input: &str) -> Result<(bool, String)> {
         let mut command = Command::new(program);
-        command.args(words).env("KRB5_CONFIG", &self.config).env("KRB5CCNAME", &self.ccache);
+        command.args(args).env("KRB5_CONFIG", &self.config).env("KRB5CCNAME", &self.ccache);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.kill_on_drop(true).spawn()?;
         child.stdin.take().context("no stdin")?.write_all(input.as_bytes()).await?;
-        let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await??;
+        let output = tokio::time::timeout(TIMEOUT, child.wait_with_output()).await??;
         let text = [output.stdout, output.stderr].concat();
         Ok((output.status.success(), String::from_utf8_lossy(&text).into_owned()))
     }
@@ -66,7 +70,7 @@ impl Outside {
 }
 
 /// Posts `bytes` to the proxy and returns the HTTP status.
-async fn posted(node: &TestNode, file: &str, bytes: &[u8]) -> Result<String> {
+async fn post_status(node: &TestNode, file: &str, bytes: &[u8]) -> Result<String> {
     let path = node.scratch().join(file);
     fs::write(&path, bytes)?;
     let mut curl = Command::new("curl");
@@ -76,7 +80,7 @@ async fn posted(node: &TestNode, file: &str, bytes: &[u8]) -> Result<String> {
     Ok(String::from_utf8_lossy(&curl.output().await?.stdout).into_owned())
 }
 
-fn wrapped(message: &[u8], realm: &str) -> Vec<u8> {
+fn kdc_proxy_message(message: &[u8], realm: &str) -> Vec<u8> {
     let request = posthouse_auth::KdcRequest {
         message: [&(message.len() as u32).to_be_bytes()[..], message].concat(),
         realm: Some(realm.to_owned()),
@@ -86,46 +90,46 @@ fn wrapped(message: &[u8], realm: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_computer_outside_gets_tickets_through_the_proxy_and_nothing_else_passes() {
+fn external_client_gets_tickets_and_other_requests_are_rejected() {
     lab::run(|lab| async move {
         let node = node(&lab)?;
-        let outside = Outside::new(&lab, &node)?;
+        let external = ExternalClient::new(&lab, &node)?;
         let alice = lab.account("alice");
 
-        let (good, text) = outside.kinit("alice", &alice.password).await?;
-        ensure!(!good, "the proxy is off and answers: {text}");
-        let as_req = wrapped(b"\x6a\x03\x02\x01\x05", &outside.realm);
-        ensure!(posted(&node, "off", &as_req).await? == "404", "an unused proxy shows itself");
+        let (succeeded, text) = external.kinit("alice", &alice.password).await?;
+        ensure!(!succeeded, "the proxy is off and answers: {text}");
+        let as_req = kdc_proxy_message(b"\x6a\x03\x02\x01\x05", &external.realm);
+        ensure!(post_status(&node, "off", &as_req).await? == "404", "an unused proxy shows itself");
 
         node.json(["setting", "set", "http.kdc_proxy", "true"])?;
-        let (good, text) = outside.kinit("alice", &alice.password).await?;
-        ensure!(good, "{text}\n{}", node.log());
-        let (good, text) = outside.run("kvno", &["imap/mail.example.test"], "").await?;
-        ensure!(good, "{text}\n{}", node.log());
-        let (good, text) = outside.kinit("alice", "wrong").await?;
-        ensure!(!good && text.contains("ncorrect"), "{text}");
+        let (succeeded, text) = external.kinit("alice", &alice.password).await?;
+        ensure!(succeeded, "{text}\n{}", node.log());
+        let (succeeded, text) = external.run("kvno", &["imap/mail.example.test"], "").await?;
+        ensure!(succeeded, "{text}\n{}", node.log());
+        let (succeeded, text) = external.kinit("alice", "wrong").await?;
+        ensure!(!succeeded && text.contains("ncorrect"), "{text}");
 
         // A password change goes to a different port on the controller.
         let (old, new) = (&lab.account("bob").password, "Changed-Outside-2026");
-        let words = format!("{old}\n{new}\n{new}\n");
-        let name = format!("bob@{}", outside.realm);
-        let (good, text) = outside.run("kpasswd", &[&name], &words).await?;
-        ensure!(good && text.contains("assword changed"), "{text}\n{}", node.log());
-        let (good, text) = outside.kinit("bob", new).await?;
-        ensure!(good, "{text}");
+        let input = format!("{old}\n{new}\n{new}\n");
+        let name = format!("bob@{}", external.realm);
+        let (succeeded, text) = external.run("kpasswd", &[&name], &input).await?;
+        ensure!(succeeded && text.contains("assword changed"), "{text}\n{}", node.log());
+        let (succeeded, text) = external.kinit("bob", new).await?;
+        ensure!(succeeded, "{text}");
 
-        for (what, bytes, answer) in [
+        for (what, bytes, expected_status) in [
             ("not wrapped", b"\x6a\x03\x02\x01\x05".to_vec(), "400"),
-            ("an AP-REQ", wrapped(b"\x6e\x03\x02\x01\x05", &outside.realm), "400"),
-            ("another realm", wrapped(b"\x6a\x03\x02\x01\x05", "ELSEWHERE.TEST"), "403"),
+            ("an AP-REQ", kdc_proxy_message(b"\x6e\x03\x02\x01\x05", &external.realm), "400"),
+            ("another realm", kdc_proxy_message(b"\x6a\x03\x02\x01\x05", "ELSEWHERE.TEST"), "403"),
             // curl 7.88 loses an HTTP/2 response that arrives while it is still sending, so the limit is passed by the last byte.
             ("something long", vec![0x30; posthouse_auth::MAX_KDC_MESSAGE + 1024 + 1], "413"),
         ] {
-            let status = posted(&node, "bytes", &bytes).await?;
-            ensure!(status == answer, "{what}: {status}");
+            let status = post_status(&node, "bytes", &bytes).await?;
+            ensure!(status == expected_status, "{what}: {status}");
         }
-        let (good, text) = outside.kinit("alice", &alice.password).await?;
-        ensure!(good, "it does not go on: {text}");
+        let (succeeded, text) = external.kinit("alice", &alice.password).await?;
+        ensure!(succeeded, "it does not go on: {text}");
         Ok(())
     });
 }

@@ -3,24 +3,26 @@
 
 use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Reason, Service, Step, Unchanged};
+use posthouse_auth::{AuthError, PasswordChangeError, Service, Step};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Change, Kind, Origin, SourceSpec, SourceTls, State, fresh_id, key};
+use posthouse_directory::{
+    AccountKind, AccountOrigin, AccountState, Change, SourceSpec, SourceTls, key, new_id,
+};
 use posthouse_tests::{
+    auth_fixture::{AuthFixture, GssClient, actor, exchange, origin, python, start_auth_fixture},
     lab::{self, AdLab, AdminOp},
-    site::{Client, Site, actor, exchange, origin, python, site},
 };
 
 #[test]
-fn a_ticket_signs_on_by_every_mechanism_as_its_user_only() {
+fn ticket_authenticates_only_its_user_with_every_mechanism() {
     lab::run(|lab| async move {
-        let site = site(&lab).await?;
+        let fixture = start_auth_fixture(&lab).await?;
         for name in ["alice", "bob", "heidi"] {
-            site.map(&lab, name).await?;
+            fixture.map_user(&lab, name).await?;
         }
         let alice = lab.kinit("alice").await?;
         let heidi = lab.kinit_with("heidi@corp.example.test", "Heidi-Pass-2026").await?;
-        let refused = |what: &str| Err(Reason::NotAuthorized(what.to_owned()));
+        let refused = |what: &str| Err(AuthError::NotAuthorized(what.to_owned()));
         for (mechanism, service, ccache, arguments, expected) in [
             ("GSSAPI", Service::Imap, &alice, &["krb5", "imap@", "--sasl", ""][..], Ok("alice")),
             ("GSSAPI", Service::Imap, &alice, &["krb5", "imap@", "--sasl", "alice"], Ok("alice")),
@@ -41,26 +43,26 @@ fn a_ticket_signs_on_by_every_mechanism_as_its_user_only() {
             let service_at_host = format!("{}{}", arguments[1], lab.mail_host);
             let mut arguments = arguments.to_vec();
             arguments[1] = &service_at_host;
-            let client = Client::start(python(&lab, ccache), &arguments)?;
-            let got = exchange(&site, mechanism, origin(service), client).await?;
+            let client = GssClient::start(python(&lab, ccache), &arguments)?;
+            let got = exchange(&fixture, mechanism, origin(service), client).await?;
             let got = got.as_ref().map(|i| i.account.name.as_str()).map_err(Clone::clone);
-            assert_eq!(got, expected, "{mechanism} {arguments:?}: {}", site.explanation());
+            assert_eq!(got, expected, "{mechanism} {arguments:?}: {}", fixture.explanation());
         }
         Ok(())
     });
 }
 
 #[test]
-fn tickets_are_refused_for_the_right_reason_with_an_explanation() {
+fn rejected_tickets_have_correct_reason_and_explanation() {
     lab::run(|lab| async move {
-        let site = site(&lab).await?;
-        let mut alice = site.map(&lab, "alice").await?;
+        let fixture = start_auth_fixture(&lab).await?;
+        let mut alice = fixture.map_user(&lab, "alice").await?;
         let ccache = lab.kinit("alice").await?;
-        let stranger = lab.kinit("dave").await?;
+        let unmapped = lab.kinit("dave").await?;
         let old = std::fs::read(&lab.old_keytab)?;
         let other = std::fs::read(&lab.other_keytab)?;
         let good = std::fs::read(&lab.keytab)?;
-        for (what, keytab, ccache, service, label, says) in [
+        for (what, keytab, ccache, service, label, expected_text) in [
             (
                 "other service",
                 &good,
@@ -82,33 +84,37 @@ fn tickets_are_refused_for_the_right_reason_with_an_explanation() {
             (
                 "stranger",
                 &good,
-                &stranger,
+                &unmapped,
                 "imap@mail.example.test",
                 "not_mapped",
                 "no user of ours",
             ),
         ] {
-            site.auth.put_keytab(actor(), keytab).await.map_err(anyhow::Error::msg)?;
-            let client = Client::start(python(&lab, ccache), &["spnego", service])?;
-            let got = exchange(&site, "GSS-SPNEGO", origin(Service::Imap), client).await?;
+            fixture.auth.put_keytab(actor(), keytab).await.map_err(anyhow::Error::msg)?;
+            let client = GssClient::start(python(&lab, ccache), &["spnego", service])?;
+            let got = exchange(&fixture, "GSS-SPNEGO", origin(Service::Imap), client).await?;
             let reason = got.err().with_context(|| format!("{what} was accepted"))?;
-            println!("{what}: {reason} | {}", site.explanation());
+            println!("{what}: {reason} | {}", fixture.explanation());
             assert_eq!(reason.label(), label, "{what}: {reason}");
-            assert_eq!(reason.public(), "sign-on failed");
-            assert!(site.explanation().contains(says), "{what}: {}", site.explanation());
+            assert_eq!(reason.client_message(), "sign-on failed");
+            assert!(
+                fixture.explanation().contains(expected_text),
+                "{what}: {}",
+                fixture.explanation()
+            );
         }
         for (state, expires, label) in [
-            (State::Disabled("in the directory".into()), None, "disabled"),
-            (State::Enabled, Some(Timestamp(1)), "expired"),
+            (AccountState::Disabled("in the directory".into()), None, "disabled"),
+            (AccountState::Enabled, Some(Timestamp(1)), "expired"),
         ] {
             alice.state = state;
-            if let Kind::User(user) = &mut alice.kind {
+            if let AccountKind::User(user) = &mut alice.kind {
                 user.expires = expires;
             }
-            site.put(&alice).await?;
+            fixture.put(&alice).await?;
             let arguments = ["spnego", "imap@mail.example.test"];
-            let client = Client::start(python(&lab, &ccache), &arguments)?;
-            let got = exchange(&site, "GSS-SPNEGO", origin(Service::Imap), client).await?;
+            let client = GssClient::start(python(&lab, &ccache), &arguments)?;
+            let got = exchange(&fixture, "GSS-SPNEGO", origin(Service::Imap), client).await?;
             assert_eq!(got.err().map(|reason| reason.label()), Some(label));
         }
         Ok(())
@@ -116,14 +122,14 @@ fn tickets_are_refused_for_the_right_reason_with_an_explanation() {
 }
 
 #[test]
-fn a_ticket_from_before_a_new_password_and_one_with_rc4_are_explained() {
+fn stale_and_rc4_tickets_are_explained() {
     lab::run(|lab| async move {
-        let site = site(&lab).await?;
-        site.map(&lab, "alice").await?;
+        let fixture = start_auth_fixture(&lab).await?;
+        fixture.map_user(&lab, "alice").await?;
         let arguments = ["spnego", "imap@mail.example.test"];
         let old = lab.kinit("alice").await?;
-        let client = Client::start(python(&lab, &old), &arguments)?;
-        exchange(&site, "GSS-SPNEGO", origin(Service::Imap), client).await??;
+        let client = GssClient::start(python(&lab, &old), &arguments)?;
+        exchange(&fixture, "GSS-SPNEGO", origin(Service::Imap), client).await??;
 
         let name = "posthouse-mail".to_owned();
         let password = "Another-Pass-2026".to_owned();
@@ -134,62 +140,67 @@ fn a_ticket_from_before_a_new_password_and_one_with_rc4_are_explained() {
         let exported = export.output().await?;
         assert!(exported.status.success(), "{exported:?}");
         let keytab = std::fs::read(&file)?;
-        site.auth.put_keytab(actor(), &keytab).await.map_err(anyhow::Error::msg)?;
-        refused_saying(&site, &lab, &old, "older than the keytab").await?;
+        fixture.auth.put_keytab(actor(), &keytab).await.map_err(anyhow::Error::msg)?;
+        expect_no_key_error(&fixture, &lab, &old, "older than the keytab").await?;
 
         let attributes = serde_json::json!({"msDS-SupportedEncryptionTypes": "4"});
         lab.admin(&[AdminOp::Modify { name, attributes }]).await?;
         let weak = lab.kinit_with("alice@AD.EXAMPLE.TEST", "Alice-Pass-2026").await?;
-        refused_saying(&site, &lab, &weak, "RC4").await
+        expect_no_key_error(&fixture, &lab, &weak, "RC4").await
     });
 }
 
-async fn refused_saying(site: &Site, lab: &AdLab, ccache: &str, says: &str) -> Result<()> {
-    let client = Client::start(python(lab, ccache), &["spnego", "imap@mail.example.test"])?;
-    let got = exchange(site, "GSS-SPNEGO", origin(Service::Imap), client).await?;
-    assert!(matches!(got, Err(Reason::NoKey(_))), "{got:?}");
-    assert!(site.explanation().contains(says), "{}", site.explanation());
+async fn expect_no_key_error(
+    fixture: &AuthFixture,
+    lab: &AdLab,
+    ccache: &str,
+    expected_text: &str,
+) -> Result<()> {
+    let client = GssClient::start(python(lab, ccache), &["spnego", "imap@mail.example.test"])?;
+    let got = exchange(fixture, "GSS-SPNEGO", origin(Service::Imap), client).await?;
+    assert!(matches!(got, Err(AuthError::NoKey(_))), "{got:?}");
+    assert!(fixture.explanation().contains(expected_text), "{}", fixture.explanation());
     Ok(())
 }
 
 #[test]
-fn a_skewed_clock_a_replay_and_foreign_channel_bindings_are_refused() {
+fn clock_skew_replay_and_wrong_channel_binding_are_rejected() {
     lab::run(|lab| async move {
-        let site = site(&lab).await?;
-        site.map(&lab, "alice").await?;
+        let fixture = start_auth_fixture(&lab).await?;
+        fixture.map_user(&lab, "alice").await?;
         let ccache = lab.kinit("alice").await?;
         let arguments = ["spnego", "imap@mail.example.test"];
         // The first successful login also caches the service ticket.
-        let mut client = Client::start(python(&lab, &ccache), &arguments)?;
-        let token = client.hear().await?;
-        let mut first = site.auth.start("GSS-SPNEGO", origin(Service::Imap))?;
+        let mut client = GssClient::start(python(&lab, &ccache), &arguments)?;
+        let token = client.read_token().await?;
+        let mut first = fixture.auth.start("GSS-SPNEGO", origin(Service::Imap))?;
         assert!(matches!(first.step(&token).await, Step::Done { .. }));
-        let mut again = site.auth.start("GSS-SPNEGO", origin(Service::Imap))?;
+        let mut again = fixture.auth.start("GSS-SPNEGO", origin(Service::Imap))?;
         let replayed = again.step(&token).await;
-        assert!(matches!(replayed, Step::Failed(Reason::Replay)), "{replayed:?}");
+        assert!(matches!(replayed, Step::Failed(AuthError::Replay)), "{replayed:?}");
 
         let mut skewed = lab.exec("mail", "faketime");
         skewed.args(["-f", "+10m", "/usr/bin/python3"]).env("KRB5CCNAME", &ccache);
         skewed.env("DONT_FAKE_MONOTONIC", "1");
-        let client = Client::start(skewed, &arguments)?;
-        let got = exchange(&site, "GSS-SPNEGO", origin(Service::Imap), client).await?;
-        assert!(matches!(got, Err(Reason::ClockSkew(_))), "{got:?}");
-        assert!(site.explanation().contains("time server"));
+        let client = GssClient::start(skewed, &arguments)?;
+        let got = exchange(&fixture, "GSS-SPNEGO", origin(Service::Imap), client).await?;
+        assert!(matches!(got, Err(AuthError::ClockSkew(_))), "{got:?}");
+        assert!(fixture.explanation().contains("time server"));
 
         for (sent, accepted) in [(Some("aa"), true), (None, true), (Some("bb"), false)] {
             let mut arguments = arguments.to_vec();
             arguments.extend(sent.iter().flat_map(|hex| ["--bindings", *hex]));
-            let client = Client::start(python(&lab, &ccache), &arguments)?;
+            let client = GssClient::start(python(&lab, &ccache), &arguments)?;
             let mut origin = origin(Service::Imap);
             origin.channel_binding = Some(vec![0xaa]);
-            let got = exchange(&site, "GSS-SPNEGO", origin, client).await?;
+            let got = exchange(&fixture, "GSS-SPNEGO", origin, client).await?;
             match got {
                 Ok(_) => assert!(accepted, "{sent:?}"),
-                Err(reason) => assert_eq!((accepted, reason), (false, Reason::ChannelBinding)),
+                Err(reason) => assert_eq!((accepted, reason), (false, AuthError::ChannelBinding)),
             }
         }
         for token in [&b"NTLMSSP\0\x01\0\0\0"[..], b"", b"\x60\x02\x01\x00", b"GET / HTTP/1.1"] {
-            let mut exchange = site.auth.start("Negotiate", origin(Service::Http))?;
+            let mut exchange = fixture.auth.start("Negotiate", origin(Service::Http))?;
             assert!(matches!(exchange.step(token).await, Step::Failed(_)));
         }
         Ok(())
@@ -198,7 +209,7 @@ fn a_skewed_clock_a_replay_and_foreign_channel_bindings_are_refused() {
 
 /// Each case is the login name, the account whose password is used, and the expected results with
 /// an LDAP bind and with Kerberos.
-const PASSWORDS: &[(&str, &str, &str, &str)] = &[
+const PASSWORD_CASES: &[(&str, &str, &str, &str)] = &[
     ("alice", "alice", "ok", "ok"),
     ("ALICE@example.test", "alice", "ok", "ok"),
     ("EXAMPLE\\alice", "alice", "ok", "ok"),
@@ -215,24 +226,24 @@ const PASSWORDS: &[(&str, &str, &str, &str)] = &[
 ];
 
 #[test]
-fn passwords_are_verified_by_the_controller_with_its_reason() {
+fn controller_verifies_passwords_and_supplies_failure_reason() {
     lab::run(|lab| async move {
-        let mut site = site(&lab).await?;
-        let mut names: Vec<_> = PASSWORDS.iter().map(|(_, name, ..)| *name).collect();
+        let mut fixture = start_auth_fixture(&lab).await?;
+        let mut names: Vec<_> = PASSWORD_CASES.iter().map(|(_, name, ..)| *name).collect();
         names.sort_unstable();
         names.dedup();
         for name in &names {
-            site.map(&lab, name).await?;
+            fixture.map_user(&lab, name).await?;
         }
         // Three failures lock this account in the directory.
         for _ in 0..3 {
-            let _ = site.password("locked", "wrong").await;
+            let _ = fixture.password_login("locked", "wrong").await;
         }
         for by_kerberos in [false, true] {
-            site.set(key::PASSWORD_BY_KERBEROS, &by_kerberos.to_string()).await?;
-            for (name, whose, by_bind, by_ticket) in PASSWORDS {
-                let password = &lab.account(whose).password;
-                let got = site.password(name, password).await;
+            fixture.set(key::PASSWORD_BY_KERBEROS, &by_kerberos.to_string()).await?;
+            for (name, owner, by_bind, by_ticket) in PASSWORD_CASES {
+                let password = &lab.account(owner).password;
+                let got = fixture.password_login(name, password).await;
                 let label = got.as_ref().map_or_else(|reason| reason.label(), |_| "ok");
                 let expected = if by_kerberos { by_ticket } else { by_bind };
                 assert_eq!(label, *expected, "{name}, by Kerberos: {by_kerberos}: {got:?}");
@@ -241,29 +252,30 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
         // The controller rejects the correct password, and the account's attributes reveal the
         // reason.
         let reader = lab.account("posthouse-read").password.clone();
-        let sealed = site.auth.seal(SourceSpec::SECRET_CONTEXT, reader.as_bytes());
-        site.put_source(|source| source.bind_secret = sealed).await?;
+        let sealed = fixture.auth.seal(SourceSpec::SECRET_CONTEXT, reader.as_bytes());
+        fixture.put_source(|source| source.bind_secret = sealed).await?;
         let card = lab.account("smartcard").password.clone();
-        assert!(site.password("smartcard", &card).await.is_err());
+        assert!(fixture.password_login("smartcard", &card).await.is_err());
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(5);
-        while !site.explanation().contains("smart card") {
-            ensure!(std::time::Instant::now() < deadline, "{}", site.explanation());
+        while !fixture.explanation().contains("smart card") {
+            ensure!(std::time::Instant::now() < deadline, "{}", fixture.explanation());
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
         // A ticket that the keytab cannot decrypt does not prove the password. The password cache
         // is disabled, because it would accept the login.
-        site.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
-        site.auth
+        fixture.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
+        fixture
+            .auth
             .put_keytab(actor(), &std::fs::read(&lab.old_keytab)?)
             .await
             .map_err(anyhow::Error::msg)?;
         let alice = &lab.account("alice").password.clone();
-        let got = site.password("alice", alice).await;
-        assert!(matches!(got, Err(Reason::DirectoryDown(_))), "{got:?}");
-        site.set(key::PASSWORD_BY_KERBEROS, "false").await?;
+        let got = fixture.password_login("alice", alice).await;
+        assert!(matches!(got, Err(AuthError::DirectoryDown(_))), "{got:?}");
+        fixture.set(key::PASSWORD_BY_KERBEROS, "false").await?;
 
         // These cases cover failover, discovery, StartTLS and untrusted certificates.
-        let ca = site.source.ca.clone();
+        let ca = fixture.source.ca.clone();
         let other_ca = std::fs::read_to_string(&lab.other_ca)?;
         let (dc, dead) = (lab.dc_host.clone(), format!("{}:636", lab.dead_ip));
         for (what, controllers, tls, ca, label) in [
@@ -281,16 +293,17 @@ fn passwords_are_verified_by_the_controller_with_its_reason() {
             ("by address", vec![lab.dc_ip.clone()], SourceTls::Ldaps, &ca, "directory_down"),
             ("all dead", vec![dead.clone(), dead], SourceTls::Ldaps, &ca, "directory_down"),
         ] {
-            site.put_source(|source| {
-                source.controllers = controllers;
-                source.tls = tls;
-                source.ca = ca.clone();
-            })
-            .await?;
+            fixture
+                .put_source(|source| {
+                    source.controllers = controllers;
+                    source.tls = tls;
+                    source.ca = ca.clone();
+                })
+                .await?;
             let started = std::time::Instant::now();
-            let got = site.password("alice", alice).await;
-            let got = got.map_or_else(|reason| reason, |_| Reason::Cancelled);
-            let got_label = if got == Reason::Cancelled { "ok" } else { got.label() };
+            let got = fixture.password_login("alice", alice).await;
+            let got = got.map_or_else(|reason| reason, |_| AuthError::Cancelled);
+            let got_label = if got == AuthError::Cancelled { "ok" } else { got.label() };
             assert_eq!(got_label, label, "{what}: {got}");
             assert!(started.elapsed().as_secs() < 6, "{what} took {:?}", started.elapsed());
         }
@@ -311,7 +324,7 @@ async fn guid(lab: &AdLab, name: &str) -> Result<Vec<u8>> {
 }
 
 /// Each case is the user, whether Kerberos is used, the new password, and the expected error text.
-const CHANGES: &[(&str, bool, &str, Option<&str>)] = &[
+const PASSWORD_CHANGE_CASES: &[(&str, bool, &str, Option<&str>)] = &[
     ("alice", false, "sh-1", Some("too short")),
     ("alice", false, "only small letters", Some("too simple")),
     ("alice", false, "Changed-Pass-2027", None),
@@ -323,50 +336,62 @@ const CHANGES: &[(&str, bool, &str, Option<&str>)] = &[
 ];
 
 #[test]
-fn users_change_their_passwords_at_the_controller_expired_ones_too() {
+fn users_change_valid_and_expired_passwords_at_the_controller() {
     lab::run(|lab| async move {
-        let mut site = site(&lab).await?;
+        let mut fixture = start_auth_fixture(&lab).await?;
         for name in ["bob", "mustchange", "oldpass"] {
-            site.map(&lab, name).await?;
+            fixture.map_user(&lab, name).await?;
         }
         // Alice must be found by her GUID, because her DN has changed since the last sync.
-        let mut alice = site.map(&lab, "alice").await?;
-        site.directory.change(actor(), Change::RemoveAccount(alice.id)).await?;
-        alice.id.0 = fresh_id();
-        if let Origin::Mapped { key, dn, .. } = &mut alice.origin {
+        let mut alice = fixture.map_user(&lab, "alice").await?;
+        fixture.directory.change(actor(), Change::RemoveAccount(alice.id)).await?;
+        alice.id.0 = new_id();
+        if let AccountOrigin::Mapped { key, dn, .. } = &mut alice.origin {
             (*key, *dn) = (guid(&lab, "alice").await?, "CN=Somebody Else,DC=example".to_owned());
         }
-        site.put(&alice).await?;
-        let reader = site
+        fixture.put(&alice).await?;
+        let reader = fixture
             .auth
             .seal(SourceSpec::SECRET_CONTEXT, lab.account("posthouse-read").password.as_bytes());
-        site.put_source(|source| source.bind_secret = reader).await?;
+        fixture.put_source(|source| source.bind_secret = reader).await?;
         let web = origin(Service::Http);
-        for (name, by_kerberos, new, refused) in CHANGES {
-            site.set(key::PASSWORD_BY_KERBEROS, &by_kerberos.to_string()).await?;
+        for (name, by_kerberos, new, refused) in PASSWORD_CHANGE_CASES {
+            fixture.set(key::PASSWORD_BY_KERBEROS, &by_kerberos.to_string()).await?;
             let old = &lab.account(name).password;
-            let before = site.password(name, old).await.map_err(|reason| reason.label());
+            let before = fixture.password_login(name, old).await.map_err(|reason| reason.label());
             let expired = ["mustchange", "oldpass"].contains(name);
             assert_eq!(before.err(), expired.then_some("password_expired"), "{name}");
-            let got = site.auth.renew_password(name, old, new, None, &web).await;
+            let got = fixture.auth.change_password(name, old, new, None, &web).await;
             println!("{name}, by Kerberos: {by_kerberos}, {new}: {:?}", got.as_ref().err());
             match (got, refused) {
                 (Ok(identity), None) => {
                     assert_eq!(identity.account.name, *name);
-                    let session = site.auth.create_session(&identity, web.address.into()).await?;
-                    assert!(site.auth.session(&session, web.address).is_some());
-                    assert!(site.password(name, new).await.is_ok(), "{}", site.explanation());
-                    let old = site.password(name, old).await.err();
-                    assert_eq!(old, Some(Reason::WrongPassword), "{name}");
+                    let session =
+                        fixture.auth.create_session(&identity, web.address.into()).await?;
+                    assert!(fixture.auth.session(&session, web.address).is_some());
+                    assert!(
+                        fixture.password_login(name, new).await.is_ok(),
+                        "{}",
+                        fixture.explanation()
+                    );
+                    let old = fixture.password_login(name, old).await.err();
+                    assert_eq!(old, Some(AuthError::WrongPassword), "{name}");
                 }
-                (Err(Unchanged::Refused(Reason::NewPassword(text))), Some(says)) => {
-                    assert!(text.contains(says), "{name} {new}: {text}");
+                (
+                    Err(PasswordChangeError::Refused(AuthError::NewPassword(text))),
+                    Some(expected_text),
+                ) => {
+                    assert!(text.contains(expected_text), "{name} {new}: {text}");
                 }
                 (got, _) => panic!("{name} {new}: {got:?}"),
             }
         }
-        let wrong = site.auth.renew_password("bob", "wrong", "Another-Pass-2027", None, &web).await;
-        assert!(matches!(wrong, Err(Unchanged::Refused(Reason::WrongPassword))), "{wrong:?}");
+        let wrong =
+            fixture.auth.change_password("bob", "wrong", "Another-Pass-2027", None, &web).await;
+        assert!(
+            matches!(wrong, Err(PasswordChangeError::Refused(AuthError::WrongPassword))),
+            "{wrong:?}"
+        );
         Ok(())
     });
 }

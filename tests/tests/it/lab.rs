@@ -43,7 +43,7 @@ fn commands_in_the_mail_host_keep_their_pid_and_end_with_the_lab() {
 }
 
 #[test]
-fn two_labs_run_beside_each_other_and_are_changed_apart() {
+fn concurrent_labs_are_independent() {
     let other = AdLab::start_blocking().unwrap();
     lab::run(move |lab| async move {
         lab.admin(&[AdminOp::SetPassword {

@@ -16,51 +16,55 @@ use posthouse_auth::MECHANISMS;
 use posthouse_tests::{
     cluster::{ClusterOptions, TestCluster, wait},
     lab::{self, AdLab, AdminOp},
-    load::Web,
+    load::ApiClient,
     node::TestNode,
     sasl::{
-        Authority, Certified, Channel, Client, External, Kerberos, Login, Plain, Tls, Token,
-        attempt,
+        ClientCertificate, External, Kerberos, KerberosOptions, Login, Plain, SaslClient, TestCa,
+        TlsChannel, TlsClientConfig, try_login,
     },
-    wire::{Imap, Lines, Smtp, tls_config},
+    wire::{Imap, LineStream, Smtp, tls_config},
 };
 use serde_json::{Value, json};
 
 /// The documented maximum delay until a leaver's sessions end.
-const PROMISE: Duration = Duration::from_secs(60);
+const MAX_REVOCATION_DELAY: Duration = Duration::from_secs(60);
 /// The timeout of every wait. It exceeds `MAX_REVOCATION_DELAY`, so that a busy machine does not
 /// fail the test before that limit.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 const LEAVERS: &[(&str, &str)] =
     &[("dora", "disabled"), ("emil", "expired"), ("frieda", "removed")];
-const SECRET: &str = "Leaving-Soon-2026-x";
+const LEAVER_PASSWORD: &str = "Leaving-Soon-2026-x";
 
 /// The name of an open session, and a thread that returns its end time and the server's last
 /// output.
-type Open = (&'static str, JoinHandle<Result<(Instant, String)>>);
+type OpenSession = (&'static str, JoinHandle<Result<(Instant, String)>>);
 
-fn spawn(what: &'static str, mut wait: impl FnMut() -> Result<String> + Send + 'static) -> Open {
-    (what, std::thread::spawn(move || wait().map(|said| (Instant::now(), said))))
+fn spawn(
+    what: &'static str,
+    mut wait: impl FnMut() -> Result<String> + Send + 'static,
+) -> OpenSession {
+    (what, std::thread::spawn(move || wait().map(|server_text| (Instant::now(), server_text))))
 }
 
 /// Reads lines until the server closes the connection.
-fn rest(lines: &mut Lines) -> Result<String> {
-    let mut said = String::new();
+fn read_until_closed(lines: &mut LineStream) -> Result<String> {
+    let mut server_text = String::new();
     while let Ok(line) = lines.line() {
-        said += &line;
-        said.push('\n');
+        server_text += &line;
+        server_text.push('\n');
     }
-    ensure!(lines.is_closed(), "still open after {PATIENCE:?}: {said}");
-    Ok(said)
+    ensure!(lines.is_closed(), "still open after {TIMEOUT:?}: {server_text}");
+    Ok(server_text)
 }
 
-fn idle(node: &TestNode, name: &str, password: &str) -> Result<Lines> {
-    let lines = Lines::tls_within(node.port("imaps"), &tls_config(&node.ca())?, PATIENCE)?;
-    let mut imap = Imap::enter(lines, name, password)?;
+fn idle(node: &TestNode, name: &str, password: &str) -> Result<LineStream> {
+    let lines =
+        LineStream::tls_with_timeout(node.port("imaps"), &tls_config(&node.ca())?, TIMEOUT)?;
+    let mut imap = Imap::login_over(lines, name, password)?;
     imap.ok("SELECT INBOX")?;
     imap.0.send(b"i IDLE\r\n")?;
-    let answer = imap.0.line()?;
-    ensure!(answer.starts_with('+'), "{answer}");
+    let response = imap.0.line()?;
+    ensure!(response.starts_with('+'), "{response}");
     Ok(imap.0)
 }
 
@@ -68,61 +72,63 @@ fn idle(node: &TestNode, name: &str, password: &str) -> Result<Lines> {
 /// lengths suffice.
 fn bind(name: &str, password: &str) -> Vec<u8> {
     let element = |tag: u8, content: &[u8]| [&[tag, content.len() as u8], content].concat();
-    let who = [element(4, name.as_bytes()), element(0x80, password.as_bytes())].concat();
-    let request = element(0x60, &[&[2, 1, 3][..], &who].concat());
+    let credentials = [element(4, name.as_bytes()), element(0x80, password.as_bytes())].concat();
+    let request = element(0x60, &[&[2, 1, 3][..], &credentials].concat());
     element(0x30, &[&[2, 1, 1][..], &request].concat())
 }
 
 /// Extracts the JSON object from a response body that may use chunked encoding.
-fn between(text: &str) -> Result<&str> {
+fn extract_json(text: &str) -> Result<&str> {
     let (begin, end) = (text.find('{'), text.rfind('}'));
     begin.zip(end).and_then(|(begin, end)| text.get(begin..=end)).with_context(|| text.to_owned())
 }
 
 /// Opens every kind of session that a leaver can have.
-fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
+fn open_sessions(cluster: &TestCluster, name: &'static str) -> Result<Vec<OpenSession>> {
     let [one, two, three] = [1, 2, 3].map(|number| cluster.node(number));
     let tls = |node: &TestNode| tls_config(&node.ca());
 
-    let web = Web::sign_on_as(two.port("https"), tls(two)?, PATIENCE, name, SECRET)?;
-    let wanted = json!({"name": "telephone", "password": SECRET});
+    let web = ApiClient::login_as(two.port("https"), tls(two)?, TIMEOUT, name, LEAVER_PASSWORD)?;
+    let wanted = json!({"name": "telephone", "password": LEAVER_PASSWORD});
     let (status, _, text) = web.request("POST", "/api/v1/session/app-passwords", Some(&wanted))?;
     ensure!(status == 201, "{status} {text}");
-    let made: Value = serde_json::from_str(between(&text)?)?;
-    let application = made["password"].as_str().context("no password")?.to_owned();
+    let made: Value = serde_json::from_str(extract_json(&text)?)?;
+    let app_password = made["password"].as_str().context("no password")?.to_owned();
 
-    let mut by_password = idle(one, name, SECRET)?;
+    let mut by_password = idle(one, name, LEAVER_PASSWORD)?;
     // The app password was created on another node and has to be replicated first.
-    let mut by_application = wait(PATIENCE, || idle(three, name, &application))?;
+    let mut by_app_password = wait(TIMEOUT, || idle(three, name, &app_password))?;
 
     let mut submission =
-        Smtp::greet(Lines::tls_within(two.port("submissions"), &tls(two)?, PATIENCE)?)?;
-    let plain = STANDARD.encode(format!("\0{name}\0{SECRET}"));
+        Smtp::greet(LineStream::tls_with_timeout(two.port("submissions"), &tls(two)?, TIMEOUT)?)?;
+    let plain = STANDARD.encode(format!("\0{name}\0{LEAVER_PASSWORD}"));
     let reply = submission.command(&format!("AUTH PLAIN {plain}"))?;
     ensure!(reply.starts_with("235"), "{reply}");
 
-    let mut pop = Lines::tls_within(three.port("pop3s"), &tls(three)?, PATIENCE)?;
+    let mut pop = LineStream::tls_with_timeout(three.port("pop3s"), &tls(three)?, TIMEOUT)?;
     pop.line()?;
-    for command in [format!("USER {name}\r\n"), format!("PASS {SECRET}\r\n")] {
+    for command in [format!("USER {name}\r\n"), format!("PASS {LEAVER_PASSWORD}\r\n")] {
         pop.send(command.as_bytes())?;
         let reply = pop.line()?;
         ensure!(reply.starts_with("+OK"), "{reply}");
     }
 
-    let mut book = Lines::tls_within(three.port("ldaps"), &tls(three)?, PATIENCE)?;
-    book.send(&bind(name, SECRET))?;
+    let mut book = LineStream::tls_with_timeout(three.port("ldaps"), &tls(three)?, TIMEOUT)?;
+    book.send(&bind(name, LEAVER_PASSWORD))?;
     // The BER tag of the result code equals a line feed, so a line ends at the tag and the next one
     // starts with the code.
     book.line()?;
 
     Ok(vec![
-        spawn("IMAP in IDLE, node 1", move || rest(&mut by_password)),
-        spawn("IMAP by an application password, node 3", move || rest(&mut by_application)),
-        spawn("SMTP submission, node 2", move || rest(&mut submission.0)),
-        spawn("POP3, node 3", move || rest(&mut pop)),
-        spawn("address book, node 3", move || rest(&mut book)),
+        spawn("IMAP in IDLE, node 1", move || read_until_closed(&mut by_password)),
+        spawn("IMAP by an application password, node 3", move || {
+            read_until_closed(&mut by_app_password)
+        }),
+        spawn("SMTP submission, node 2", move || read_until_closed(&mut submission.0)),
+        spawn("POP3, node 3", move || read_until_closed(&mut pop)),
+        spawn("address book, node 3", move || read_until_closed(&mut book)),
         spawn("web session, node 2", move || {
-            wait(PATIENCE, || match web.request("GET", "/api/v1/session", None)? {
+            wait(TIMEOUT, || match web.request("GET", "/api/v1/session", None)? {
                 (401, _, text) => Ok(text),
                 (status, ..) => bail!("the web session goes on: {status}"),
             })
@@ -131,32 +137,40 @@ fn open(cluster: &TestCluster, name: &'static str) -> Result<Vec<Open>> {
 }
 
 /// The credentials that a leaver obtained before leaving.
-struct Keys {
+struct Credentials {
     name: &'static str,
     ccache: String,
-    certified: Certified,
+    certificate: ClientCertificate,
 }
 
 /// The mechanisms that a mapped user can use while NTLM is disabled.
-const ALL: &[&str] = &["PLAIN", "LOGIN", "EXTERNAL", "GSSAPI", "GSS-SPNEGO", "Negotiate"];
+const LEAVER_MECHANISMS: &[&str] =
+    &["PLAIN", "LOGIN", "EXTERNAL", "GSSAPI", "GSS-SPNEGO", "Negotiate"];
 
 /// Tries each mechanism on every protocol that offers it. Returns the combinations that succeeded
 /// and those that were rejected.
-fn sign_on(node: &TestNode, lab: &AdLab, keys: &Keys) -> Result<[Vec<String>; 2]> {
-    let plain = Tls::new(&node.ca(), None)?;
-    let certified = Tls::new(&node.ca(), Some((&keys.certified.chain, &keys.certified.key)))?;
+fn try_all_mechanisms(
+    node: &TestNode,
+    lab: &AdLab,
+    leaver: &Credentials,
+) -> Result<[Vec<String>; 2]> {
+    let plain = TlsClientConfig::new(&node.ca(), None)?;
+    let certificate = TlsClientConfig::new(
+        &node.ca(),
+        Some((&leaver.certificate.chain, &leaver.certificate.key)),
+    )?;
     let (mut worked, mut refused) = (Vec::new(), Vec::new());
-    for spec in MECHANISMS.iter().filter(|spec| ALL.contains(&spec.name)) {
+    for spec in MECHANISMS.iter().filter(|spec| LEAVER_MECHANISMS.contains(&spec.name)) {
         let mechanism = spec.name;
         for service in spec.services {
-            let client = |_: &Channel| -> Result<Box<dyn Client>> {
-                let (name, password) = (keys.name.to_owned(), SECRET.to_owned());
+            let client = |_: &TlsChannel| -> Result<Box<dyn SaslClient>> {
+                let (name, password) = (leaver.name.to_owned(), LEAVER_PASSWORD.to_owned());
                 Ok(match mechanism {
                     "PLAIN" => Box::new(Plain { authzid: String::new(), name, password }),
                     "LOGIN" => Box::new(Login { name, password }),
                     "EXTERNAL" => Box::new(External { authzid: String::new() }),
-                    _ => Box::new(Kerberos::new(&Token {
-                        ccache: keys.ccache.clone(),
+                    _ => Box::new(Kerberos::new(&KerberosOptions {
+                        ccache: leaver.ccache.clone(),
                         spnego: mechanism != "GSSAPI",
                         service: format!("{}@{}", service.kerberos_name(), lab.mail_host),
                         binding: None,
@@ -164,20 +178,20 @@ fn sign_on(node: &TestNode, lab: &AdLab, keys: &Keys) -> Result<[Vec<String>; 2]
                     })?),
                 })
             };
-            let tls = if mechanism == "EXTERNAL" { &certified } else { &plain };
+            let tls = if mechanism == "EXTERNAL" { &certificate } else { &plain };
             let name = format!("{mechanism} ({})", service.title());
-            match attempt(node, *service, tls, mechanism, &client)? {
+            match try_login(node, *service, tls, mechanism, &client)? {
                 Ok(()) => worked.push(name),
-                Err(said) => refused.push(format!("{name}: {said}")),
+                Err(server_text) => refused.push(format!("{name}: {server_text}")),
             }
         }
     }
     Ok([worked, refused])
 }
 
-fn start(lab: &AdLab, authority: &Authority) -> Result<TestCluster> {
+fn start(lab: &AdLab, ca: &TestCa) -> Result<TestCluster> {
     let reader = lab.account("posthouse-read");
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
          bind_password = '{}'\nkeytab_file = '{}'\n",
         lab.dns_domain,
@@ -187,11 +201,11 @@ fn start(lab: &AdLab, authority: &Authority) -> Result<TestCluster> {
         reader.password,
         lab.keytab.display()
     );
-    let cluster = TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
+    let cluster = TestCluster::with(ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) })?;
     for (name, value) in [
         ("auth.certificates.ask", "true"),
         // The PEM is passed as JSON, because its leading hyphen would be parsed as an option.
-        ("auth.certificates.authorities", &Value::from(authority.pem.as_str()).to_string()),
+        ("auth.certificates.authorities", &Value::from(ca.pem.as_str()).to_string()),
         ("auth.lockout.account_failures", "1000"),
         ("auth.lockout.address_failures", "100000"),
     ] {
@@ -207,9 +221,9 @@ fn file_time(time: SystemTime) -> Result<String> {
 }
 
 /// The seconds until each kind of session ended, for each way of leaving.
-type Table = BTreeMap<&'static str, Vec<f64>>;
+type RevocationTimes = BTreeMap<&'static str, Vec<f64>>;
 
-fn print(table: &Table) {
+fn print(table: &RevocationTimes) {
     let ways: Vec<_> = LEAVERS.iter().map(|(_, way)| *way).collect();
     println!("| open session | {} |\n| --- |{}", ways.join(" | "), " ---: |".repeat(ways.len()));
     for (what, seconds) in table {
@@ -219,7 +233,7 @@ fn print(table: &Table) {
 }
 
 /// Checks that the audit log names the cause for every node that had sessions.
-fn audited(cluster: &TestCluster) -> Result<()> {
+fn check_audit_log(cluster: &TestCluster) -> Result<()> {
     for (name, cause) in [
         ("dora", "the account is disabled: disabled in the directory"),
         ("emil", "expired"),
@@ -227,7 +241,7 @@ fn audited(cluster: &TestCluster) -> Result<()> {
     ] {
         for number in 1..=3 {
             let host = TestCluster::host(number);
-            wait(PATIENCE, || {
+            wait(TIMEOUT, || {
                 let lines = cluster.node(2).json(["audit", "--limit", "500"])?.to_string();
                 let found = lines.split("ended ").any(|line| {
                     let line = line.split('"').next().unwrap_or_default();
@@ -244,9 +258,9 @@ fn audited(cluster: &TestCluster) -> Result<()> {
 }
 
 /// Waits until every node answers RCPT with the expected reply.
-fn recipient(cluster: &TestCluster, address: &str, wanted: &str) -> Result<()> {
+fn expect_rcpt_reply(cluster: &TestCluster, address: &str, wanted: &str) -> Result<()> {
     for number in 1..=3 {
-        wait(PATIENCE, || {
+        wait(TIMEOUT, || {
             let mut smtp = Smtp::connect(cluster.node(number).port("smtp"))?;
             smtp.command("MAIL FROM:<sender@remote.example>")?;
             let reply = smtp.command(&format!("RCPT TO:<{address}>"))?;
@@ -259,14 +273,14 @@ fn recipient(cluster: &TestCluster, address: &str, wanted: &str) -> Result<()> {
 
 /// Checks that a policy for leavers' mail that is set through the CLI on one node applies on all
 /// nodes.
-fn mail(cluster: &TestCluster) -> Result<()> {
-    recipient(cluster, "dora@example.test", "250")?;
+fn check_leaver_mail(cluster: &TestCluster) -> Result<()> {
+    expect_rcpt_reply(cluster, "dora@example.test", "250")?;
     cluster.node(2).json(["domain", "leaver-mail", "example.test", "reject"])?;
-    recipient(cluster, "dora@example.test", "550 5.1.6")?;
-    let words = ["user", "leaver-mail", "emil", "forward", "--to", "anna"];
-    let said = cluster.node(3).json(words)?;
-    ensure!(said["holds"] == "forwarded to anna", "{said}");
-    recipient(cluster, "emil@example.test", "250")?;
+    expect_rcpt_reply(cluster, "dora@example.test", "550 5.1.6")?;
+    let args = ["user", "leaver-mail", "emil", "forward", "--to", "anna"];
+    let result = cluster.node(3).json(args)?;
+    ensure!(result["holds"] == "forwarded to anna", "{result}");
+    expect_rcpt_reply(cluster, "emil@example.test", "250")?;
     for number in 1..=3 {
         let mut smtp = Smtp::connect(cluster.node(number).port("smtp"))?;
         let message = format!("Message-ID: <to-emil-{number}@x>\r\n\r\ntext");
@@ -276,28 +290,35 @@ fn mail(cluster: &TestCluster) -> Result<()> {
     cluster.wait_until_delivered()?;
     let node = cluster.node(1);
     let mut anna =
-        Imap::sign_on(node.port("imaps"), &node.ca(), "anna", posthouse_tests::node::PASSWORD)?;
+        Imap::login(node.port("imaps"), &node.ca(), "anna", posthouse_tests::node::PASSWORD)?;
     let mut ids = anna.message_ids("INBOX")?;
     ids.sort();
     ensure!(ids == ["to-emil-1@x", "to-emil-2@x", "to-emil-3@x"], "{ids:?}");
-    let outside =
+    let external_forward =
         node.command(["user", "leaver-mail", "emil", "forward", "--to", "e@remote.example"])?;
-    ensure!(!outside.status.success(), "mail may leave the house without the domain's word");
+    ensure!(
+        !external_forward.status.success(),
+        "mail may leave the house without the domain's word"
+    );
     Ok(())
 }
 
-fn leave(lab: &AdLab, cluster: &TestCluster, all: &[Keys]) -> Result<()> {
+fn check_revocation(lab: &AdLab, cluster: &TestCluster, all: &[Credentials]) -> Result<()> {
     let runtime = tokio::runtime::Handle::current();
-    for keys in all {
-        wait(PATIENCE, || {
-            let [worked, refused] = sign_on(cluster.node(2), lab, keys)?;
-            ensure!(refused.is_empty() && worked.len() >= ALL.len(), "{}: {refused:?}", keys.name);
+    for leaver in all {
+        wait(TIMEOUT, || {
+            let [worked, refused] = try_all_mechanisms(cluster.node(2), lab, leaver)?;
+            ensure!(
+                refused.is_empty() && worked.len() >= LEAVER_MECHANISMS.len(),
+                "{}: {refused:?}",
+                leaver.name
+            );
             Ok(())
         })?;
     }
     let mut sessions = Vec::new();
-    for keys in all {
-        sessions.push(open(cluster, keys.name)?);
+    for leaver in all {
+        sessions.push(open_sessions(cluster, leaver.name)?);
     }
     let expires = json!({ "accountExpires": file_time(SystemTime::now())? });
     let gone = [
@@ -307,56 +328,59 @@ fn leave(lab: &AdLab, cluster: &TestCluster, all: &[Keys]) -> Result<()> {
     ];
     let began = Instant::now();
     runtime.block_on(lab.admin(&gone))?;
-    let mut table = Table::new();
+    let mut table = RevocationTimes::new();
     for ((name, _), sessions) in LEAVERS.iter().zip(sessions) {
         for (what, session) in sessions {
             let ended = session.join().map_err(|_| anyhow::anyhow!("{what} panicked"))?;
-            let (at, said) = ended.with_context(|| format!("{name}, {what}"))?;
-            let told =
+            let (at, server_text) = ended.with_context(|| format!("{name}, {what}"))?;
+            let expected_texts =
                 ["the account is no longer enabled", "the account has expired", "not_signed_on"];
             // POP3 has no unsolicited responses, so the server just closes the connection.
-            let silent = what.starts_with("POP3") && said.is_empty();
-            let good = silent || told.iter().any(|text| said.contains(text));
-            ensure!(good, "{name}, {what}: {said:?}");
+            let silent = what.starts_with("POP3") && server_text.is_empty();
+            let good = silent || expected_texts.iter().any(|text| server_text.contains(text));
+            ensure!(good, "{name}, {what}: {server_text:?}");
             table.entry(what).or_default().push(at.duration_since(began).as_secs_f64());
         }
     }
     print(&table);
     let slowest = table.values().flatten().copied().fold(0.0, f64::max);
-    ensure!(slowest <= PROMISE.as_secs_f64(), "somebody was in for {slowest:.1} s");
-    for keys in all {
+    ensure!(slowest <= MAX_REVOCATION_DELAY.as_secs_f64(), "somebody was in for {slowest:.1} s");
+    for leaver in all {
         for number in 1..=3 {
-            let [worked, _] = sign_on(cluster.node(number), lab, keys)?;
-            ensure!(worked.is_empty(), "{} is in again on node {number}: {worked:?}", keys.name);
+            let [worked, _] = try_all_mechanisms(cluster.node(number), lab, leaver)?;
+            ensure!(worked.is_empty(), "{} is in again on node {number}: {worked:?}", leaver.name);
         }
     }
-    audited(cluster)
+    check_audit_log(cluster)
 }
 
 #[test]
-fn who_leaves_the_company_is_out_of_everything_on_all_nodes_within_a_minute() {
+fn leavers_lose_all_access_on_all_nodes_within_a_minute() {
     lab::run(|lab| async move {
         let add = |name: &str| AdminOp::AddUser {
             name: name.into(),
-            password: Some(SECRET.into()),
+            password: Some(LEAVER_PASSWORD.into()),
             attributes: json!({ "displayName": format!("{name} leaves") }),
         };
         let made: Vec<_> = LEAVERS.iter().map(|(name, _)| add(name)).collect();
         lab.admin(&made).await?;
         let mut tickets = Vec::new();
         for (name, _) in LEAVERS {
-            tickets.push(lab.kinit_with(&format!("{name}@{}", lab.dns_domain), SECRET).await?);
+            tickets.push(
+                lab.kinit_with(&format!("{name}@{}", lab.dns_domain), LEAVER_PASSWORD).await?,
+            );
         }
         // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {
-            let authority = Authority::new()?;
-            let cluster = start(&lab, &authority)?;
+            let ca = TestCa::new()?;
+            let cluster = start(&lab, &ca)?;
             let mut all = Vec::new();
             for ((name, _), ccache) in LEAVERS.iter().zip(tickets) {
-                let certified = authority.certify(&format!("{name}@example.test"))?;
-                all.push(Keys { name, ccache, certified });
+                let certificate = ca.issue(&format!("{name}@example.test"))?;
+                all.push(Credentials { name, ccache, certificate });
             }
-            let done = leave(&lab, &cluster, &all).and_then(|()| mail(&cluster));
+            let done =
+                check_revocation(&lab, &cluster, &all).and_then(|()| check_leaver_mail(&cluster));
             done.with_context(|| cluster.logs())
         })
         .await?

@@ -15,67 +15,68 @@ use posthouse_tests::{
     lab::{self, AdLab},
     node::{NodeOptions, PASSWORD, TestNode},
     sasl::{
-        Authority, Basic, Bearer, Binding, Certified, Channel, Client, External, Kerberos, Login,
-        Ntlm, Plain, Scram, Spnego, Tls, Token, attempt,
+        Basic, Bearer, ChannelBinding, ClientCertificate, External, Kerberos, KerberosOptions,
+        Login, Ntlm, Plain, SaslClient, Scram, Spnego, TestCa, TlsChannel, TlsClientConfig,
+        try_login,
     },
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const SERVICES: &[Service] =
     &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap, Service::Http];
 
 /// The credential that a client presents.
 #[derive(Clone, Copy, Debug)]
-enum Brings {
+enum Credential {
     /// A ticket for this or another service, with a channel binding and an authorization identity
     /// (SASL only).
-    Ticket { own_service: bool, binding: Binding, authzid: &'static str },
+    Ticket { own_service: bool, binding: ChannelBinding, authzid: &'static str },
     /// A login name, a correct or wrong password, and an authorization identity.
-    Password { name: &'static str, right: bool, authzid: &'static str },
+    Password { name: &'static str, correct: bool, authzid: &'static str },
     /// NTLM, either raw or wrapped in SPNEGO.
-    Ntlm { right: bool, binding: Binding },
+    Ntlm { correct: bool, binding: ChannelBinding },
     /// SCRAM with a gs2 flag, a channel binding, and a correct or wrong password.
-    Scram { flag: &'static str, binding: Binding, right: bool, authzid: &'static str },
+    Scram { flag: &'static str, binding: ChannelBinding, correct: bool, authzid: &'static str },
     /// A certificate from a trusted CA, one from an untrusted CA, or none.
-    Certificate { authority: Option<bool>, authzid: &'static str },
+    Certificate { trusted_ca: Option<bool>, authzid: &'static str },
     /// A bearer token from an issuer that is not configured.
     Bearer,
 }
 
 /// A test case: its description, the client's credential, and whether authentication succeeds.
-type Case = (&'static str, Brings, bool);
+type Case = (&'static str, Credential, bool);
 
-const fn ticket(binding: Binding) -> Brings {
-    Brings::Ticket { own_service: true, binding, authzid: "" }
+const fn ticket(binding: ChannelBinding) -> Credential {
+    Credential::Ticket { own_service: true, binding, authzid: "" }
 }
 
-const fn password(right: bool) -> Brings {
-    Brings::Password { name: "anna", right, authzid: "" }
+const fn password(correct: bool) -> Credential {
+    Credential::Password { name: "anna", correct, authzid: "" }
 }
 
-const fn ntlm(right: bool, binding: Binding) -> Brings {
-    Brings::Ntlm { right, binding }
+const fn ntlm(correct: bool, binding: ChannelBinding) -> Credential {
+    Credential::Ntlm { correct, binding }
 }
 
-const fn scram(flag: &'static str, binding: Binding, right: bool) -> Brings {
-    Brings::Scram { flag, binding, right, authzid: "" }
+const fn scram(flag: &'static str, binding: ChannelBinding, correct: bool) -> Credential {
+    Credential::Scram { flag, binding, correct, authzid: "" }
 }
 
-const OTHER_SERVICE: Brings =
-    Brings::Ticket { own_service: false, binding: Binding::None, authzid: "" };
+const OTHER_SERVICE: Credential =
+    Credential::Ticket { own_service: false, binding: ChannelBinding::None, authzid: "" };
 
-const TICKETS: &[Case] = &[
-    ("ticket", ticket(Binding::None), true),
-    ("ticket, bound", ticket(Binding::Right), true),
-    ("ticket, bound elsewhere", ticket(Binding::Wrong), false),
+const TICKET_CASES: &[Case] = &[
+    ("ticket", ticket(ChannelBinding::None), true),
+    ("ticket, bound", ticket(ChannelBinding::Correct), true),
+    ("ticket, bound elsewhere", ticket(ChannelBinding::Wrong), false),
     ("ticket for another service", OTHER_SERVICE, false),
 ];
 
-const BY_NTLM: &[Case] = &[
-    ("NTLM, bound", ntlm(true, Binding::Right), true),
-    ("NTLM, bound elsewhere", ntlm(true, Binding::Wrong), false),
-    ("NTLM, not bound", ntlm(true, Binding::None), false),
-    ("NTLM, wrong password", ntlm(false, Binding::Right), false),
+const NTLM_CASES: &[Case] = &[
+    ("NTLM, bound", ntlm(true, ChannelBinding::Correct), true),
+    ("NTLM, bound elsewhere", ntlm(true, ChannelBinding::Wrong), false),
+    ("NTLM, not bound", ntlm(true, ChannelBinding::None), false),
+    ("NTLM, wrong password", ntlm(false, ChannelBinding::Correct), false),
 ];
 
 const EXPORTER: &str = "p=tls-exporter";
@@ -84,22 +85,26 @@ const END_POINT: &str = "p=tls-server-end-point";
 fn cases(mechanism: Mechanism) -> Vec<Case> {
     match mechanism {
         Mechanism::Gssapi => {
-            let bob = Brings::Ticket { own_service: true, binding: Binding::None, authzid: "bob" };
-            [TICKETS, &[("acts as another without a right", bob, false)]].concat()
+            let bob = Credential::Ticket {
+                own_service: true,
+                binding: ChannelBinding::None,
+                authzid: "bob",
+            };
+            [TICKET_CASES, &[("acts as another without a right", bob, false)]].concat()
         }
-        Mechanism::GssSpnego | Mechanism::Negotiate => [TICKETS, BY_NTLM].concat(),
-        Mechanism::Ntlm => BY_NTLM.to_vec(),
+        Mechanism::GssSpnego | Mechanism::Negotiate => [TICKET_CASES, NTLM_CASES].concat(),
+        Mechanism::Ntlm => NTLM_CASES.to_vec(),
         Mechanism::Plain => vec![
             ("password", password(true), true),
             ("wrong password", password(false), false),
             (
                 "acts as another with a right",
-                Brings::Password { name: "chen", right: true, authzid: "anna" },
+                Credential::Password { name: "chen", correct: true, authzid: "anna" },
                 true,
             ),
             (
                 "acts as another without a right",
-                Brings::Password { name: "bob", right: true, authzid: "anna" },
+                Credential::Password { name: "bob", correct: true, authzid: "anna" },
                 false,
             ),
         ],
@@ -107,55 +112,65 @@ fn cases(mechanism: Mechanism) -> Vec<Case> {
             vec![("password", password(true), true), ("wrong password", password(false), false)]
         }
         Mechanism::ScramSha256 => vec![
-            ("password", scram("n", Binding::None, true), true),
-            ("wrong password", scram("n", Binding::None, false), false),
+            ("password", scram("n", ChannelBinding::None, true), true),
+            ("wrong password", scram("n", ChannelBinding::None, false), false),
             // This simulates a downgrade in which the mechanism list was shortened in transit.
-            ("says -PLUS is not offered", scram("y", Binding::None, true), false),
-            ("bound, without -PLUS", scram(EXPORTER, Binding::Right, true), false),
+            ("says -PLUS is not offered", scram("y", ChannelBinding::None, true), false),
+            ("bound, without -PLUS", scram(EXPORTER, ChannelBinding::Correct, true), false),
             (
                 "acts as another without a right",
-                Brings::Scram { flag: "n", binding: Binding::None, right: true, authzid: "bob" },
+                Credential::Scram {
+                    flag: "n",
+                    binding: ChannelBinding::None,
+                    correct: true,
+                    authzid: "bob",
+                },
                 false,
             ),
         ],
         Mechanism::ScramSha256Plus => vec![
-            ("bound by tls-exporter", scram(EXPORTER, Binding::Right, true), true),
-            ("bound by tls-server-end-point", scram(END_POINT, Binding::Right, true), true),
-            ("bound elsewhere", scram(EXPORTER, Binding::Wrong, true), false),
-            ("bound to another certificate", scram(END_POINT, Binding::Wrong, true), false),
-            ("not bound", scram("n", Binding::None, true), false),
-            ("wrong password", scram(EXPORTER, Binding::Right, false), false),
+            ("bound by tls-exporter", scram(EXPORTER, ChannelBinding::Correct, true), true),
+            (
+                "bound by tls-server-end-point",
+                scram(END_POINT, ChannelBinding::Correct, true),
+                true,
+            ),
+            ("bound elsewhere", scram(EXPORTER, ChannelBinding::Wrong, true), false),
+            ("bound to another certificate", scram(END_POINT, ChannelBinding::Wrong, true), false),
+            ("not bound", scram("n", ChannelBinding::None, true), false),
+            ("wrong password", scram(EXPORTER, ChannelBinding::Correct, false), false),
         ],
         Mechanism::External => {
-            let shows = |authority, authzid| Brings::Certificate { authority, authzid };
+            let with_certificate =
+                |trusted_ca, authzid| Credential::Certificate { trusted_ca, authzid };
             vec![
-                ("certificate", shows(Some(true), ""), true),
-                ("certificate of another authority", shows(Some(false), ""), false),
-                ("no certificate", shows(None, ""), false),
-                ("acts as another without a right", shows(Some(true), "bob"), false),
+                ("certificate", with_certificate(Some(true), ""), true),
+                ("certificate of another authority", with_certificate(Some(false), ""), false),
+                ("no certificate", with_certificate(None, ""), false),
+                ("acts as another without a right", with_certificate(Some(true), "bob"), false),
             ]
         }
         // The mechanism is implemented, but stays disabled while no token verifier is configured.
-        Mechanism::OauthBearer => vec![("token", Brings::Bearer, false)],
+        Mechanism::OauthBearer => vec![("token", Credential::Bearer, false)],
         Mechanism::Password => Vec::new(),
     }
 }
 
-struct World {
+struct MechanismFixture {
     node: TestNode,
     lab: AdLab,
     ccache: String,
-    plain: Tls,
-    believed: Tls,
-    foreign: Tls,
+    plain: TlsClientConfig,
+    trusted_tls: TlsClientConfig,
+    untrusted_tls: TlsClientConfig,
     /// The certificate that `trusted_tls` presents.
-    certified: Certified,
+    certificate: ClientCertificate,
 }
 
-impl World {
+impl MechanismFixture {
     fn start(lab: AdLab, ccache: String) -> Result<Self> {
         let reader = lab.account("posthouse-read");
-        let more_answers = format!(
+        let extra_answers = format!(
             "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
              bind_password = '{}'\nkeytab_file = '{}'\n",
             lab.dns_domain,
@@ -165,19 +180,19 @@ impl World {
             reader.password,
             lab.keytab.display()
         );
-        let node = TestNode::with(NodeOptions { more_answers, ..NodeOptions::default() })?;
-        let (authority, other) = (Authority::new()?, Authority::new()?);
-        let ours = authority.certify("anna@example.test")?;
-        let theirs = other.certify("anna@example.test")?;
+        let node = TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })?;
+        let (ca, other) = (TestCa::new()?, TestCa::new()?);
+        let ours = ca.issue("anna@example.test")?;
+        let theirs = other.issue("anna@example.test")?;
         // The PEM is passed as JSON, because its leading hyphen would be parsed as an option.
-        let authorities = serde_json::Value::from(authority.pem.as_str()).to_string();
+        let trusted_cas = serde_json::Value::from(ca.pem.as_str()).to_string();
         for (name, value) in [
             ("auth.scram", "always"),
             ("auth.scram_plus", "true"),
             ("auth.ntlm.networks", "127.0.0.0/8"),
             ("auth.ntlm.local_hashes", "true"),
             ("auth.certificates.ask", "true"),
-            ("auth.certificates.authorities", &authorities),
+            ("auth.certificates.authorities", &trusted_cas),
             // This test causes many failed logins.
             ("auth.lockout.account_failures", "1000"),
             ("auth.lockout.address_failures", "100000"),
@@ -187,20 +202,20 @@ impl World {
         node.json(["auth", "proxy", "grant", "chen"])?;
         let ca = node.ca();
         Ok(Self {
-            plain: Tls::new(&ca, None)?,
-            believed: Tls::new(&ca, Some((&ours.chain, &ours.key)))?,
-            foreign: Tls::new(&ca, Some((&theirs.chain, &theirs.key)))?,
+            plain: TlsClientConfig::new(&ca, None)?,
+            trusted_tls: TlsClientConfig::new(&ca, Some((&ours.chain, &ours.key)))?,
+            untrusted_tls: TlsClientConfig::new(&ca, Some((&theirs.chain, &theirs.key)))?,
             node,
             lab,
             ccache,
-            certified: ours,
+            certificate: ours,
         })
     }
 
-    fn tls(&self, brings: Brings) -> &Tls {
-        match brings {
-            Brings::Certificate { authority: Some(true), .. } => &self.believed,
-            Brings::Certificate { authority: Some(false), .. } => &self.foreign,
+    fn tls(&self, credential: Credential) -> &TlsClientConfig {
+        match credential {
+            Credential::Certificate { trusted_ca: Some(true), .. } => &self.trusted_tls,
+            Credential::Certificate { trusted_ca: Some(false), .. } => &self.untrusted_tls,
             _ => &self.plain,
         }
     }
@@ -209,78 +224,81 @@ impl World {
         &self,
         mechanism: Mechanism,
         service: Service,
-        brings: Brings,
-        channel: &Channel,
-    ) -> Result<Box<dyn Client>> {
-        let secret = |right| if right { PASSWORD.to_owned() } else { format!("{PASSWORD}-not") };
-        Ok(match brings {
-            Brings::Ticket { own_service, binding, authzid } => {
+        credential: Credential,
+        channel: &TlsChannel,
+    ) -> Result<Box<dyn SaslClient>> {
+        let secret =
+            |correct| if correct { PASSWORD.to_owned() } else { format!("{PASSWORD}-not") };
+        Ok(match credential {
+            Credential::Ticket { own_service, binding, authzid } => {
                 let other = if service == Service::Ldap { Service::Http } else { Service::Ldap };
                 let name = if own_service { service } else { other }.kerberos_name();
-                Box::new(Kerberos::new(&Token {
+                Box::new(Kerberos::new(&KerberosOptions {
                     ccache: self.ccache.clone(),
                     spnego: mechanism != Mechanism::Gssapi,
                     service: format!("{name}@{}", self.lab.mail_host),
-                    binding: binding.of(&channel.end_point),
+                    binding: binding.data(&channel.end_point),
                     sasl: (mechanism == Mechanism::Gssapi).then(|| authzid.to_owned()),
                 })?)
             }
-            Brings::Password { name, right, authzid } => {
-                let (name, password) = (name.to_owned(), secret(right));
+            Credential::Password { name, correct, authzid } => {
+                let (name, password) = (name.to_owned(), secret(correct));
                 match mechanism {
                     Mechanism::Login => Box::new(Login { name, password }),
                     Mechanism::Basic => Box::new(Basic { name, password }),
                     _ => Box::new(Plain { authzid: authzid.to_owned(), name, password }),
                 }
             }
-            Brings::Ntlm { right, binding } => {
-                let ntlm = Ntlm::new("", "anna", &secret(right), binding.of(&channel.end_point));
+            Credential::Ntlm { correct, binding } => {
+                let ntlm =
+                    Ntlm::new("", "anna", &secret(correct), binding.data(&channel.end_point));
                 match mechanism {
                     Mechanism::Ntlm => Box::new(ntlm),
                     _ => Box::new(Spnego(ntlm)),
                 }
             }
-            Brings::Scram { flag, binding, right, authzid } => {
+            Credential::Scram { flag, binding, correct, authzid } => {
                 let data = if flag == END_POINT { &channel.end_point } else { &channel.exporter };
-                let acts = if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
-                let (header, data) = (format!("{flag},{acts},"), binding.of(data));
-                Box::new(Scram::new(&header, data.unwrap_or_default(), "anna", &secret(right)))
+                let authzid_field =
+                    if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
+                let (header, data) = (format!("{flag},{authzid_field},"), binding.data(data));
+                Box::new(Scram::new(&header, data.unwrap_or_default(), "anna", &secret(correct)))
             }
-            Brings::Certificate { authzid, .. } => {
+            Credential::Certificate { authzid, .. } => {
                 Box::new(External { authzid: authzid.to_owned() })
             }
-            Brings::Bearer => Box::new(Bearer { token: "eyJhbGciOiJub25lIn0.e30.".to_owned() }),
+            Credential::Bearer => Box::new(Bearer { token: "eyJhbGciOiJub25lIn0.e30.".to_owned() }),
         })
     }
 
-    fn sign_on(
+    fn login(
         &self,
         name: &str,
         mechanism: Mechanism,
         service: Service,
-        brings: Brings,
+        credential: Credential,
     ) -> Result<Result<(), String>> {
-        let make = |channel: &Channel| self.client(mechanism, service, brings, channel);
-        attempt(&self.node, service, self.tls(brings), name, &make)
-            .with_context(|| format!("{name} {} {brings:?}", service.title()))
+        let make = |channel: &TlsChannel| self.client(mechanism, service, credential, channel);
+        try_login(&self.node, service, self.tls(credential), name, &make)
+            .with_context(|| format!("{name} {} {credential:?}", service.title()))
     }
 
     /// Waits until the mapping, the settings and the stored password verifiers are in effect, by
     /// logging in once with each kind of credential.
-    fn wait(&self) -> Result<()> {
-        for (name, mechanism, brings) in [
+    fn wait_until_ready(&self) -> Result<()> {
+        for (name, mechanism, credential) in [
             ("PLAIN", Mechanism::Plain, password(true)),
-            ("GSSAPI", Mechanism::Gssapi, ticket(Binding::None)),
+            ("GSSAPI", Mechanism::Gssapi, ticket(ChannelBinding::None)),
             ("EXTERNAL", Mechanism::External, cases(Mechanism::External)[0].1),
         ] {
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + TIMEOUT;
             loop {
-                match self.sign_on(name, mechanism, Service::Imap, brings)? {
+                match self.login(name, mechanism, Service::Imap, credential)? {
                     Ok(()) => break,
-                    Err(said) => ensure!(
+                    Err(rejection) => ensure!(
                         Instant::now() < deadline,
-                        "{name}: {said}\n{}\n{}",
-                        self.explained(),
+                        "{name}: {rejection}\n{}\n{}",
+                        self.explain_last_failure(),
                         self.node.log()
                     ),
                 }
@@ -291,7 +309,7 @@ impl World {
     }
 
     /// Returns the output of `auth explain` for the latest failure.
-    fn explained(&self) -> String {
+    fn explain_last_failure(&self) -> String {
         let output = self.node.command(["auth", "explain", "last"]);
         output.map_or_else(
             |e| e.to_string(),
@@ -312,23 +330,24 @@ fn print(rows: &[Row]) {
     }
 }
 
-fn all(world: &World) -> Result<()> {
-    let (mut rows, mut wrong, mut counts) = (Vec::new(), Vec::new(), BTreeMap::new());
+fn check_matrix(fixture: &MechanismFixture) -> Result<()> {
+    let (mut rows, mut mismatches, mut counts) = (Vec::new(), Vec::new(), BTreeMap::new());
     for spec in MECHANISMS {
         let cases = cases(spec.mechanism);
         ensure!(!cases.is_empty(), "{} has no case", spec.name);
         ensure!(cases.iter().any(|(.., accepted)| !accepted), "{} is never refused", spec.name);
-        for (what, brings, accepted) in cases {
+        for (what, credential, accepted) in cases {
             let mut cells = Vec::new();
             for service in SERVICES {
                 let offered = spec.services.contains(service);
                 // HTTP supports only two schemes, and the others cannot even be requested.
-                let got = world.sign_on(spec.name, spec.mechanism, *service, brings)?;
+                let got = fixture.login(spec.name, spec.mechanism, *service, credential)?;
                 let expected = accepted && offered;
                 if got.is_ok() != expected {
-                    let explained = world.explained();
+                    let explained = fixture.explain_last_failure();
                     let service = service.title();
-                    wrong.push(format!("{} {service}, {what}: {got:?}\n{explained}", spec.name));
+                    mismatches
+                        .push(format!("{} {service}, {what}: {got:?}\n{explained}", spec.name));
                 }
                 let cell = match (offered, got) {
                     (false, Err(_)) => "not offered",
@@ -343,14 +362,14 @@ fn all(world: &World) -> Result<()> {
     }
     print(&rows);
     println!("{counts:?}");
-    ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    ensure!(mismatches.is_empty(), "{}", mismatches.join("\n"));
     Ok(())
 }
 
 /// Each entry is a description, a command line, and the output that indicates success (`None` if
 /// the login must fail). `{name}` is the port of a service, and `{ca}`, `{cert}` and `{key}` are
 /// files.
-const FOREIGN: &[(&str, &str, Option<&str>)] = &[
+const THIRD_PARTY_CLIENTS: &[(&str, &str, Option<&str>)] = &[
     (
         "gsasl, IMAP, SCRAM-SHA-256",
         "gsasl --imap {gsasl} --no-cb -m SCRAM-SHA-256 --connect=localhost:{imap}",
@@ -409,16 +428,16 @@ const FOREIGN: &[(&str, &str, Option<&str>)] = &[
     ),
 ];
 
-fn foreign(world: &World) -> Result<()> {
-    let node = &world.node;
+fn check_third_party_clients(fixture: &MechanismFixture) -> Result<()> {
+    let node = &fixture.node;
     let path = |name: &str| node.scratch().join(name).display().to_string();
     let (cert, key) = (path("anna.pem"), path("anna.key"));
-    fs::write(&cert, &world.certified.chain)?;
-    fs::write(&key, &world.certified.key)?;
+    fs::write(&cert, &fixture.certificate.chain)?;
+    fs::write(&key, &fixture.certificate.key)?;
     let ca = node.ca().display().to_string();
     let gsasl = format!("--starttls --x509-ca-file={ca} -a anna -p {PASSWORD}");
     let curl = "--cacert {ca} --cert {cert} --key {key} --login-options AUTH=EXTERNAL -u anna:";
-    for (what, line, wanted) in FOREIGN {
+    for (what, line, wanted) in THIRD_PARTY_CLIENTS {
         let mut line = line.replace("{gsasl}", &gsasl).replace("{curl}", curl);
         for (name, value) in [("{ca}", &ca), ("{cert}", &cert), ("{key}", &key)] {
             line = line.replace(name, value);
@@ -426,35 +445,40 @@ fn foreign(world: &World) -> Result<()> {
         for (name, address) in &node.ports {
             line = line.replace(&format!("{{{name}}}"), &address.port().to_string());
         }
-        let words: Vec<&str> = line.split(' ').collect();
+        let args: Vec<&str> = line.split(' ').collect();
         let mut command = Command::new("timeout");
-        command.arg("30").args(&words).stdin(Stdio::null()).env("LDAPRC", "none");
+        command.arg("30").args(&args).stdin(Stdio::null()).env("LDAPRC", "none");
         command.env("LDAPTLS_CACERT", &ca).env("LDAPTLS_CERT", &cert).env("LDAPTLS_KEY", &key);
         let output = command.output()?;
-        let said = [&output.stdout[..], &output.stderr].concat();
-        let said = String::from_utf8_lossy(&said);
+        let output_text = [&output.stdout[..], &output.stderr].concat();
+        let output_text = String::from_utf8_lossy(&output_text);
         let good = match wanted {
-            Some(wanted) => output.status.success() && said.contains(wanted),
+            Some(wanted) => output.status.success() && output_text.contains(wanted),
             None => !output.status.success(),
         };
         println!("| {what} | {} |", if wanted.is_some() { "signed on" } else { "refused" });
-        ensure!(good, "{what}: {line}\n{}\n{said}\n{}", output.status, world.explained());
+        ensure!(
+            good,
+            "{what}: {line}\n{}\n{output_text}\n{}",
+            output.status,
+            fixture.explain_last_failure()
+        );
     }
     Ok(())
 }
 
 #[test]
-fn every_mechanism_on_every_protocol_signs_on_whom_it_should_and_nobody_else() {
+fn every_mechanism_and_protocol_accepts_only_valid_credentials() {
     lab::run(|lab| async move {
         let ccache = lab.kinit("alice").await?;
         // The clients use blocking I/O.
         tokio::task::spawn_blocking(move || {
-            let world = World::start(lab, ccache)?;
-            world.wait()?;
+            let fixture = MechanismFixture::start(lab, ccache)?;
+            fixture.wait_until_ready()?;
             let begin = Instant::now();
-            let done = all(&world).and_then(|()| foreign(&world));
+            let done = check_matrix(&fixture).and_then(|()| check_third_party_clients(&fixture));
             println!("{:?}", begin.elapsed());
-            done.with_context(|| world.node.log())
+            done.with_context(|| fixture.node.log())
         })
         .await?
     });

@@ -5,27 +5,27 @@ use std::{sync::Barrier, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    checker::{Verdict, meetings},
-    cluster::{ClusterOptions, PATIENCE, TestCluster, wait},
-    dav::{Dav, day, event},
-    load::{Load, LoadOptions, ORGANIZER, last_meetings},
+    checker::{CheckReport, meetings},
+    cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
+    dav::{DavClient, day, event},
+    load::{Load, LoadOptions, ORGANIZER, read_final_meetings},
     node::PASSWORD,
 };
 
 const ROOM: &str = "room-12";
 
-fn dav(cluster: &TestCluster, node: usize, user: &str) -> Result<Dav> {
-    wait(PATIENCE, || Dav::new(cluster.node(node), Vec::new(), user))
+fn dav(cluster: &TestCluster, node: usize, user: &str) -> Result<DavClient> {
+    wait(TIMEOUT, || DavClient::new(cluster.node(node), Vec::new(), user))
 }
 
 /// Starts a cluster in which node 1 leads Anna's store, node 2 leads Ben's, and node 3 leads the
 /// store of the room and Chen.
-fn company() -> Result<TestCluster> {
-    let more_answers = format!("[[users]]\nname = 'ben'\npassword = '{PASSWORD}'\n");
-    let cluster = TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
+fn start_cluster() -> Result<TestCluster> {
+    let extra_answers = format!("[[users]]\nname = 'ben'\npassword = '{PASSWORD}'\n");
+    let cluster = TestCluster::with(ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) })?;
     let node = cluster.node(1);
     node.json(["resource", "add", ROOM, "--address", ROOM, "--display-name", "Room 12"])?;
-    wait(PATIENCE, || node.json(["store", "move", ROOM, "3", "--yes"]))?;
+    wait(TIMEOUT, || node.json(["store", "move", ROOM, "3", "--yes"]))?;
     // Each call waits until no move is in progress, including the room's.
     for (user, store) in [("anna", 1), ("ben", 2), (ORGANIZER, 3)] {
         cluster.move_mailbox(user, store)?;
@@ -53,26 +53,27 @@ fn meeting(organizer: &str, guests: &[&str], day: &str, hour: u32) -> String {
 }
 
 /// Returns an attendee's PARTSTAT for the master event (`None`) or for the occurrence on `date`.
-fn said<'t>(text: &'t str, guest: &str, date: Option<&str>) -> Option<&'t str> {
-    let is_meant = |part: &&str| {
+fn partstat<'t>(text: &'t str, guest: &str, date: Option<&str>) -> Option<&'t str> {
+    let is_occurrence = |part: &&str| {
         let named = part.lines().find(|line| line.starts_with("RECURRENCE-ID"));
         date.map_or(named.is_none(), |date| named.is_some_and(|line| line.contains(date)))
     };
-    let part = text.split("BEGIN:VEVENT").skip(1).find(is_meant)?;
-    let is_his = |line: &&str| line.starts_with("ATTENDEE") && line.contains(&format!(":{guest}@"));
-    part.lines().find(is_his)?.split_once("PARTSTAT=")?.1.split([';', ':']).next()
+    let part = text.split("BEGIN:VEVENT").skip(1).find(is_occurrence)?;
+    let is_attendee =
+        |line: &&str| line.starts_with("ATTENDEE") && line.contains(&format!(":{guest}@"));
+    part.lines().find(is_attendee)?.split_once("PARTSTAT=")?.1.split([';', ':']).next()
 }
 
 /// Waits until a calendar shows an attendee's reply, and returns the PARTSTAT.
-fn answer(dav: &Dav, name: &str, guest: &str, date: Option<&str>) -> Result<String> {
-    wait(PATIENCE, || {
+fn wait_for_reply(dav: &DavClient, name: &str, guest: &str, date: Option<&str>) -> Result<String> {
+    wait(TIMEOUT, || {
         let text = dav.wait_for(name, &["BEGIN:VEVENT"])?;
-        let answer = said(&text, guest, date).filter(|answer| *answer != "NEEDS-ACTION");
-        answer.map(str::to_owned).with_context(|| format!("{guest} has not answered: {text}"))
+        let reply = partstat(&text, guest, date).filter(|reply| *reply != "NEEDS-ACTION");
+        reply.map(str::to_owned).with_context(|| format!("{guest} has not answered: {text}"))
     })
 }
 
-fn a_calendar_is_shared_across_nodes(cluster: &TestCluster) -> Result<()> {
+fn check_sharing_across_nodes(cluster: &TestCluster) -> Result<()> {
     let (anna, ben, chen) =
         (dav(cluster, 1, "anna")?, dav(cluster, 2, "ben")?, dav(cluster, 3, "chen")?);
     let plain = |subject: &str| format!("SUMMARY:{subject}\r\nDTSTART:20260105T090000Z");
@@ -82,13 +83,14 @@ fn a_calendar_is_shared_across_nodes(cluster: &TestCluster) -> Result<()> {
         cluster.node(3).json(["folder", "share", "anna", "Calendar", "ben", "--access", access])
     };
     share("read")?;
-    let shared = wait(PATIENCE, || {
+    let shared = wait(TIMEOUT, || {
         let home = format!("/dav/cal/{}/", ben.id);
         let listed = ben.send("PROPFIND", &home, &["Depth: 1"], "")?.text;
         let slug = listed.split_once("/shared-").and_then(|(_, rest)| rest.split('/').next());
         Ok(format!("{home}shared-{}/", slug.with_context(|| listed.clone())?))
     })?;
-    let read = |who: &Dav, name: &str| who.send("GET", &format!("{shared}{name}.ics"), &[], "");
+    let read =
+        |who: &DavClient, name: &str| who.send("GET", &format!("{shared}{name}.ics"), &[], "");
     ensure!(read(&ben, "open")?.text.contains("SUMMARY:Tea"));
     let private = read(&ben, "private")?;
     ensure!(private.status == 200 && !private.text.contains("Doctor"), "{private:?}");
@@ -99,25 +101,25 @@ fn a_calendar_is_shared_across_nodes(cluster: &TestCluster) -> Result<()> {
     };
     ensure!(write()? == 403);
     share("write")?;
-    wait(PATIENCE, || write().and_then(|status| (status == 201).then_some(()).context(status)))?;
+    wait(TIMEOUT, || write().and_then(|status| (status == 201).then_some(()).context(status)))?;
     anna.wait_for("his", &["SUMMARY:Cake"]).map(drop)
 }
 
-fn one_of_two_who_ask_at_once_gets_the_room(cluster: &TestCluster) -> Result<()> {
+fn check_concurrent_booking(cluster: &TestCluster) -> Result<()> {
     let people = [("anna", dav(cluster, 1, "anna")?), ("ben", dav(cluster, 2, "ben")?)];
-    let (date, next, together) = (day(3), day(4), Barrier::new(2));
+    let (date, next, barrier) = (day(3), day(4), Barrier::new(2));
     let hours = 8..14;
-    let book = |(user, dav): &(&str, Dav)| -> Result<Vec<String>> {
+    let book = |(user, dav): &(&str, DavClient)| -> Result<Vec<String>> {
         let name = |hour| format!("{user}-{hour}");
-        let ask = |hour| {
-            together.wait();
+        let request_room = |hour| {
+            barrier.wait();
             dav.put(&name(hour), &event(&name(hour), &meeting(user, &[ROOM], &date, hour)))
         };
         // All requests are sent even after an error, because the other thread waits at the barrier
         // for each one.
-        let asked: Vec<_> = hours.clone().map(ask).collect();
-        asked.into_iter().collect::<Result<Vec<_>>>()?;
-        hours.clone().map(|hour| answer(dav, &name(hour), ROOM, None)).collect()
+        let results: Vec<_> = hours.clone().map(request_room).collect();
+        results.into_iter().collect::<Result<Vec<_>>>()?;
+        hours.clone().map(|hour| wait_for_reply(dav, &name(hour), ROOM, None)).collect()
     };
     let (annas, bens) = std::thread::scope(|scope| {
         let bens = scope.spawn(|| book(&people[1]));
@@ -140,11 +142,11 @@ fn anna_invites_and_ben_declines_one_date(cluster: &TestCluster, dates: &Dates) 
     let (anna, ben) = (dav(cluster, 1, "anna")?, dav(cluster, 2, "ben")?);
     let lines = meeting("anna", &["ben", ROOM], &dates[0], 9) + "\r\nRRULE:FREQ=WEEKLY;COUNT=3";
     anna.put("series", &event("series", &lines))?;
-    ensure!(answer(&anna, "series", ROOM, None)? == "ACCEPTED");
+    ensure!(wait_for_reply(&anna, "series", ROOM, None)? == "ACCEPTED");
     let invited = ben.wait_for("series", &["RRULE"])?;
-    let answered = |answer: &str| -> String {
+    let answered = |reply: &str| -> String {
         let line = |line: &str| match line.starts_with("ATTENDEE") && line.contains(":ben@") {
-            true => line.replace("NEEDS-ACTION", answer) + "\r\n",
+            true => line.replace("NEEDS-ACTION", reply) + "\r\n",
             false => line.to_owned() + "\r\n",
         };
         invited.lines().map(line).collect()
@@ -158,27 +160,27 @@ fn anna_invites_and_ben_declines_one_date(cluster: &TestCluster, dates: &Dates) 
     ben.put("series", &answered("ACCEPTED").replace("END:VCALENDAR\r\n", &one)).map(drop)
 }
 
-fn all_calendars_agree(cluster: &TestCluster, node: usize, dates: &Dates) -> Result<()> {
+fn check_calendars_agree(cluster: &TestCluster, node: usize, dates: &Dates) -> Result<()> {
     let (anna, ben) = (dav(cluster, node, "anna")?, dav(cluster, node, "ben")?);
     for calendar in [&anna, &ben] {
-        ensure!(answer(calendar, "series", "ben", None)? == "ACCEPTED");
-        ensure!(answer(calendar, "series", "ben", Some(&dates[1]))? == "DECLINED");
+        ensure!(wait_for_reply(calendar, "series", "ben", None)? == "ACCEPTED");
+        ensure!(wait_for_reply(calendar, "series", "ben", Some(&dates[1]))? == "DECLINED");
     }
-    ensure!(answer(&anna, "series", ROOM, None)? == "ACCEPTED");
-    for (whose, wanted) in [("anna", &[0, 1, 2][..]), ("ben", &[0, 2]), (ROOM, &[0, 1, 2])] {
+    ensure!(wait_for_reply(&anna, "series", ROOM, None)? == "ACCEPTED");
+    for (attendee, wanted) in [("anna", &[0, 1, 2][..]), ("ben", &[0, 2]), (ROOM, &[0, 1, 2])] {
         let wanted: Vec<_> =
             wanted.iter().map(|at| format!("{0}T090000Z/{0}T100000Z", dates[*at])).collect();
-        let busy = wait(PATIENCE, || anna.busy(whose, &dates[0], &day(30)))?;
-        ensure!(busy == wanted, "node {node} has {whose} busy at {busy:?}");
+        let busy = wait(TIMEOUT, || anna.busy(attendee, &dates[0], &day(30)))?;
+        ensure!(busy == wanted, "node {node} has {attendee} busy at {busy:?}");
     }
     Ok(())
 }
 
 #[test]
-fn three_nodes_plan_together_and_agree_when_one_dies() -> Result<()> {
-    let mut cluster = company()?;
-    a_calendar_is_shared_across_nodes(&cluster).context("sharing")?;
-    one_of_two_who_ask_at_once_gets_the_room(&cluster).context("booking at once")?;
+fn scheduling_stays_consistent_when_one_of_three_nodes_fails() -> Result<()> {
+    let mut cluster = start_cluster()?;
+    check_sharing_across_nodes(&cluster).context("sharing")?;
+    check_concurrent_booking(&cluster).context("booking at once")?;
     let dates = [7, 14, 21].map(day);
     anna_invites_and_ben_declines_one_date(&cluster, &dates).context("inviting")?;
 
@@ -187,33 +189,33 @@ fn three_nodes_plan_together_and_agree_when_one_dies() -> Result<()> {
         senders: 0,
         appenders: 0,
         readers: 0,
-        flaggers: 0,
-        settings: 0,
-        planners: 6,
-        rest: Duration::from_millis(1),
+        flag_clients: 0,
+        setting_clients: 0,
+        organizers: 6,
+        think_time: Duration::from_millis(1),
         ..LoadOptions::default()
     };
     cluster.wait_for_leader(3, 3, |leader| leader == 3)?;
     let load = Load::start(&cluster, options.clone())?;
-    load.wait_for(20, PATIENCE)?;
+    load.wait_for(20, TIMEOUT)?;
     cluster.kill(3)?;
     load.refresh(&cluster);
-    load.wait_for(20, PATIENCE)?;
+    load.wait_for(20, TIMEOUT)?;
     let history = load.finish();
 
-    let mut verdict = Verdict::default();
-    meetings::judge(&history, &last_meetings(&cluster, 2, &options)?, &mut verdict);
-    ensure!(verdict.violations.is_empty() && verdict.meetings >= 40, "{verdict:#?}");
+    let mut report = CheckReport::default();
+    meetings::check_meetings(&history, &read_final_meetings(&cluster, 2, &options)?, &mut report);
+    ensure!(report.violations.is_empty() && report.meetings >= 40, "{report:#?}");
     for node in [1, 2] {
-        all_calendars_agree(&cluster, node, &dates).context("without node 3")?;
+        check_calendars_agree(&cluster, node, &dates).context("without node 3")?;
     }
     // The room is still booked for the occurrence that Ben declined.
     let ben = dav(&cluster, 2, "ben")?;
     ben.put("late", &event("late", &meeting("ben", &[ROOM], &dates[1], 9)))?;
-    ensure!(answer(&ben, "late", ROOM, None)? == "DECLINED");
+    ensure!(wait_for_reply(&ben, "late", ROOM, None)? == "DECLINED");
     ensure!(ben.send("DELETE", &ben.event_path("late"), &[], "")?.status == 204);
 
     cluster.restart(3)?;
     cluster.wait_for_leader(3, 3, |leader| leader == 3)?;
-    all_calendars_agree(&cluster, 3, &dates).context("with node 3 again")
+    check_calendars_agree(&cluster, 3, &dates).context("with node 3 again")
 }

@@ -15,9 +15,9 @@ use std::{
 
 use posthouse_tests::{
     cluster::wait,
-    load::Web,
+    load::ApiClient,
     node::{NodeOptions, PASSWORD, TestNode, was_killed},
-    wire::{Imap, Lines, Smtp, tls_config},
+    wire::{Imap, LineStream, Smtp, tls_config},
 };
 
 fn message(id: &str) -> String {
@@ -27,7 +27,7 @@ fn message(id: &str) -> String {
 }
 
 fn imap(node: &TestNode, user: &str) -> Imap {
-    Imap::sign_on(node.port("imaps"), &node.ca(), user, PASSWORD).unwrap()
+    Imap::login(node.port("imaps"), &node.ca(), user, PASSWORD).unwrap()
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn the_self_check_passes_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_stopped_node_goes_on_with_what_was_there() {
+fn restarted_node_keeps_its_mail() {
     let mut node = TestNode::start().unwrap();
     let reply = Smtp::connect(node.port("smtp"))
         .unwrap()
@@ -57,9 +57,9 @@ fn a_stopped_node_goes_on_with_what_was_there() {
 }
 
 #[test]
-fn a_folder_in_use_is_refused_with_the_cause() {
+fn data_directory_in_use_is_rejected_with_the_cause() {
     let node = TestNode::start().unwrap();
-    let output = Command::new(posthouse_tests::node::program())
+    let output = Command::new(posthouse_tests::node::server_binary())
         .args(["run", "--listen", "free", "--data"])
         .arg(node.data())
         .output()
@@ -73,7 +73,7 @@ fn a_folder_in_use_is_refused_with_the_cause() {
 fn setting_up_twice_is_refused_and_changes_nothing() {
     let mut node = TestNode::start().unwrap();
     node.stop().unwrap();
-    let output = Command::new(posthouse_tests::node::program())
+    let output = Command::new(posthouse_tests::node::server_binary())
         .args(["setup", "--answers"])
         .arg(node.scratch().join("answers.toml"))
         .arg("--data")
@@ -92,7 +92,7 @@ fn readiness(node: &TestNode) -> String {
 }
 
 #[test]
-fn taken_ports_keep_nothing_else_from_serving_and_are_had_when_they_are_free() {
+fn busy_ports_do_not_block_other_services_and_are_bound_later() {
     let taken = ["pop3", "nodes"].map(|name| (name, TcpListener::bind("127.0.0.1:0").unwrap()));
     let address = |name: &str| {
         let found = taken.iter().find(|(taken, _)| *taken == name);
@@ -106,25 +106,28 @@ fn taken_ports_keep_nothing_else_from_serving_and_are_had_when_they_are_free() {
     assert_eq!(imap(&node, "anna").message_ids("INBOX").unwrap(), [""; 0]);
     let status = node.json(["status"]).unwrap();
     assert_eq!(status["ready"], false);
-    let told = readiness(&node);
-    assert!(told.starts_with("not ready\n"), "{told}");
+    let readiness_text = readiness(&node);
+    assert!(readiness_text.starts_with("not ready\n"), "{readiness_text}");
     for (name, address) in wanted {
         let holder = format!("(process {}) listens there", std::process::id());
         let line = format!("{name} does not listen on {address}: ");
-        assert!(told.lines().any(|told| told.starts_with(&line) && told.ends_with(&holder)));
+        assert!(
+            readiness_text.lines().any(|readiness_text| readiness_text.starts_with(&line)
+                && readiness_text.ends_with(&holder))
+        );
         assert!(status["problems"].to_string().contains(&line), "{status}");
         node.wait_for_log(&[&line]).unwrap();
     }
     drop(taken);
-    let patience = Duration::from_secs(20);
+    let timeout = Duration::from_secs(20);
     let ready = || {
-        let told = readiness(&node);
-        anyhow::ensure!(told == "ready\n", "{told}");
+        let readiness_text = readiness(&node);
+        anyhow::ensure!(readiness_text == "ready\n", "{readiness_text}");
         Ok(())
     };
-    wait(patience, ready).unwrap();
+    wait(timeout, ready).unwrap();
     for (_, address) in wanted {
-        wait(patience, || Ok(TcpStream::connect(address)?)).unwrap();
+        wait(timeout, || Ok(TcpStream::connect(address)?)).unwrap();
     }
 }
 
@@ -159,7 +162,7 @@ fn deliver_until(
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_or_doubled_when_the_program_is_killed() {
+fn sigkill_neither_loses_nor_duplicates_acknowledged_mail() {
     let mut node = TestNode::start().unwrap();
     let mut acknowledged = Vec::new();
     for round in 0..32 {
@@ -185,8 +188,8 @@ fn nothing_acknowledged_is_lost_or_doubled_when_the_program_is_killed() {
     for id in &acknowledged {
         assert_eq!(times.get(id), Some(&1), "{id}");
     }
-    let doubled: Vec<_> = times.iter().filter(|(_, times)| **times > 1).collect();
-    assert!(doubled.is_empty(), "{doubled:?}");
+    let duplicated: Vec<_> = times.iter().filter(|(_, times)| **times > 1).collect();
+    assert!(duplicated.is_empty(), "{duplicated:?}");
 }
 
 /// Returns the ports that a process listens on, according to /proc.
@@ -226,7 +229,7 @@ fn only_the_documented_ports_are_open_before_and_after_set_up() {
 
 /// Returns whether the node's end of a connection has TCP keepalive enabled (tcp(7),
 /// `SO_KEEPALIVE`), according to /proc.
-fn is_kept_alive(node: &TestNode, connection: &TcpStream) -> bool {
+fn has_keepalive(node: &TestNode, connection: &TcpStream) -> bool {
     let port = |address: &str| u16::from_str_radix(address.rsplit(':').next().unwrap(), 16).ok();
     let ours = connection.local_addr().unwrap().port();
     let theirs = connection.peer_addr().unwrap().port();
@@ -242,12 +245,12 @@ fn is_kept_alive(node: &TestNode, connection: &TcpStream) -> bool {
 }
 
 #[test]
-fn silent_connections_to_all_services_are_kept_alive() {
+fn all_services_enable_tcp_keepalive() {
     let node = TestNode::start().unwrap();
     for (name, address) in &node.ports {
         let connection = TcpStream::connect(address).unwrap();
         wait(Duration::from_secs(5), || {
-            anyhow::ensure!(is_kept_alive(&node, &connection), "{name} forgets silent connections");
+            anyhow::ensure!(has_keepalive(&node, &connection), "{name} forgets silent connections");
             Ok(())
         })
         .unwrap();
@@ -255,7 +258,7 @@ fn silent_connections_to_all_services_are_kept_alive() {
 }
 
 #[test]
-fn a_new_node_has_no_account_to_guess() {
+fn new_node_has_a_unique_setup_code() {
     let waiting =
         TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() }).unwrap();
     let log = waiting.wait_for_log(&["give this code"]).unwrap();
@@ -275,13 +278,13 @@ fn passwords_and_control_characters_do_not_reach_the_log() {
         ..NodeOptions::default()
     };
     let node = TestNode::with(options).unwrap();
-    let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca()).unwrap());
+    let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca()).unwrap());
     imap.0.line().unwrap();
     for name in ["anna", "nobody", "\"an\x1b[2Jna\""] {
-        let answer = imap.command(&format!("LOGIN {name} {CANARY}")).unwrap();
+        let response = imap.command(&format!("LOGIN {name} {CANARY}")).unwrap();
         assert!(
-            answer.last().unwrap().starts_with("t NO")
-                || answer.last().unwrap().starts_with("t BAD")
+            response.last().unwrap().starts_with("t NO")
+                || response.last().unwrap().starts_with("t BAD")
         );
     }
     let mut smtp = Smtp::connect(node.port("smtp")).unwrap();
@@ -307,7 +310,7 @@ fn passwords_and_control_characters_do_not_reach_the_log() {
 }
 
 #[test]
-fn clients_that_never_finish_do_not_keep_others_from_being_served() {
+fn stalled_clients_do_not_block_other_clients() {
     let node = TestNode::start().unwrap();
     let mut idle = Vec::new();
     for name in
@@ -384,7 +387,7 @@ impl Drop for SmallDisk {
 }
 
 #[test]
-fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
+fn a_full_disk_defers_mail_keeps_existing_mail_and_recovers() {
     check_full_disk(|_, disk| disk.fill());
 }
 
@@ -408,7 +411,7 @@ fn a_full_disk_is_ignored_by_the_readiness_check_only_if_mail_can_be_read() {
     let mut session = imap(&node, "anna");
     disk.fill_suddenly();
     assert!((0..2_000).any(|number| session.ok(&format!("CREATE folder{number}")).is_err()));
-    let read = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)
+    let read = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)
         .and_then(|mut session| session.message_ids("INBOX"));
     let ready = node.get("/readyz?exclude=disk").unwrap();
     assert_eq!(ready == "ready\n", read.is_ok(), "{ready}{read:?}");
@@ -446,7 +449,7 @@ fn check_full_disk(fill: impl FnOnce(&TestNode, &SmallDisk)) {
     disk.free(700);
     // A node whose database stopped restarts, and then listens on other ports.
     let recovered = wait(Duration::from_secs(30), || {
-        node.find_services()?;
+        node.reload_ports()?;
         anyhow::ensure!(readiness(&node) == "ready\n", "it does not recover");
         Ok(())
     });
@@ -463,7 +466,13 @@ fn check_full_disk(fill: impl FnOnce(&TestNode, &SmallDisk)) {
 fn check_sign_in_on_a_full_disk(node: &TestNode, problem: &str) {
     let tls = tls_config(&node.ca()).unwrap();
     let sign_in = |name: &str, password: &str| {
-        Web::sign_on_as(node.port("admin"), tls.clone(), Duration::from_secs(30), name, password)
+        ApiClient::login_as(
+            node.port("admin"),
+            tls.clone(),
+            Duration::from_secs(30),
+            name,
+            password,
+        )
     };
     let admin = sign_in("admin", PASSWORD).unwrap();
     let (status, _, body) = admin.request("GET", "/api/v1/status", None).unwrap();
@@ -481,11 +490,11 @@ fn check_sign_in_on_a_full_disk(node: &TestNode, problem: &str) {
 
 /// Flips a bit in the middle of the first occurrence of `needle` in a file under `folder`, and
 /// returns the file's path.
-fn spoil(folder: &Path, needle: &[u8]) -> Option<String> {
+fn flip_bit(folder: &Path, needle: &[u8]) -> Option<String> {
     for entry in fs::read_dir(folder).ok()? {
         let path = entry.ok()?.path();
         if path.is_dir() {
-            if let Some(found) = spoil(&path, needle) {
+            if let Some(found) = flip_bit(&path, needle) {
                 return Some(found);
             }
             continue;
@@ -512,18 +521,18 @@ fn a_flipped_bit_in_a_body_is_found_and_never_served() {
         Smtp::connect(node.port("smtp")).unwrap().deliver("anna@example.test", &large).unwrap();
     assert!(reply.starts_with("250"), "{reply}");
     node.stop().unwrap();
-    let spoiled =
-        spoil(&node.data().join("store-1"), b"NEEDLE-IN-THE-BODY").expect("the body is on disk");
+    let corrupted_file =
+        flip_bit(&node.data().join("store-1"), b"NEEDLE-IN-THE-BODY").expect("the body is on disk");
     node.spawn().unwrap();
     let mut imap = imap(&node, "anna");
     imap.ok("SELECT INBOX").unwrap();
-    let answer = imap.command("FETCH 1 BODY.PEEK[]").unwrap();
-    let text = answer.join("\n");
+    let response = imap.command("FETCH 1 BODY.PEEK[]").unwrap();
+    let text = response.join("\n");
     assert!(
         !text.contains("NEEDLE") && !text.contains("IN-THE-BODY"),
-        "a damaged body was served from {spoiled}"
+        "a damaged body was served from {corrupted_file}"
     );
-    assert!(answer.last().unwrap().starts_with("t NO"), "{:?}", answer.last());
+    assert!(response.last().unwrap().starts_with("t NO"), "{:?}", response.last());
     node.wait_for_log(&["damaged"]).unwrap();
     let reply = Smtp::connect(node.port("smtp"))
         .unwrap()
@@ -533,7 +542,7 @@ fn a_flipped_bit_in_a_body_is_found_and_never_served() {
 }
 
 #[test]
-fn a_log_that_is_damaged_before_its_end_is_refused_with_the_place() {
+fn corruption_inside_raft_log_fails_startup_with_its_offset() {
     let mut node = TestNode::start().unwrap();
     let mut smtp = Smtp::connect(node.port("smtp")).unwrap();
     for number in 0..20 {
@@ -543,34 +552,34 @@ fn a_log_that_is_damaged_before_its_end_is_refused_with_the_place() {
     }
     // The node is killed, so that it has to replay its log at the next start.
     node.kill().unwrap();
-    spoil(&node.data().join("log"), b"NEEDLE-0003").expect("the message is in the log");
+    flip_bit(&node.data().join("log"), b"NEEDLE-0003").expect("the message is in the log");
     let error = node.spawn().unwrap_err().to_string();
     assert!(error.contains("damaged") && error.contains("offset"), "{error}");
 }
 
 #[test]
-fn every_answer_to_a_stranger_is_the_same_for_known_and_unknown_names() {
+fn failed_login_response_is_the_same_for_known_and_unknown_names() {
     let node = TestNode::start().unwrap();
-    let answers = Mutex::new(BTreeSet::new());
+    let responses = Mutex::new(BTreeSet::new());
     for name in ["anna", "nobody"] {
-        let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca()).unwrap());
+        let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca()).unwrap());
         imap.0.line().unwrap();
-        let answer = imap.command(&format!("LOGIN {name} wrong-password-1")).unwrap();
-        answers.lock().unwrap().insert(answer.join("\n"));
+        let response = imap.command(&format!("LOGIN {name} wrong-password-1")).unwrap();
+        responses.lock().unwrap().insert(response.join("\n"));
     }
-    assert_eq!(answers.lock().unwrap().len(), 1, "{answers:?}");
+    assert_eq!(responses.lock().unwrap().len(), 1, "{responses:?}");
 }
 
 #[test]
-fn set_says_what_it_cannot_change_and_asks_for_a_password_that_would_go_elsewhere() {
+fn set_explains_fixed_fields_and_needs_password_for_new_controller() {
     let node = TestNode::start().unwrap();
-    let said = |words: &[&str]| {
-        let output = node.command(words).unwrap();
+    let run_cli = |args: &[&str]| {
+        let output = node.command(args).unwrap();
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
-    let (done, text) = said(&["user", "set", "anna", "enabled=false"]);
+    let (done, text) = run_cli(&["user", "set", "anna", "enabled=false"]);
     assert!(!done && text.contains("posthouse user disable anna"), "{text}");
-    let (done, text) = said(&["user", "set", "anna", "display_name=Anna Berg"]);
+    let (done, text) = run_cli(&["user", "set", "anna", "display_name=Anna Berg"]);
     assert!(done, "{text}");
 
     let (source, password) = (node.scratch().join("ad.toml"), node.scratch().join("password"));
@@ -579,32 +588,31 @@ fn set_says_what_it_cannot_change_and_asks_for_a_password_that_would_go_elsewher
     std::fs::write(&source, fields).unwrap();
     std::fs::write(&password, "Secret-Of-Reader-2\n").unwrap();
     let (source, password) = (source.to_str().unwrap(), password.to_str().unwrap());
-    let (done, text) = said(&["source", "add", source]);
+    let (done, text) = run_cli(&["source", "add", source]);
     assert!(done, "{text}");
-    let elsewhere = r#"controllers=["127.0.0.1:10"]"#;
-    for (words, taken) in [
+    let other_controllers = r#"controllers=["127.0.0.1:10"]"#;
+    for (args, taken) in [
         (&["removal_threshold_percent=7"][..], true),
-        (&[elsewhere], false),
+        (&[other_controllers], false),
         (&["bind_password=x"], false),
-        (&[elsewhere, "--password-file", password], true),
+        (&[other_controllers, "--password-file", password], true),
         (&["--password-file", password], true),
     ] {
-        let (done, text) = said(&[&["source", "set", "office"], words].concat());
-        assert_eq!(done, taken, "{words:?}: {text}");
-        assert!(done || text.contains("--password-file"), "{words:?}: {text}");
+        let (done, text) = run_cli(&[&["source", "set", "office"], args].concat());
+        assert_eq!(done, taken, "{args:?}: {text}");
+        assert!(done || text.contains("--password-file"), "{args:?}: {text}");
     }
     let sources = node.json(["source", "list"]).unwrap();
     assert_eq!(sources[0]["controllers"][0], "127.0.0.1:10");
 }
 
 #[test]
-fn an_appearance_is_changed_piece_by_piece_on_the_command_line() {
+fn cli_changes_appearance_fields_individually() {
     let node = TestNode::start().unwrap();
     let logo = node.scratch().join("logo.svg");
     fs::write(&logo, "<svg xmlns='http://www.w3.org/2000/svg'/>").unwrap();
-    let run = |words: &[&str]| {
-        node.json([&["appearance"], words, &["--domain", "example.test"]].concat())
-    };
+    let run =
+        |args: &[&str]| node.json([&["appearance"], args, &["--domain", "example.test"]].concat());
     run(&["set", "--name", "Example", "--colour", "#0b6b3a", "--link", "Help=https://a.test/?b=c"])
         .unwrap();
     run(&["logo", logo.to_str().unwrap()]).unwrap();

@@ -11,15 +11,15 @@ use posthouse_tests::{
     cluster::{ClusterOptions, TestCluster},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, PASSWORD, TestNode},
-    wire::{Imap, Lines},
+    wire::{Imap, LineStream},
 };
 use serde_json::json;
 use tokio::process::Command;
 
 const HOST: &str = "mail.example.test";
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-struct World {
+struct NtlmFixture {
     node: TestNode,
     lab: AdLab,
     /// The path of a Python interpreter that has pyspnego.
@@ -27,7 +27,7 @@ struct World {
 }
 
 /// Returns the answers file section that joins a new cluster to the lab's domain.
-async fn joining(lab: &AdLab) -> Result<String> {
+async fn join_answers(lab: &AdLab) -> Result<String> {
     // This account holds the SPNs of the mail service for other tests.
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
@@ -53,14 +53,14 @@ struct Attempt<'a> {
     port: &'a str,
     user: &'a str,
     password: &'a str,
-    more: &'a [&'a str],
+    extra_args: &'a [&'a str],
 }
 
-impl World {
+impl NtlmFixture {
     async fn start(lab: AdLab) -> Result<Self> {
-        let more_answers = joining(&lab).await?;
+        let extra_answers = join_answers(&lab).await?;
         let options =
-            NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() };
+            NodeOptions { extra_answers, listen: Some("standard"), ..NodeOptions::default() };
         let node = TestNode::with(options)?;
         let python = python().await?;
         Ok(Self { node, lab, python })
@@ -71,7 +71,7 @@ impl World {
     }
 
     /// Waits until the test users are mapped and NTLM is offered.
-    async fn ready(&self) -> Result<()> {
+    async fn wait_until_ready(&self) -> Result<()> {
         let mapped = || {
             let users = self.node.json(["user", "list", "zo"]).ok()?;
             users["items"].as_array()?.iter().any(|user| user["mapped"] == true).then_some(())
@@ -84,7 +84,7 @@ impl World {
     fn capabilities(&self) -> Result<String> {
         // The connection uses the address that the clients come from, not the loopback address.
         let address = (self.lab.mail_ip.parse::<IpAddr>()?, self.node.port("imaps").port()).into();
-        let mut imap = Imap(Lines::tls(address, &self.node.ca())?);
+        let mut imap = Imap(LineStream::tls(address, &self.node.ca())?);
         imap.0.line()?;
         Ok(imap.ok("CAPABILITY")?.join(" "))
     }
@@ -98,15 +98,17 @@ impl World {
         client.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/ntlm_client.py"));
         client.arg(attempt.service).arg("--ca").arg(self.node.ca());
         client.args(["--port", &self.node.port(attempt.port).port().to_string()]);
-        client.args(["--user", attempt.user, "--password", attempt.password]).args(attempt.more);
-        if let Some(level) = attempt.more.iter().find_map(|word| word.strip_prefix("LM=")) {
+        client
+            .args(["--user", attempt.user, "--password", attempt.password])
+            .args(attempt.extra_args);
+        if let Some(level) = attempt.extra_args.iter().find_map(|word| word.strip_prefix("LM=")) {
             client.env("LM_COMPAT_LEVEL", level);
         }
         run(&mut client).await
     }
 
     /// Returns the output of `auth explain` for the latest failure.
-    fn explained(&self) -> Result<String> {
+    fn explain_last_failure(&self) -> Result<String> {
         let output = self.node.command(["auth", "explain", "last", "--limit", "1"])?;
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -118,10 +120,10 @@ impl World {
     }
 }
 
-async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T> {
-    let deadline = Instant::now() + PATIENCE;
+async fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = probe() {
             return Ok(found);
         }
         ensure!(Instant::now() < deadline, "{what} does not happen");
@@ -130,7 +132,7 @@ async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> Result<
 }
 
 async fn run(command: &mut Command) -> Result<String> {
-    let output = tokio::time::timeout(PATIENCE, command.kill_on_drop(true).output());
+    let output = tokio::time::timeout(TIMEOUT, command.kill_on_drop(true).output());
     let output = output.await.with_context(|| format!("{command:?} does not end"))??;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Ok(text(&output.stdout) + &text(&output.stderr))
@@ -140,17 +142,21 @@ async fn run(command: &mut Command) -> Result<String> {
 const SERVICES: &[(&str, &str)] =
     &[("imap", "imaps"), ("smtp", "submissions"), ("pop", "pop3s"), ("http", "https")];
 
-impl World {
+impl NtlmFixture {
     /// Checks that valid users can log in on all protocols, raw and within SPNEGO, with every form
     /// of login name that clients send.
-    async fn right_ones_get_in(&self) -> Result<()> {
+    async fn check_valid_logins(&self) -> Result<()> {
         let alice = &self.lab.account("alice").password;
         for (service, port) in SERVICES {
-            for more in [&[][..], &["--spnego"]] {
+            for extra_args in [&[][..], &["--spnego"]] {
                 let user = "EXAMPLE\\alice";
-                let attempt = Attempt { service, port, user, password: alice, more };
+                let attempt = Attempt { service, port, user, password: alice, extra_args };
                 let printed = self.client(&attempt).await?;
-                ensure!(printed.trim() == "OK", "{attempt:?}: {printed}\n{}", self.explained()?);
+                ensure!(
+                    printed.trim() == "OK",
+                    "{attempt:?}: {printed}\n{}",
+                    self.explain_last_failure()?
+                );
             }
         }
         let password = |name: &str| self.lab.account(name).password.clone();
@@ -162,23 +168,28 @@ impl World {
             ("EXAMPLE\\juergen", password("juergen")),
         ] {
             let (service, port) = SERVICES[0];
-            let attempt = Attempt { service, port, user, password: &password, more: &["--spnego"] };
+            let attempt =
+                Attempt { service, port, user, password: &password, extra_args: &["--spnego"] };
             let printed = self.client(&attempt).await?;
-            ensure!(printed.trim() == "OK", "{attempt:?}: {printed}\n{}", self.explained()?);
+            ensure!(
+                printed.trim() == "OK",
+                "{attempt:?}: {printed}\n{}",
+                self.explain_last_failure()?
+            );
         }
         Ok(())
     }
 
     /// Checks that invalid logins fail, and that the administrator learns the cause but the client
     /// does not.
-    async fn wrong_ones_do_not(&self) -> Result<()> {
+    async fn check_invalid_logins(&self) -> Result<()> {
         // The controller gives a smart-card-only account a random password. It is reset here, so
         // that the test uses a correct password.
         let (name, password) =
             ("smartcard".to_owned(), self.lab.account("smartcard").password.clone());
         self.lab.admin(&[AdminOp::SetPassword { name, password }]).await?;
         let mut public = std::collections::BTreeSet::new();
-        for (account, password, more, cause) in [
+        for (account, password, extra_args, cause) in [
             ("alice", "Wrong-Pass-2026", &[][..], "password is wrong"),
             ("alice", "", &["--binding=wrong"], "TLS connection ends somewhere else"),
             ("alice", "", &["--binding=wrong", "--spnego"], "TLS connection ends somewhere else"),
@@ -200,7 +211,7 @@ impl World {
             };
             let user = format!("EXAMPLE\\{account}");
             let (service, port) = SERVICES[0];
-            let attempt = Attempt { service, port, user: &user, password, more };
+            let attempt = Attempt { service, port, user: &user, password, extra_args };
             let printed = self.client(&attempt).await?;
             ensure!(printed.starts_with("REFUSED"), "{attempt:?}: {printed}");
             // A client that knows the correct password may learn that it has expired.
@@ -208,8 +219,8 @@ impl World {
                 true => ensure!(printed.contains("[EXPIRED]"), "{attempt:?}: {printed}"),
                 false => _ = public.insert(printed),
             }
-            let explained = self.explained()?;
-            ensure!(explained.contains(cause), "{attempt:?}: {explained}");
+            let explanation = self.explain_last_failure()?;
+            ensure!(explanation.contains(cause), "{attempt:?}: {explanation}");
         }
         ensure!(public.len() == 1, "the client must not learn the cause: {public:?}");
         Ok(())
@@ -217,26 +228,26 @@ impl World {
 
     /// Checks that a wrong response counts as one failure at the controller, and that a correct one
     /// is accepted afterwards.
-    async fn counts_once(&self) -> Result<()> {
+    async fn check_failure_counts_once(&self) -> Result<()> {
         let (name, attributes) = ("locked".to_owned(), json!({ "lockoutTime": "0" }));
         self.lab.admin(&[AdminOp::Modify { name, attributes }]).await?;
         let right = self.lab.account("locked").password.as_str();
         let (service, port) = SERVICES[0];
-        for (password, answer, count) in [("Wrong-Pass-2026", "REFUSED", 1), (right, "OK", 0)] {
+        for (password, expected, count) in [("Wrong-Pass-2026", "REFUSED", 1), (right, "OK", 0)] {
             let user = "EXAMPLE\\locked";
             let printed =
-                self.client(&Attempt { service, port, user, password, more: &[] }).await?;
-            ensure!(printed.starts_with(answer), "{printed}\n{}", self.explained()?);
+                self.client(&Attempt { service, port, user, password, extra_args: &[] }).await?;
+            ensure!(printed.starts_with(expected), "{printed}\n{}", self.explain_last_failure()?);
             let mut show = self.lab.exec("dc1", "samba-tool");
             let shown =
                 run(show.args(["user", "show", "locked", "--attributes=badPwdCount"])).await?;
-            ensure!(shown.contains(&format!("badPwdCount: {count}")), "{answer}: {shown}");
+            ensure!(shown.contains(&format!("badPwdCount: {count}")), "{expected}: {shown}");
         }
         Ok(())
     }
 
     /// Checks packaged clients: curl uses NTLMv2 without channel binding, and swaks uses NTLMv1.
-    async fn clients_in_use(&self) -> Result<()> {
+    async fn check_packaged_clients(&self) -> Result<()> {
         let alice = format!("EXAMPLE\\alice:{}", self.lab.account("alice").password);
         let page = format!("https://{HOST}/api/v1/session/negotiate");
         let web = ["--http1.1", "--ntlm", "-i", page.as_str()];
@@ -273,15 +284,19 @@ impl World {
         swaks.args(["--auth-password", &self.lab.account("alice").password]);
         let printed = run(&mut swaks).await?;
         ensure!(printed.contains(" 535 "), "NTLMv1: {printed}");
-        ensure!(self.explained()?.contains("NTLMv1"), "{}", self.explained()?);
+        ensure!(
+            self.explain_last_failure()?.contains("NTLMv1"),
+            "{}",
+            self.explain_last_failure()?
+        );
         self.set("auth.ntlm.require_channel_binding", "true").await
     }
 
     /// Checks that a local user can log in once an NT hash is stored, and only while the setting is
     /// enabled.
-    async fn local_users(&self) -> Result<()> {
+    async fn check_local_users(&self) -> Result<()> {
         let (service, port) = SERVICES[0];
-        let anna = Attempt { service, port, user: "anna", password: PASSWORD, more: &[] };
+        let anna = Attempt { service, port, user: "anna", password: PASSWORD, extra_args: &[] };
         let printed = self.client(&anna).await?;
         ensure!(printed.starts_with("REFUSED"), "without a hash: {printed}");
         self.set("auth.ntlm.local_hashes", "true").await?;
@@ -289,19 +304,23 @@ impl World {
         let user = format!("anna:{PASSWORD}");
         let printed = self.curl(&["--login-options", "AUTH=PLAIN", &inbox], &user).await?;
         ensure!(!printed.contains("curl: ("), "{printed}");
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.client(&anna).await?.trim() != "OK" {
-            ensure!(Instant::now() < deadline, "the hash is not kept: {}", self.explained()?);
+            ensure!(
+                Instant::now() < deadline,
+                "the hash is not kept: {}",
+                self.explain_last_failure()?
+            );
             // The failed attempts in the meantime must not lock the account.
             self.node.command(["auth", "unlock", "anna"])?;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        for more in [&["--spnego"][..], &["--spnego", "--binding=wrong"]] {
-            let printed = self.client(&Attempt { more, ..anna }).await?;
-            let bound = !more.contains(&"--binding=wrong");
+        for extra_args in [&["--spnego"][..], &["--spnego", "--binding=wrong"]] {
+            let printed = self.client(&Attempt { extra_args, ..anna }).await?;
+            let bound = !extra_args.contains(&"--binding=wrong");
             ensure!(
                 printed.starts_with(if bound { "OK" } else { "REFUSED" }),
-                "{more:?}: {printed}"
+                "{extra_args:?}: {printed}"
             );
         }
         self.set("auth.ntlm.local_hashes", "false").await?;
@@ -311,7 +330,7 @@ impl World {
     }
 
     /// A login name that the domain has reassigned does not open the previous owner's account before the next sync.
-    async fn a_reassigned_name_is_refused(&self) -> Result<()> {
+    async fn check_reassigned_name(&self) -> Result<()> {
         // The built-in administrator has no account here, and no sync notices these writes.
         let administrator = format!("CN=Administrator,CN=Users,{}", self.lab.base_dn);
         for (dn, name) in [(&self.lab.account("dave").dn, "david"), (&administrator, "dave")] {
@@ -319,14 +338,19 @@ impl World {
         }
         let (service, port) = SERVICES[0];
         let (user, password) = ("EXAMPLE\\dave", self.lab.admin_password.as_str());
-        let printed = self.client(&Attempt { service, port, user, password, more: &[] }).await?;
+        let printed =
+            self.client(&Attempt { service, port, user, password, extra_args: &[] }).await?;
         ensure!(printed.starts_with("REFUSED"), "the new dave opens the old account: {printed}");
-        ensure!(self.explained()?.contains("the SIDs differ"), "{}", self.explained()?);
+        ensure!(
+            self.explain_last_failure()?.contains("the SIDs differ"),
+            "{}",
+            self.explain_last_failure()?
+        );
         Ok(())
     }
 
     /// Checks that Kerberos within SPNEGO still works while NTLM is enabled.
-    async fn tickets_go_on(&self) -> Result<()> {
+    async fn check_kerberos_still_works(&self) -> Result<()> {
         let ccache = self.lab.kinit("alice").await?;
         let url = format!("https://{HOST}/api/v1/session/negotiate");
         let mut curl = Command::new("curl");
@@ -339,40 +363,40 @@ impl World {
 
     /// Checks that an unresponsive controller costs five seconds, that a stopped one fails
     /// immediately, and that both errors are temporary.
-    async fn without_a_controller(&self) -> Result<()> {
-        ensure!(self.check_up()?.contains(&self.lab.dc_host), "{}", self.check_up()?);
+    async fn check_controller_outage(&self) -> Result<()> {
+        ensure!(self.doctor_finding()?.contains(&self.lab.dc_host), "{}", self.doctor_finding()?);
         let password = &self.lab.account("alice").password;
         let (service, port) = SERVICES[1];
         let user = "EXAMPLE\\alice";
-        let attempt = Attempt { service, port, user, password, more: &[] };
-        self.lab.dc_cut(true).await?;
+        let attempt = Attempt { service, port, user, password, extra_args: &[] };
+        self.lab.set_dc_disconnected(true).await?;
         let begin = Instant::now();
         let printed = self.client(&attempt).await?;
         ensure!(printed.contains("454"), "{printed}");
         ensure!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());
-        self.lab.dc_cut(false).await?;
-        self.works_again(&attempt).await?;
+        self.lab.set_dc_disconnected(false).await?;
+        self.wait_for_login(&attempt).await?;
         self.lab.dc_stop().await?;
         let begin = Instant::now();
         let printed = self.client(&attempt).await?;
         ensure!(printed.contains("454"), "{printed}");
         println!("refused after {:?} without a controller", begin.elapsed());
-        ensure!(self.check_up()?.contains("TCP ports 135"), "{}", self.check_up()?);
+        ensure!(self.doctor_finding()?.contains("TCP ports 135"), "{}", self.doctor_finding()?);
         self.lab.dc_start().await?;
-        self.works_again(&attempt).await
+        self.wait_for_login(&attempt).await
     }
 
-    async fn works_again(&self, attempt: &Attempt<'_>) -> Result<()> {
+    async fn wait_for_login(&self, attempt: &Attempt<'_>) -> Result<()> {
         let begin = Instant::now();
         while self.client(attempt).await?.trim() != "OK" {
-            ensure!(begin.elapsed() < PATIENCE, "{}", self.explained()?);
+            ensure!(begin.elapsed() < TIMEOUT, "{}", self.explain_last_failure()?);
         }
         println!("signed on {:?} after the controller came back", begin.elapsed());
         Ok(())
     }
 
     /// Returns the doctor's finding about NTLM.
-    fn check_up(&self) -> Result<String> {
+    fn doctor_finding(&self) -> Result<String> {
         let output = self.node.command(["auth", "doctor", "--json"])?;
         let findings: serde_json::Value = serde_json::from_slice(&output.stdout)?;
         let mut findings = findings.as_array().context("no findings")?.iter();
@@ -381,14 +405,14 @@ impl World {
     }
 
     /// Checks that logins succeed while the machine password is rotated repeatedly.
-    async fn while_the_key_changes(&self) -> Result<()> {
+    async fn check_key_rotation(&self) -> Result<()> {
         let password = &self.lab.account("alice").password;
         let (service, port) = SERVICES[0];
         let user = "EXAMPLE\\alice";
-        let attempt = Attempt { service, port, user, password, more: &[] };
+        let attempt = Attempt { service, port, user, password, extra_args: &[] };
         let changing = async {
             for _ in 0..3 {
-                let mut rotate = Command::new(posthouse_tests::node::program());
+                let mut rotate = Command::new(posthouse_tests::node::server_binary());
                 rotate.args(["directory", "rotate-key", "--data"]).arg(self.node.data());
                 let printed = run(&mut rotate).await?;
                 ensure!(printed.contains("version"), "{printed}");
@@ -405,7 +429,7 @@ impl World {
                 }
                 printed = self.client(&attempt) => {
                     let printed = printed?;
-                    ensure!(printed.trim() == "OK", "{printed}\n{}", self.explained()?);
+                    ensure!(printed.trim() == "OK", "{printed}\n{}", self.explain_last_failure()?);
                     count += 1;
                 }
             }
@@ -414,35 +438,35 @@ impl World {
         // Restarting the controller forces a new secure channel, which uses the new password.
         self.lab.dc_stop().await?;
         self.lab.dc_start().await?;
-        self.works_again(&attempt).await
+        self.wait_for_login(&attempt).await
     }
 }
 
 #[test]
-fn users_of_the_domain_and_local_ones_sign_on_by_ntlm_and_nobody_else_does() {
+fn ntlm_authenticates_only_valid_domain_and_local_users() {
     lab::run(|lab| async move {
-        let world = World::start(lab).await?;
-        ensure!(!world.capabilities()?.contains("NTLM"), "NTLM is off unless it is switched on");
-        world.set("auth.ntlm.networks", "10.77.0.0/24").await?;
-        world.ready().await?;
-        world.right_ones_get_in().await?;
-        world.a_reassigned_name_is_refused().await?;
-        world.wrong_ones_do_not().await?;
-        world.counts_once().await?;
-        world.clients_in_use().await?;
-        world.local_users().await?;
-        world.tickets_go_on().await?;
-        world.set("auth.ntlm.networks", "192.0.2.0/24").await?;
-        ensure!(!world.capabilities()?.contains("NTLM"), "this network is not in the list");
-        world.set("auth.ntlm.networks", "10.77.0.0/24").await?;
-        world.ready().await?;
-        world.while_the_key_changes().await?;
-        world.without_a_controller().await
+        let fixture = NtlmFixture::start(lab).await?;
+        ensure!(!fixture.capabilities()?.contains("NTLM"), "NTLM is off unless it is switched on");
+        fixture.set("auth.ntlm.networks", "10.77.0.0/24").await?;
+        fixture.wait_until_ready().await?;
+        fixture.check_valid_logins().await?;
+        fixture.check_reassigned_name().await?;
+        fixture.check_invalid_logins().await?;
+        fixture.check_failure_counts_once().await?;
+        fixture.check_packaged_clients().await?;
+        fixture.check_local_users().await?;
+        fixture.check_kerberos_still_works().await?;
+        fixture.set("auth.ntlm.networks", "192.0.2.0/24").await?;
+        ensure!(!fixture.capabilities()?.contains("NTLM"), "this network is not in the list");
+        fixture.set("auth.ntlm.networks", "10.77.0.0/24").await?;
+        fixture.wait_until_ready().await?;
+        fixture.check_key_rotation().await?;
+        fixture.check_controller_outage().await
     });
 }
 
 /// Authenticates Alice on a cluster node. It uses submission, which needs no mailbox.
-async fn signs_on_at(
+async fn ntlm_login_at(
     cluster: &TestCluster,
     number: usize,
     python: &str,
@@ -458,10 +482,10 @@ async fn signs_on_at(
 }
 
 #[test]
-fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
+fn ntlm_works_on_all_nodes_concurrently_and_without_a_leader() {
     lab::run(|lab| async move {
-        let more_answers = joining(&lab).await?;
-        let options = ClusterOptions { more_answers, ..ClusterOptions::nodes(3) };
+        let extra_answers = join_answers(&lab).await?;
+        let options = ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) };
         let mut cluster = TestCluster::with(options)?;
         let python = python().await?;
         // This thread runs inside the lab's host, whose files are discarded with the lab.
@@ -476,14 +500,14 @@ fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
         let password = &lab.account("alice").password;
         for number in 1..=3 {
             let begin = Instant::now();
-            while signs_on_at(&cluster, number, &python, password).await?.trim() != "OK" {
-                ensure!(begin.elapsed() < PATIENCE, "{}", cluster.node(number).log());
+            while ntlm_login_at(&cluster, number, &python, password).await?.trim() != "OK" {
+                ensure!(begin.elapsed() < TIMEOUT, "{}", cluster.node(number).log());
                 // Until the user is mapped, the attempts fail and could lock out the address.
                 cluster.node(number).command(["auth", "unlock", "127.0.0.1"])?;
             }
         }
         for _ in 0..5 {
-            let at = |number| signs_on_at(&cluster, number, &python, password);
+            let at = |number| ntlm_login_at(&cluster, number, &python, password);
             let (a, b, c) = tokio::join!(at(1), at(2), at(3));
             for printed in [a?, b?, c?] {
                 ensure!(printed.trim() == "OK", "{printed}");
@@ -501,13 +525,13 @@ fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
         let held = holders(&cluster);
         ensure!(leader != 1 || held == [leader], "{held:?}, led by {leader}");
         // Without the other nodes, there is no leader to forward the request to.
-        let left = leader % 3 + 1;
-        for number in (1..=3).filter(|number| *number != left) {
+        let survivor = leader % 3 + 1;
+        for number in (1..=3).filter(|number| *number != survivor) {
             cluster.kill(number)?;
         }
         let begin = Instant::now();
-        while signs_on_at(&cluster, left, &python, password).await?.trim() != "OK" {
-            ensure!(begin.elapsed() < PATIENCE, "{}", cluster.node(left).log());
+        while ntlm_login_at(&cluster, survivor, &python, password).await?.trim() != "OK" {
+            ensure!(begin.elapsed() < TIMEOUT, "{}", cluster.node(survivor).log());
         }
         println!("signed on {:?} after all other nodes died", begin.elapsed());
         Ok(())

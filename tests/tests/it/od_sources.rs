@@ -6,25 +6,25 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use posthouse_auth::{AuthOptions, Authenticator, Reason, Service, Unchanged};
+use posthouse_auth::{AuthError, AuthOptions, Authenticator, PasswordChangeError, Service};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
 use posthouse_directory::{
-    Account, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, ResourceKind,
-    SourceId, SourceKind, SourceSpec, SourceTls, Space, State, StoreId, StoreInfo, Target,
-    fresh_id,
+    Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
+    DocumentSpace, Domain, DomainId, ResourceKind, SourceId, SourceKind, SourceSpec, SourceTls,
+    StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{
-    Mode, PasswordChange, SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, plan,
-    preview, preview_entry,
+    PasswordChange, SelectionMode, SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions,
+    plan, preview, preview_entry,
 };
 use posthouse_tests::{
+    auth_fixture::origin,
     od::{self, OdDirectory, OdLab},
-    site::origin,
 };
 
 /// An in-process directory with both lab directories as sources. One is mapped to od.test, and the
 /// other to corp.test.
-struct Office {
+struct SyncFixture {
     lab: OdLab,
     directory: Directory,
     syncer: Syncer,
@@ -40,7 +40,7 @@ fn actor() -> Actor {
 
 fn domain(name: &str, primary: bool) -> Domain {
     Domain {
-        id: DomainId(fresh_id()),
+        id: DomainId(new_id()),
         name: name.into(),
         aliases: Vec::new(),
         primary,
@@ -50,7 +50,7 @@ fn domain(name: &str, primary: bool) -> Domain {
 
 fn spec(lab: &OdLab, kind: SourceKind, from: &OdDirectory, domain: DomainId) -> SourceSpec {
     SourceSpec {
-        id: SourceId(fresh_id()),
+        id: SourceId(new_id()),
         name: from.domain.clone(),
         kind,
         domain,
@@ -70,10 +70,10 @@ fn spec(lab: &OdLab, kind: SourceKind, from: &OdDirectory, domain: DomainId) -> 
     }
 }
 
-impl Office {
+impl SyncFixture {
     async fn open(lab: OdLab) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
         let node = Node::open(Environment::real(), options).await?;
         let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await?;
@@ -109,7 +109,7 @@ impl Office {
 
     async fn options(&self, source: SourceId, options: &SourceOptions) -> Result<()> {
         let change = Change::PutDocument {
-            space: Space::SourceOptions,
+            space: DocumentSpace::SourceOptions,
             key: source.0.as_bytes().to_vec(),
             value: Some(options.to_document()),
         };
@@ -118,7 +118,7 @@ impl Office {
 
     /// Returns a user by login name, such as `anna@od.example.test`.
     fn user(&self, login: &str) -> Result<Arc<Account>> {
-        self.directory.login(login).with_context(|| format!("no user {login}"))
+        self.directory.user_by_login(login).with_context(|| format!("no user {login}"))
     }
 
     /// Returns the sorted names of all recipients of an address.
@@ -127,8 +127,8 @@ impl Office {
         let mut names: Vec<_> = targets
             .into_iter()
             .map(|target| match target {
-                Target::Mailbox(id) => self.directory.account(id).unwrap().name.clone(),
-                Target::Remote(address) => address,
+                DeliveryTarget::Mailbox(id) => self.directory.account(id).unwrap().name.clone(),
+                DeliveryTarget::Remote(address) => address,
             })
             .collect();
         names.sort();
@@ -138,31 +138,31 @@ impl Office {
     /// Returns the sorted names of a source's enabled accounts.
     fn enabled(&self, source: SourceId) -> Vec<String> {
         let accounts = posthouse_tests::accounts_of(&self.directory, source);
-        let enabled = accounts.iter().filter(|account| account.state == State::Enabled);
+        let enabled = accounts.iter().filter(|account| account.state == AccountState::Enabled);
         let mut names: Vec<_> = enabled.map(|account| account.name.clone()).collect();
         names.sort();
         names
     }
 }
 
-fn ends(office: &Office, login: &str, cause: &str) -> Result<()> {
-    let state = office.user(login)?.state.clone();
-    ensure!(state == State::Disabled(cause.into()), "{login} is {state:?}");
+fn expect_disabled(fixture: &SyncFixture, login: &str, cause: &str) -> Result<()> {
+    let state = fixture.user(login)?.state.clone();
+    ensure!(state == AccountState::Disabled(cause.into()), "{login} is {state:?}");
     Ok(())
 }
 
 #[test]
-fn everybody_of_both_directories_is_mapped() {
+fn all_accounts_of_both_directories_are_mapped() {
     od::run(|lab| async move {
-        let office = Office::open(lab).await?;
-        for source in [office.od, office.corp] {
-            let status = office.sync(source).await?;
+        let fixture = SyncFixture::open(lab).await?;
+        for source in [fixture.od, fixture.corp] {
+            let status = fixture.sync(source).await?;
             ensure!(status.full && status.problem.is_empty(), "{status:?}");
-            let again = office.sync(source).await?;
+            let again = fixture.sync(source).await?;
             ensure!(!again.full && again.changed == 0, "{again:?}");
         }
 
-        let anna = office.user("anna@od.example.test")?;
+        let anna = fixture.user("anna@od.example.test")?;
         let user = anna.user().context("user")?;
         assert_eq!(anna.display_name, "Anna Berg");
         assert_eq!(anna.addresses, ["anna.berg@od.test"]);
@@ -170,66 +170,76 @@ fn everybody_of_both_directories_is_mapped() {
         assert_eq!(user.person.title, "Editor");
         assert_eq!(user.person.company, "Example");
         assert_eq!(user.person.postal_address, "Gasse 1\n10115 Berlin");
-        let photo = office.directory.photo(anna.id).await?.context("photo")?;
+        let photo = fixture.directory.photo(anna.id).await?.context("photo")?;
         ensure!(photo.starts_with(&[0xff, 0xd8]), "no JPEG");
-        assert_eq!(office.user("anna.berg@od.example.test")?.id, anna.id, "a second short name");
-        ends(&office, "gone@od.example.test", plan::DISABLED_THERE)?;
-        ensure!(office.user("root@od.example.test").is_err(), "root is mapped");
+        assert_eq!(fixture.user("anna.berg@od.example.test")?.id, anna.id, "a second short name");
+        expect_disabled(&fixture, "gone@od.example.test", plan::DISABLED_IN_SOURCE)?;
+        ensure!(fixture.user("root@od.example.test").is_err(), "root is mapped");
 
         // The group lists members by login name and by GUID, and nests groups in both ways.
         let staff = ["anna", "ben", "carla", "juergen"];
-        assert_eq!(office.recipients("staff@od.test"), staff);
+        assert_eq!(fixture.recipients("staff@od.test"), staff);
 
-        let accounts = posthouse_tests::accounts_of(&office.directory, office.od);
+        let accounts = posthouse_tests::accounts_of(&fixture.directory, fixture.od);
         let resource = |name: &str| match &accounts.iter().find(|a| a.name == name).unwrap().kind {
-            Kind::Resource(info) => info.clone(),
+            AccountKind::Resource(info) => info.clone(),
             other => panic!("{name} is {other:?}"),
         };
         let pine = resource("pine");
         assert_eq!((pine.kind, pine.capacity), (ResourceKind::Room, Some(12)));
         assert_eq!(pine.place, "2nd floor");
         assert_eq!(resource("van").kind, ResourceKind::Equipment);
-        assert_eq!(office.recipients("pine@od.test"), [""; 0], "nobody looks after it");
+        assert_eq!(fixture.recipients("pine@od.test"), [""; 0], "nobody looks after it");
         ensure!(
             accounts
                 .iter()
-                .any(|a| matches!(&a.kind, Kind::Contact(_)) && a.display_name == "Petra Outside"),
+                .any(|a| matches!(&a.kind, AccountKind::Contact(_))
+                    && a.display_name == "Petra Outside"),
             "no contact"
         );
 
         // The other directory's anna is a different user, distinguished by domain and realm.
-        let other = office.user("anna@corp.example.test")?;
+        let other = fixture.user("anna@corp.example.test")?;
         ensure!(other.id != anna.id && other.name == "anna", "{other:?}");
-        assert_eq!(office.directory.principal("anna@CORP.EXAMPLE.TEST").unwrap().id, other.id);
-        assert_eq!(office.directory.principal("anna@OD.EXAMPLE.TEST").unwrap().id, anna.id);
-        assert_eq!(office.recipients("anna@od.test"), ["anna"]);
-        let john = office.user("john@corp.example.test")?;
+        assert_eq!(
+            fixture.directory.user_by_principal("anna@CORP.EXAMPLE.TEST").unwrap().id,
+            other.id
+        );
+        assert_eq!(
+            fixture.directory.user_by_principal("anna@OD.EXAMPLE.TEST").unwrap().id,
+            anna.id
+        );
+        assert_eq!(fixture.recipients("anna@od.test"), ["anna"]);
+        let john = fixture.user("john@corp.example.test")?;
         assert_eq!(john.display_name, "Doe, John");
-        assert_eq!(office.directory.principal("john.doe@CORP.EXAMPLE.TEST").unwrap().id, john.id);
-        ends(&office, "locked@corp.example.test", plan::DISABLED_THERE)?;
+        assert_eq!(
+            fixture.directory.user_by_principal("john.doe@CORP.EXAMPLE.TEST").unwrap().id,
+            john.id
+        );
+        expect_disabled(&fixture, "locked@corp.example.test", plan::DISABLED_IN_SOURCE)?;
         for (group, members) in [
             ("sales", &["john", "zoe"][..]),
             ("unique", &["anna"]),
             ("inner", &["john", "zoe"]),
             ("posix", &["anna", "john"]),
         ] {
-            assert_eq!(office.recipients(&format!("{group}@corp.test")), members, "{group}");
+            assert_eq!(fixture.recipients(&format!("{group}@corp.test")), members, "{group}");
         }
         Ok(())
     });
 }
 
 #[test]
-fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
+fn changes_sync_by_timestamp_and_deletions_by_key_listing() {
     od::run(|lab| async move {
-        let office = Office::open(lab).await?;
-        office.sync(office.od).await?;
-        office.sync(office.corp).await?;
-        let anna = office.user("anna@od.example.test")?.id;
-        let zoe = office.user("zoe@corp.example.test")?.id;
+        let fixture = SyncFixture::open(lab).await?;
+        fixture.sync(fixture.od).await?;
+        fixture.sync(fixture.corp).await?;
+        let anna = fixture.user("anna@od.example.test")?.id;
+        let zoe = fixture.user("zoe@corp.example.test")?.id;
 
         // The changes add a group member, rename a user, and create a new user with the old name.
-        let users = format!("cn=users,{}", office.lab.od.base);
+        let users = format!("cn=users,{}", fixture.lab.od.base);
         let ldif = format!(
             "dn: uid=anna,{users}\nchangetype: modrdn\nnewrdn: uid=annika\ndeleteoldrdn: 1\n\n\
              dn: uid=annika,{users}\nchangetype: modify\nreplace: cn\ncn: Annika Berg\n\n\
@@ -240,65 +250,65 @@ fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
              objectClass: apple-user\nuid: dora\ncn: Dora Dorn\nsn: Dorn\nuidNumber: 2002\ngidNumber: 20\n\
              homeDirectory: /Users/dora\napple-generateduid: 11111111-8A2C-4F4D-9E02-000000000002\n\n\
              dn: cn=editors,cn=groups,{}\nchangetype: modify\nadd: memberUid\nmemberUid: dora\n\n",
-            office.lab.od.base
+            fixture.lab.od.base
         );
-        office.lab.modify(&office.lab.od, &ldif).await?;
-        let status = office.sync(office.od).await?;
+        fixture.lab.modify(&fixture.lab.od, &ldif).await?;
+        let status = fixture.sync(fixture.od).await?;
         ensure!(!status.full && status.problem.is_empty(), "{status:?}");
-        let annika = office.directory.account(anna).context("anna's account")?;
+        let annika = fixture.directory.account(anna).context("anna's account")?;
         assert_eq!(
             (annika.name.as_str(), annika.display_name.as_str()),
             ("anna.berg", "Annika Berg")
         );
         // The renamed user keeps the mailbox and its old address. The new user with that name stays
         // disabled until an administrator resolves the collision.
-        assert_eq!(office.recipients("anna@od.test"), ["anna.berg"]);
-        let newcomer = posthouse_tests::accounts_of(&office.directory, office.od);
+        assert_eq!(fixture.recipients("anna@od.test"), ["anna.berg"]);
+        let newcomer = posthouse_tests::accounts_of(&fixture.directory, fixture.od);
         let newcomer = newcomer.iter().find(|a| a.display_name == "Anna Nova").unwrap();
         ensure!(
-            newcomer.name.starts_with("anna~") && newcomer.state != State::Enabled,
+            newcomer.name.starts_with("anna~") && newcomer.state != AccountState::Enabled,
             "{newcomer:?}"
         );
-        assert_eq!(office.directory.collisions()[0].account, newcomer.id);
+        assert_eq!(fixture.directory.collisions()[0].account, newcomer.id);
         ensure!(
-            office.recipients("staff@od.test").contains(&"dora".to_owned()),
+            fixture.recipients("staff@od.test").contains(&"dora".to_owned()),
             "dora is in no group"
         );
 
         // One user moves to another subtree, and another is deleted.
-        let corp = office.lab.corp.base.clone();
+        let corp = fixture.lab.corp.base.clone();
         let ldif = format!(
             "dn: cn=Zoë Ünal,ou=people,{corp}\nchangetype: modrdn\nnewrdn: cn=Zoë Ünal\ndeleteoldrdn: 1\n\
              newsuperior: ou=hidden,{corp}\n\n\
              dn: uid=anna,ou=people,{corp}\nchangetype: delete\n\n"
         )
         .replace("dn: cn=Zoë Ünal,", &format!("dn:: {},", "").replace(":: ,", ": cn=Zo\\C3\\AB \\C3\\9Cnal,"));
-        office
+        fixture
             .lab
             .modify(
-                &office.lab.corp,
+                &fixture.lab.corp,
                 &ldif.replace("newrdn: cn=Zoë Ünal", "newrdn:: Y249Wm/DqyDDnG5hbA=="),
             )
             .await?;
-        let status = office.sync(office.corp).await?;
+        let status = fixture.sync(fixture.corp).await?;
         ensure!(status.problem.is_empty(), "{status:?}");
-        assert_eq!(office.user("zoe@corp.example.test")?.id, zoe);
+        assert_eq!(fixture.user("zoe@corp.example.test")?.id, zoe);
         // The keys are listed at most once a minute, but a full sync always lists them.
-        let mut spec = office.spec(office.corp);
+        let mut spec = fixture.spec(fixture.corp);
         spec.watermark = None;
-        office.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
-        let status = office.sync(office.corp).await?;
+        fixture.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
+        let status = fixture.sync(fixture.corp).await?;
         ensure!(status.full, "{status:?}");
-        ends(&office, "anna@corp.example.test", plan::GONE_THERE)?;
+        expect_disabled(&fixture, "anna@corp.example.test", plan::DELETED_IN_SOURCE)?;
         Ok(())
     });
 }
 
 #[test]
-fn the_mapping_table_is_tried_on_an_entry_and_then_decides() {
+fn attribute_mapping_is_previewed_and_then_applied() {
     od::run(|lab| async move {
-        let office = Office::open(lab).await?;
-        let (corp, password) = (office.spec(office.corp), office.lab.reader_password.clone());
+        let fixture = SyncFixture::open(lab).await?;
+        let (corp, password) = (fixture.spec(fixture.corp), fixture.lab.reader_password.clone());
         let mut options = SourceOptions::default();
         let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         options.attributes.insert("title".into(), list(&["departmentNumber"]));
@@ -325,39 +335,39 @@ fn the_mapping_table_is_tried_on_an_entry_and_then_decides() {
         let refused = preview(&corp, &bad, "corp.test", &password).await.unwrap_err();
         ensure!(matches!(refused, SourceError::BadMapping(_)), "{refused}");
 
-        office.options(office.corp, &options).await?;
-        office.sync(office.corp).await?;
-        ensure!(office.user("spy@corp.example.test").is_err(), "the spy is mapped");
-        let john = office.user("john@corp.example.test")?;
+        fixture.options(fixture.corp, &options).await?;
+        fixture.sync(fixture.corp).await?;
+        ensure!(fixture.user("spy@corp.example.test").is_err(), "the spy is mapped");
+        let john = fixture.user("john@corp.example.test")?;
         assert_eq!(john.user().unwrap().person.title, "Sales");
 
         // Accounts can be selected individually and by group.
         let whole = preview(&corp, &options, "corp.test", &password).await?;
         let key = |name: &str| whole.entries.iter().find(|e| e.name == name).unwrap().key.clone();
-        options.mode = Mode::Chosen;
+        options.mode = SelectionMode::Chosen;
         options.chosen = vec![key("sales")];
-        office.options(office.corp, &options).await?;
-        let status = office.sync(office.corp).await?;
+        fixture.options(fixture.corp, &options).await?;
+        let status = fixture.sync(fixture.corp).await?;
         ensure!(status.full && status.problem.is_empty(), "{status:?}");
-        assert_eq!(office.enabled(office.corp), ["inner", "john", "sales", "zoe"]);
-        ends(&office, "anna@corp.example.test", plan::NOT_CHOSEN)?;
+        assert_eq!(fixture.enabled(fixture.corp), ["inner", "john", "sales", "zoe"]);
+        expect_disabled(&fixture, "anna@corp.example.test", plan::NOT_SELECTED)?;
         options.chosen.push(key("anna"));
-        office.options(office.corp, &options).await?;
-        office.sync(office.corp).await?;
-        assert_eq!(office.enabled(office.corp), ["anna", "inner", "john", "sales", "zoe"]);
+        fixture.options(fixture.corp, &options).await?;
+        fixture.sync(fixture.corp).await?;
+        assert_eq!(fixture.enabled(fixture.corp), ["anna", "inner", "john", "sales", "zoe"]);
         Ok(())
     });
 }
 
 #[test]
-fn a_directory_that_cannot_be_read_is_explained_and_disables_nobody() {
+fn unreadable_directory_is_explained_and_disables_no_account() {
     od::run(|lab| async move {
-        let office = Office::open(lab).await?;
-        office.sync(office.od).await?;
-        let before = office.enabled(office.od);
-        let other_ca = std::fs::read_to_string(&office.lab.other_ca)?;
-        type Spoil = Box<dyn Fn(&mut SourceSpec) + Send>;
-        let cases: Vec<(&str, Spoil)> = vec![
+        let fixture = SyncFixture::open(lab).await?;
+        fixture.sync(fixture.od).await?;
+        let before = fixture.enabled(fixture.od);
+        let other_ca = std::fs::read_to_string(&fixture.lab.other_ca)?;
+        type BreakSpec = Box<dyn Fn(&mut SourceSpec) + Send>;
+        let cases: Vec<(&str, BreakSpec)> = vec![
             ("does not answer", Box::new(|s| s.controllers = vec!["od1.od.example.test:1".into()])),
             ("not from a trusted authority", Box::new(move |s| s.ca.clone_from(&other_ca))),
             ("is for another name", Box::new(|s| s.controllers = vec!["10.78.0.10".into()])),
@@ -365,23 +375,23 @@ fn a_directory_that_cannot_be_read_is_explained_and_disables_nobody() {
             ("search base", Box::new(|s| s.base = "ou=nowhere,dc=od,dc=example,dc=test".into())),
             ("is not an LDAP filter", Box::new(|s| s.user_filter = "uid=anna".into())),
         ];
-        for (says, spoil) in cases {
-            let good = office.spec(office.od);
+        for (expected_text, break_spec) in cases {
+            let good = fixture.spec(fixture.od);
             let mut spec = good.clone();
-            spoil(&mut spec);
-            office.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
-            let error = office.sync(office.od).await.unwrap_err().to_string();
-            ensure!(error.contains(says), "{error:?} does not say {says:?}");
-            assert_eq!(office.spec(office.od).problem, error, "the administrator sees it");
-            office.directory.change(actor(), Change::PutSource(Box::new(good))).await?;
+            break_spec(&mut spec);
+            fixture.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
+            let error = fixture.sync(fixture.od).await.unwrap_err().to_string();
+            ensure!(error.contains(expected_text), "{error:?} does not say {expected_text:?}");
+            assert_eq!(fixture.spec(fixture.od).problem, error, "the administrator sees it");
+            fixture.directory.change(actor(), Change::PutSource(Box::new(good))).await?;
         }
-        office.lab.slapd(false).await?;
-        ensure!(office.sync(office.od).await.is_err(), "it was away");
-        assert_eq!(office.enabled(office.od), before);
-        office.lab.slapd(true).await?;
-        let status = office.sync(office.od).await?;
+        fixture.lab.set_slapd_running(false).await?;
+        ensure!(fixture.sync(fixture.od).await.is_err(), "it was away");
+        assert_eq!(fixture.enabled(fixture.od), before);
+        fixture.lab.set_slapd_running(true).await?;
+        let status = fixture.sync(fixture.od).await?;
         ensure!(status.problem.is_empty() && status.changed == 0, "{status:?}");
-        assert_eq!(office.spec(office.od).problem, "");
+        assert_eq!(fixture.spec(fixture.od).problem, "");
         Ok(())
     });
 }
@@ -390,20 +400,20 @@ fn a_directory_that_cannot_be_read_is_explained_and_disables_nobody() {
 fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
     const NEW: &str = "Changed-Pass-2027";
     od::run(|lab| async move {
-        let office = Office::open(lab).await?;
-        for source in [office.od, office.corp] {
-            office.sync(source).await?;
+        let fixture = SyncFixture::open(lab).await?;
+        for source in [fixture.od, fixture.corp] {
+            fixture.sync(source).await?;
         }
-        let (folder, host) = (office._folder.path().join("auth"), office.lab.mail_host.clone());
-        let auth = Authenticator::open(office.directory.clone(), AuthOptions { folder, host });
+        let (folder, host) = (fixture._folder.path().join("auth"), fixture.lab.mail_host.clone());
+        let auth = Authenticator::open(fixture.directory.clone(), AuthOptions { folder, host });
         let auth = auth.await.map_err(anyhow::Error::msg)?;
         let web = origin(Service::Http);
         let renew = async |login: &str, old: &str, new: &str| {
-            let renewed = auth.renew_password(login, old, new, None, &web).await;
+            let renewed = auth.change_password(login, old, new, None, &web).await;
             renewed.map(|identity| identity.account.name.clone())
         };
-        let refused = |got: Result<String, Unchanged>| match got {
-            Err(Unchanged::Refused(Reason::NewPassword(text))) => text,
+        let refused = |got: Result<String, PasswordChangeError>| match got {
+            Err(PasswordChangeError::Refused(AuthError::NewPassword(text))) => text,
             other => panic!("{other:?}"),
         };
 
@@ -413,20 +423,20 @@ fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
         let text = refused(renew(anna, old, "short-1").await);
         ensure!(text.contains("at least 10 characters"), "{text}");
         assert_eq!(renew(anna, old, NEW).await?, "anna");
-        office.lab.kinit("anna@OD.EXAMPLE.TEST", NEW).await?;
-        ensure!(office.lab.kinit("anna@OD.EXAMPLE.TEST", old).await.is_err(), "the old one works");
+        fixture.lab.kinit("anna@OD.EXAMPLE.TEST", NEW).await?;
+        ensure!(fixture.lab.kinit("anna@OD.EXAMPLE.TEST", old).await.is_err(), "the old one works");
 
         // With a generic directory, the Password Modify extended operation is used.
         let (anna, old) = ("anna@corp.example.test", "Anna-Corp-2026");
         assert_eq!(renew(anna, old, NEW).await?, "anna");
-        ensure!(auth.password(anna, NEW, &web).await.is_ok(), "the new one does not work");
-        let old = auth.password(anna, old, &web).await.err();
-        assert_eq!(old, Some(Reason::WrongPassword));
+        ensure!(auth.verify_password(anna, NEW, &web).await.is_ok(), "the new one does not work");
+        let old = auth.verify_password(anna, old, &web).await.err();
+        assert_eq!(old, Some(AuthError::WrongPassword));
 
         // A source can forbid password changes.
         let never =
             SourceOptions { password_change: PasswordChange::Never, ..SourceOptions::default() };
-        office.options(office.corp, &never).await?;
+        fixture.options(fixture.corp, &never).await?;
         let text = refused(renew(anna, NEW, "Another-Pass-2027").await);
         ensure!(text.contains("in the directory"), "{text}");
         Ok(())

@@ -13,16 +13,16 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_auth::Service;
 use posthouse_tests::{
-    clients::{Person, mapped, text},
+    clients::{DirectoryUser, output_to_string, wait_for_mapped_user},
     node::{NodeOptions, TestNode},
     od::{self, OdLab},
-    sasl::{self, Channel, Client, Kerberos, Tls, Token},
-    wire::{Imap, Lines},
+    sasl::{self, Kerberos, KerberosOptions, SaslClient, TlsChannel, TlsClientConfig},
+    wire::{Imap, LineStream},
 };
 use tokio::process::Command;
 
 /// The documented maximum delay until a disabled user's sessions end.
-const PROMISE: Duration = Duration::from_secs(60);
+const MAX_REVOCATION_DELAY: Duration = Duration::from_secs(60);
 
 /// Sets up a node with the lab's directory in one step, using the directory administrator's
 /// password.
@@ -30,14 +30,14 @@ async fn join(lab: &OdLab) -> Result<TestNode> {
     let by = format!("[directory.join]\nuser = 'diradmin'\npassword = '{}'\n", lab.admin_password);
     let node = set_up(lab, &by)?;
     ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
-    mapped(&node, "carla").await?;
+    wait_for_mapped_user(&node, "carla").await?;
     Ok(node)
 }
 
 /// Sets up a node with the lab's directory. The directory's own LDAP server runs on the same host
 /// at another address.
 fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\nkind = 'open_directory'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
          bind_password = '{}'\n{join}",
         lab.od.domain,
@@ -53,7 +53,7 @@ fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
     let environment = vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())];
     let node_toml = format!("[listen]\nldap = ['{0}:389']\nldaps = ['{0}:636']\n", lab.mail_ip);
     TestNode::with(NodeOptions {
-        more_answers,
+        extra_answers,
         node_toml: Some(node_toml),
         listen: Some("standard"),
         environment,
@@ -78,35 +78,46 @@ async fn run_commands(lab: &OdLab, node: &TestNode) -> Result<()> {
 fn put_keytab(node: &TestNode, file: &str) -> Result<()> {
     let put =
         node.command(["auth", "put-keytab", &node.scratch().join(file).display().to_string()])?;
-    ensure!(put.status.success(), "{}", text(&put));
+    ensure!(put.status.success(), "{}", output_to_string(&put));
     Ok(())
 }
 
 #[test]
-fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
+fn administrator_creates_keys_from_the_node_or_on_the_kdc() {
     od::run(|lab| async move {
         let node = set_up(&lab, "")?;
-        let keys = |user: &str, password: &str, more: &[&str]| -> Result<Output> {
+        let keys = |user: &str, password: &str, extra_args: &[&str]| -> Result<Output> {
             let file = node.scratch().join("password");
             std::fs::write(&file, format!("{password}\n"))?;
             let file = file.display().to_string();
-            let words =
+            let args =
                 ["directory", "keys", &lab.od.domain, "--user", user, "--password-file", &file];
-            node.command([&words[..], more].concat())
+            node.command([&args[..], extra_args].concat())
         };
-        let refused = |user: &str, password: &str, says: &[&str]| -> Result<()> {
-            let said = keys(user, password, &[])?;
-            ensure!(!said.status.success(), "{user} makes keys");
-            let said = text(&said);
-            ensure!(says.iter().all(|part| said.contains(part)), "{user}: {said}");
+        let expect_failure = |user: &str, password: &str, expected_parts: &[&str]| -> Result<()> {
+            let output_text = keys(user, password, &[])?;
+            ensure!(!output_text.status.success(), "{user} makes keys");
+            let output_text = output_to_string(&output_text);
+            ensure!(
+                expected_parts.iter().all(|part| output_text.contains(part)),
+                "{user}: {output_text}"
+            );
             Ok(())
         };
         let (admin, right) = ("diradmin", lab.admin_password.as_str());
-        refused(admin, "wrong", &["refuses the name or the password of diradmin"])?;
-        refused("nobody", "wrong", &["refuses the name or the password of nobody"])?;
-        refused("carla", &lab.passwords["carla"], &["Operation requires", "directory commands"])?;
+        expect_failure(admin, "wrong", &["refuses the name or the password of diradmin"])?;
+        expect_failure("nobody", "wrong", &["refuses the name or the password of nobody"])?;
+        expect_failure(
+            "carla",
+            &lab.passwords["carla"],
+            &["Operation requires", "directory commands"],
+        )?;
         run_commands(&lab, &node).await?;
-        refused(admin, right, &["there are keys already for imap/mail.example.test", "--replace"])?;
+        expect_failure(
+            admin,
+            right,
+            &["there are keys already for imap/mail.example.test", "--replace"],
+        )?;
 
         // A keytab that lacks services is reported before users are affected.
         let old = "old.example.test";
@@ -125,9 +136,9 @@ fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
         put_keytab(&node, "posthouse.keytab")?;
         let entries = || node.json(["auth", "keytab"]);
         let before = entries()?;
-        for (more, grows) in [(&[][..], false), (&["--name", "mx.example.test"], true)] {
-            let made = keys(admin, right, more)?;
-            ensure!(made.status.success(), "{}", text(&made));
+        for (extra_args, grows) in [(&[][..], false), (&["--name", "mx.example.test"], true)] {
+            let made = keys(admin, right, extra_args)?;
+            ensure!(made.status.success(), "{}", output_to_string(&made));
             let after = entries()?;
             let of =
                 |all: &serde_json::Value| all["entries"].as_array().cloned().unwrap_or_default();
@@ -135,7 +146,7 @@ fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
             ensure!((of(&after).len() > of(&before).len()) == grows, "{after}");
         }
         let replaced = keys(admin, right, &["--replace"])?;
-        ensure!(replaced.status.success(), "{}", text(&replaced));
+        ensure!(replaced.status.success(), "{}", output_to_string(&replaced));
         let after = entries()?.to_string();
         ensure!(after.contains("imap/mail.example.test@OD.EXAMPLE.TEST key version 3"), "{after}");
         ensure!(!after.contains("mail.example.test@OD.EXAMPLE.TEST key version 2"), "{after}");
@@ -147,12 +158,12 @@ fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
     });
 }
 
-fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> Person<'a> {
-    Person { node, host: &lab.mail_host, name: "carla", realm: &lab.od.realm, ccache }
+fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> DirectoryUser<'a> {
+    DirectoryUser { node, host: &lab.mail_host, name: "carla", realm: &lab.od.realm, ccache }
 }
 
 #[test]
-fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
+fn open_directory_ticket_works_for_mail_web_ui_and_ldap() {
     od::run(|lab| async move {
         // Groups without a mail address are not in the address book.
         for group in ["staff", "editors"] {
@@ -166,28 +177,33 @@ fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
         let password = lab.passwords["carla"].clone();
         let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &password).await?;
         let carla = carla(&lab, &node, &ccache);
-        carla.reads_mail(&password).await?;
-        carla.pops_mail().await?;
-        carla.sends_mail().await?;
+        carla.check_imap(&password).await?;
+        carla.check_pop3().await?;
+        carla.check_submission().await?;
 
         // The nested group and its member are both referenced only by GUID.
         for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
-            let staff = carla.finds(mechanism, "(cn=staff)", &["member"]).await?;
+            let staff = carla.ldapsearch(mechanism, "(cn=staff)", &["member"]).await?;
             ensure!(staff.contains("member: cn=editors,ou=groups,"), "{mechanism}: {staff}");
         }
-        let editors = carla.finds("GSSAPI", "(cn=editors)", &["member"]).await?;
+        let editors = carla.ldapsearch("GSSAPI", "(cn=editors)", &["member"]).await?;
         ensure!(editors.contains("member: uid=carla,ou=people,"), "{editors}");
 
         // In the web UI, a password change goes to the KDC through the kpasswd protocol.
-        let jar = carla.opens_pages().await?;
-        carla.browses().await?;
+        let jar = carla.web_login().await?;
+        carla.check_browser_login().await?;
         let change = |old: &str, new: &str| format!(r#"{{"old": "{old}", "new": "{new}"}}"#);
         let short = change(&password, "short-1");
-        let (status, said) = carla.asks(&jar, "PUT", "/session/password", &short).await?;
-        ensure!(status == "422" && said.contains("at least 10 characters"), "{status} {said}");
+        let (status, output_text) =
+            carla.api_request(&jar, "PUT", "/session/password", &short).await?;
+        ensure!(
+            status == "422" && output_text.contains("at least 10 characters"),
+            "{status} {output_text}"
+        );
         let good = change(&password, "Changed-Pass-2027");
-        let (status, said) = carla.asks(&jar, "PUT", "/session/password", &good).await?;
-        ensure!(status == "204", "{status} {said}");
+        let (status, output_text) =
+            carla.api_request(&jar, "PUT", "/session/password", &good).await?;
+        ensure!(status == "204", "{status} {output_text}");
         lab.kinit("carla@OD.EXAMPLE.TEST", "Changed-Pass-2027").await?;
         ensure!(lab.kinit("carla@OD.EXAMPLE.TEST", &password).await.is_err(), "the old one works");
         Ok(())
@@ -200,9 +216,9 @@ fn session(
     node: &TestNode,
     ccache: &str,
     service: Service,
-) -> Result<Result<Channel, String>> {
-    let client = |_: &Channel| -> Result<Box<dyn Client>> {
-        Ok(Box::new(Kerberos::new(&Token {
+) -> Result<Result<TlsChannel, String>> {
+    let client = |_: &TlsChannel| -> Result<Box<dyn SaslClient>> {
+        Ok(Box::new(Kerberos::new(&KerberosOptions {
             ccache: ccache.to_owned(),
             spnego: service == Service::Http,
             service: format!("{}@{}", service.kerberos_name(), lab.mail_host),
@@ -211,20 +227,21 @@ fn session(
         })?))
     };
     let mechanism = if service == Service::Http { "Negotiate" } else { "GSSAPI" };
-    sasl::sign_on(node, service, &Tls::new(&node.ca(), None)?, mechanism, &client)
+    sasl::login(node, service, &TlsClientConfig::new(&node.ca(), None)?, mechanism, &client)
 }
 
-const CONNECTED: [Service; 4] = [Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
+const CONNECTION_SERVICES: [Service; 4] =
+    [Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
 
 #[test]
-fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
+fn user_disabled_in_open_directory_loses_sessions_within_a_minute() {
     od::run(|lab| async move {
         let node = join(&lab).await?;
         let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &lab.passwords["carla"]).await?;
         let carla = carla(&lab, &node, &ccache);
-        let jar = carla.opens_pages().await?;
+        let jar = carla.web_login().await?;
         let mut open = Vec::new();
-        for service in CONNECTED {
+        for service in CONNECTION_SERVICES {
             let channel = session(&lab, &node, &ccache, service)?;
             let mut channel = channel.map_err(anyhow::Error::msg).context(service.title())?;
             if service == Service::Imap {
@@ -233,8 +250,8 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
             }
             open.push((service, channel));
         }
-        let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
-        ensure!(status == "200", "{status} {said}");
+        let (status, output_text) = carla.api_request(&jar, "GET", "/session", "").await?;
+        ensure!(status == "200", "{status} {output_text}");
 
         // As on macOS Server, the DisabledUser tag precedes every authentication method.
         let disabled = "replace: authAuthority\n\
@@ -246,20 +263,20 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
         let began = Instant::now();
         let waiting = open.into_iter().map(|(service, mut channel)| {
             tokio::task::spawn_blocking(move || {
-                channel.patience(PROMISE)?;
-                channel.rest().with_context(|| format!("{} goes on", service.title()))?;
+                channel.set_read_timeout(MAX_REVOCATION_DELAY)?;
+                channel.read_to_end().with_context(|| format!("{} goes on", service.title()))?;
                 Ok::<_, anyhow::Error>((service.title(), began.elapsed()))
             })
         });
         for ended in waiting.collect::<Vec<_>>() {
             let (service, after) = ended.await??;
             println!("{service}: {after:?}");
-            ensure!(after < PROMISE, "{service} ended after {after:?}");
+            ensure!(after < MAX_REVOCATION_DELAY, "{service} ended after {after:?}");
         }
-        let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
-        ensure!(status == "401", "the pages: {status} {said}");
+        let (status, output_text) = carla.api_request(&jar, "GET", "/session", "").await?;
+        ensure!(status == "401", "the pages: {status} {output_text}");
         // The ticket is still valid, but the account is disabled.
-        for service in CONNECTED.into_iter().chain([Service::Http]) {
+        for service in CONNECTION_SERVICES.into_iter().chain([Service::Http]) {
             let again = session(&lab, &node, &ccache, service)?;
             ensure!(again.is_err(), "{} takes the ticket again", service.title());
         }
@@ -269,31 +286,36 @@ fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
 
 /// Presents an IMAP ticket from the realm to which `krb5_conf` maps the host, and returns the
 /// failure code.
-async fn refused(lab: &OdLab, node: &TestNode, ccache: &str, krb5_conf: &Path) -> Result<String> {
+async fn rejected_ticket_code(
+    lab: &OdLab,
+    node: &TestNode,
+    ccache: &str,
+    krb5_conf: &Path,
+) -> Result<String> {
     let mut python = Command::new("/usr/bin/python3");
     python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py"));
     python.args(["spnego", &format!("imap@{}", lab.mail_host)]).stdin(Stdio::null());
     let output = python.env("KRB5CCNAME", ccache).env("KRB5_CONFIG", krb5_conf).output().await?;
-    let said = text(&output);
-    ensure!(!output.stdout.is_empty(), "no ticket: {said}");
-    let mut imap = Lines::plain(node.port("imap"))?;
+    let output_text = output_to_string(&output);
+    ensure!(!output.stdout.is_empty(), "no ticket: {output_text}");
+    let mut imap = LineStream::plain(node.port("imap"))?;
     imap.line()?;
-    let token = said.lines().next().unwrap_or_default();
+    let token = output_text.lines().next().unwrap_or_default();
     imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;
-    let answer = imap.line()?;
-    ensure!(answer.starts_with("a NO"), "{answer}");
-    newest(node)
+    let response = imap.line()?;
+    ensure!(response.starts_with("a NO"), "{response}");
+    last_failure_code(node)
 }
 
 /// Returns the code of the latest authentication failure, as the guide lists it.
-fn newest(node: &TestNode) -> Result<String> {
+fn last_failure_code(node: &TestNode) -> Result<String> {
     let all = node.json(["auth", "explain", "last", "--limit", "1"])?;
     let one = &all.get("items").unwrap_or(&all)[0];
     Ok(one["codes"][0].as_str().with_context(|| format!("{all}"))?.to_owned())
 }
 
 #[test]
-fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
+fn mit_kdc_and_cross_realm_failures_are_explained() {
     od::run(|lab| async move {
         let node = join(&lab).await?;
         let scratch = node.scratch().to_owned();
@@ -308,7 +330,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
             kdc(realm, &format!("addprinc -pw Trust-Pass-2026 krbtgt/{od}@{corp}")).await?;
         }
         let john = lab.kinit(&format!("john@{corp}"), &lab.passwords["john@corp"]).await?;
-        let code = refused(&lab, &node, &john, &lab.krb5_conf).await?;
+        let code = rejected_ticket_code(&lab, &node, &john, &lab.krb5_conf).await?;
         assert_eq!(code, "not-mapped", "somebody of a trusted realm");
 
         // The client maps the host to the other realm.
@@ -317,7 +339,7 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         let ours = format!("{} = {od}", lab.mail_host);
         let conf = std::fs::read_to_string(&lab.krb5_conf)?;
         std::fs::write(&wrong, conf.replace(&ours, &format!("{} = {corp}", lab.mail_host)))?;
-        let code = refused(&lab, &node, &john, &wrong).await?;
+        let code = rejected_ticket_code(&lab, &node, &john, &wrong).await?;
         assert_eq!(code, "other-realm", "a service of another realm");
 
         // New keys are created on the KDC, and only later installed on the node.
@@ -326,16 +348,16 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
         let mut kvno = Command::new("kvno");
         let service = format!("imap/{}", lab.mail_host);
         let got = kvno.arg(&service).env("KRB5CCNAME", &before).output().await?;
-        ensure!(got.status.success(), "{}", text(&got));
+        ensure!(got.status.success(), "{}", output_to_string(&got));
         kdc(od, &format!("ktadd -k new.keytab {service}")).await?;
         let old = scratch.join("before");
         std::fs::copy(before.trim_start_matches("FILE:"), &old)?;
         let after = lab.kinit(&format!("carla@{od}"), password).await?;
-        let code = refused(&lab, &node, &after, &lab.krb5_conf).await?;
+        let code = rejected_ticket_code(&lab, &node, &after, &lab.krb5_conf).await?;
         assert_eq!(code, "old-keytab");
         put_keytab(&node, "new.keytab")?;
         let old = format!("FILE:{}", old.display());
-        assert_eq!(refused(&lab, &node, &old, &lab.krb5_conf).await?, "old-ticket");
+        assert_eq!(rejected_ticket_code(&lab, &node, &old, &lab.krb5_conf).await?, "old-ticket");
 
         // The KDC verifies these passwords.
         node.json(["setting", "set", "auth.password_by_kerberos", "true"])?;
@@ -345,12 +367,15 @@ fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
             ("modprinc -allow_tix alice", "alice", "disabled"),
         ] {
             kdc(od, query).await?;
-            mapped(&node, name).await?;
-            let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca())?);
+            wait_for_mapped_user(&node, name).await?;
+            let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca())?);
             imap.0.line()?;
-            let said = imap.command(&format!("LOGIN {name} {}", lab.passwords[name]))?;
-            ensure!(said.last().is_some_and(|line| line.starts_with("t NO")), "{name}: {said:?}");
-            assert_eq!(newest(&node)?, code, "{query}");
+            let output_text = imap.command(&format!("LOGIN {name} {}", lab.passwords[name]))?;
+            ensure!(
+                output_text.last().is_some_and(|line| line.starts_with("t NO")),
+                "{name}: {output_text:?}"
+            );
+            assert_eq!(last_failure_code(&node)?, code, "{query}");
         }
         Ok(())
     });

@@ -12,22 +12,22 @@ use std::{
 use anyhow::ensure;
 use posthouse_tests::{
     cluster::wait,
-    debian::Debian,
-    node::{PASSWORD, program},
+    debian::DebianContainer,
+    node::{PASSWORD, server_binary},
     wire::{Imap, Smtp},
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const ANSWERS: &str =
     "host = 'mail.example.test'\ndomain = 'example.test'\n[administrator]\nname = 'admin'\n";
 const DATA: &str = "/var/lib/posthouse";
 
 /// Builds a package from the server binary under test.
-fn pack(folder: &Path, version: &str) -> PathBuf {
+fn build_package(folder: &Path, version: &str) -> PathBuf {
     let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../image/package/build");
     let output = Command::new(build)
         .env("PACKAGE_DEBUG", "1")
-        .env("PACKAGE_PROGRAM", program())
+        .env("PACKAGE_PROGRAM", server_binary())
         .env("PACKAGE_VERSION", version)
         .env("PACKAGE_OUT", folder)
         .output()
@@ -37,24 +37,24 @@ fn pack(folder: &Path, version: &str) -> PathBuf {
 }
 
 /// Installs a package and returns the output of dpkg.
-fn install(debian: &Debian, package: &Path) -> String {
+fn install(debian: &DebianContainer, package: &Path) -> String {
     fs::copy(package, debian.path("/var/tmp/posthouse.deb")).unwrap();
     debian.shell("dpkg --install /var/tmp/posthouse.deb").unwrap()
 }
 
 /// Waits until the node serves IMAP, and returns the Message-IDs in the administrator's INBOX.
-fn mail(debian: &Debian) -> Vec<String> {
+fn inbox_ids(debian: &DebianContainer) -> Vec<String> {
     let ca = debian.path(&format!("{DATA}/tls/ca.pem"));
     let address = SocketAddr::from((debian.ip(), 993));
-    let read = || Imap::sign_on(address, &ca, "admin", PASSWORD)?.message_ids("INBOX");
-    wait(PATIENCE, read).unwrap_or_else(|error| panic!("{error:#}\n{}", debian.log()))
+    let read = || Imap::login(address, &ca, "admin", PASSWORD)?.message_ids("INBOX");
+    wait(TIMEOUT, read).unwrap_or_else(|error| panic!("{error:#}\n{}", debian.log()))
 }
 
 #[test]
-fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
+fn mail_survives_package_upgrade_removal_and_purge() {
     let folder = tempfile::tempdir().unwrap();
-    let [old, new] = ["1.0.0", "1.1.0"].map(|version| pack(folder.path(), version));
-    let debian = Debian::start().unwrap();
+    let [old, new] = ["1.0.0", "1.1.0"].map(|version| build_package(folder.path(), version));
+    let debian = DebianContainer::start().unwrap();
     // Another service occupies port 25 on loopback, as Exim does.
     let other =
         "systemd-run --quiet --unit=other systemd-socket-activate --listen=127.0.0.1:25 /bin/cat";
@@ -62,13 +62,14 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     debian.shell("until ss -ltnH sport = :25 | grep -q .; do sleep 0.05; done").unwrap();
 
     // Until it is set up, the node listens only on the set-up port.
-    let told = install(&debian, &old);
-    assert!(told.contains("posthouse status") && told.contains("has port 25"), "{told}");
+    let output = install(&debian, &old);
+    assert!(output.contains("posthouse status") && output.contains("has port 25"), "{output}");
     let listening = debian.shell("ss -ltnpH | grep posthouse").unwrap();
     assert!(listening.contains(":4040") && listening.lines().count() == 1, "{listening}");
-    let told = debian.shell("posthouse status").unwrap();
-    assert!(told.contains(&format!("https://{}:4040/", debian.ip())), "{told}");
-    let code = told.split_whitespace().find(|word| word.len() == 14 && word.as_bytes()[4] == b'-');
+    let output = debian.shell("posthouse status").unwrap();
+    assert!(output.contains(&format!("https://{}:4040/", debian.ip())), "{output}");
+    let code =
+        output.split_whitespace().find(|word| word.len() == 14 && word.as_bytes()[4] == b'-');
     let journal = debian.shell("journalctl --no-pager").unwrap();
     assert!(!journal.contains(code.unwrap()), "the code is in the log");
 
@@ -77,13 +78,16 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     let answers = debian.path("/root/answers.toml");
     fs::write(&answers, format!("{ANSWERS}password = '{PASSWORD}'\n")).unwrap();
     debian.shell("chmod 600 /root/answers.toml && systemctl stop posthouse").unwrap();
-    let told = debian.shell("posthouse setup --answers /root/answers.toml").unwrap();
-    assert!(told.contains("listens there") && told.contains("systemctl start posthouse"), "{told}");
+    let output = debian.shell("posthouse setup --answers /root/answers.toml").unwrap();
+    assert!(
+        output.contains("listens there") && output.contains("systemctl start posthouse"),
+        "{output}"
+    );
     assert_eq!(debian.shell(&format!("find {DATA} ! -user posthouse")).unwrap(), "");
 
     // All services but SMTP start, and SMTP starts as soon as port 25 is free.
     debian.shell("systemctl start posthouse").unwrap();
-    assert_eq!(mail(&debian), [""; 0]);
+    assert_eq!(inbox_ids(&debian), [""; 0]);
     let status = debian.shell("posthouse status --json").unwrap();
     assert!(
         status.contains("smtp does not listen on [::]:25: a program of the user root"),
@@ -91,7 +95,7 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     );
     debian.shell("systemctl stop other").unwrap();
     let smtp = SocketAddr::from((debian.ip(), 25));
-    let mut smtp = wait(PATIENCE, || Smtp::connect(smtp)).unwrap();
+    let mut smtp = wait(TIMEOUT, || Smtp::connect(smtp)).unwrap();
     let message = "From: <a@remote.example>\r\nMessage-ID: <kept>\r\nSubject: kept\r\n\r\ntext";
     let reply = smtp.deliver("admin@example.test", message).unwrap();
     assert!(reply.starts_with("250"), "{reply}");
@@ -100,23 +104,23 @@ fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
     let before = process();
     install(&debian, &new);
     assert_ne!(process(), before, "the old program still runs");
-    assert_eq!(mail(&debian), ["kept"]);
+    assert_eq!(inbox_ids(&debian), ["kept"]);
 
     debian.shell("dpkg --remove posthouse").unwrap();
     assert!(Smtp::connect(SocketAddr::from((debian.ip(), 25))).is_err(), "it still runs");
     install(&debian, &new);
-    assert_eq!(mail(&debian), ["kept"]);
+    assert_eq!(inbox_ids(&debian), ["kept"]);
 
-    let told = debian.shell("dpkg --purge posthouse").unwrap();
-    assert!(told.contains("is kept"), "{told}");
+    let output = debian.shell("dpkg --purge posthouse").unwrap();
+    assert!(output.contains("is kept"), "{output}");
     install(&debian, &new);
-    assert_eq!(mail(&debian), ["kept"]);
+    assert_eq!(inbox_ids(&debian), ["kept"]);
 
     // Purging a node that was never set up leaves no files behind.
     debian.shell(&format!("dpkg --purge posthouse && rm -r {DATA}")).unwrap();
     install(&debian, &new);
-    let gone = debian.shell("dpkg --purge posthouse").and_then(|told| {
-        ensure!(!debian.path(DATA).exists(), "{told}");
+    let gone = debian.shell("dpkg --purge posthouse").and_then(|output| {
+        ensure!(!debian.path(DATA).exists(), "{output}");
         Ok(())
     });
     gone.unwrap();

@@ -18,7 +18,7 @@ use posthouse_tests::{
 
 const HOST: &str = "mail.example.test";
 /// The time limit for each client process.
-const PATIENCE: &str = "60";
+const TIMEOUT_SECONDS: &str = "60";
 
 /// Runs a command with `input` on its standard input.
 fn run(command: &mut Command, input: &str) -> Result<Output> {
@@ -31,9 +31,9 @@ fn run(command: &mut Command, input: &str) -> Result<Output> {
     Ok(child.wait_with_output()?)
 }
 
-fn program(node: &TestNode, name: &str) -> Command {
+fn client_command(node: &TestNode, name: &str) -> Command {
     let mut command = Command::new("timeout");
-    command.args([PATIENCE, name]).env("HOME", node.scratch());
+    command.args([TIMEOUT_SECONDS, name]).env("HOME", node.scratch());
     command
 }
 
@@ -61,7 +61,7 @@ fn file(node: &TestNode, name: &str, content: &str) -> Result<PathBuf> {
 
 /// Counts the messages that a client wrote to a directory, and checks that their dot-stuffing was
 /// undone correctly.
-fn fetched(folder: &Path) -> Result<usize> {
+fn count_fetched(folder: &Path) -> Result<usize> {
     let mut count = 0;
     for entry in fs::read_dir(folder)? {
         let text = fs::read_to_string(entry?.path())?;
@@ -71,9 +71,9 @@ fn fetched(folder: &Path) -> Result<usize> {
     Ok(count)
 }
 
-fn left(node: &TestNode, user: &str) -> Result<usize> {
+fn count_on_server(node: &TestNode, user: &str) -> Result<usize> {
     let url = format!("pop3s://localhost:{}/", node.port("pop3s").port());
-    let mut curl = program(node, "curl");
+    let mut curl = client_command(node, "curl");
     curl.args(["-sS", "--cacert"]).arg(node.ca()).args(["-u", user, &url]);
     let output = run(&mut curl, "")?;
     ensure!(output.status.success(), "{}", text(&output));
@@ -90,7 +90,7 @@ fn maildir(node: &TestNode, name: &str) -> Result<PathBuf> {
 
 /// Root's instances of fetchmail share one lock file unless each is given its own.
 fn fetchmail(node: &TestNode, rc: &Path) -> Command {
-    let mut command = program(node, "fetchmail");
+    let mut command = client_command(node, "fetchmail");
     command.arg("-v").arg("-f").arg(rc).env("FETCHMAILHOME", node.scratch());
     command.arg("--pidfile").arg(node.scratch().join("fetchmail.pid"));
     command
@@ -102,7 +102,7 @@ fn curl_lists_fetches_and_deletes_under_tls_only() -> Result<()> {
     deliver(&node, "anna@example.test", 3)?;
     let user = format!("anna:{PASSWORD}");
     let (tls, clear) = (node.port("pop3s").port(), node.port("pop3").port());
-    for (url, more, expected) in [
+    for (url, extra_args, expected) in [
         (format!("pop3s://localhost:{tls}/2"), &[][..], "\n.dot of 1"),
         (format!("pop3://localhost:{clear}/2"), &["--ssl-reqd"], "\n.dot of 1"),
         (format!("pop3s://localhost:{tls}/2"), &["--login-options", "AUTH=LOGIN"], "of 1"),
@@ -115,17 +115,17 @@ fn curl_lists_fetches_and_deletes_under_tls_only() -> Result<()> {
             "< +OK message 1 goes",
         ),
     ] {
-        let mut curl = program(&node, "curl");
-        curl.args(["-sS", "--cacert"]).arg(node.ca()).args(["-u", &user, &url]).args(more);
+        let mut curl = client_command(&node, "curl");
+        curl.args(["-sS", "--cacert"]).arg(node.ca()).args(["-u", &user, &url]).args(extra_args);
         let printed = text(&run(&mut curl, "")?);
-        ensure!(printed.contains(expected), "{url} {more:?}: {printed}");
+        ensure!(printed.contains(expected), "{url} {extra_args:?}: {printed}");
     }
-    ensure!(left(&node, &user)? == 2, "one was deleted");
+    ensure!(count_on_server(&node, &user)? == 2, "one was deleted");
     Ok(())
 }
 
 #[test]
-fn fetchmail_takes_everything_once_and_leaves_nothing() -> Result<()> {
+fn fetchmail_downloads_each_message_once_and_deletes_it() -> Result<()> {
     let node = TestNode::start()?;
     deliver(&node, "anna@example.test", 5)?;
     let out = node.scratch().join("out");
@@ -140,14 +140,14 @@ fn fetchmail_takes_everything_once_and_leaves_nothing() -> Result<()> {
     let rc = file(&node, "fetchmailrc", &rc)?;
     for expected in [5, 5] {
         let printed = text(&run(&mut fetchmail(&node, &rc), "")?);
-        ensure!(fetched(&out)? == expected, "{printed}");
+        ensure!(count_fetched(&out)? == expected, "{printed}");
     }
-    ensure!(left(&node, &format!("anna:{PASSWORD}"))? == 0);
+    ensure!(count_on_server(&node, &format!("anna:{PASSWORD}"))? == 0);
     Ok(())
 }
 
 #[test]
-fn mpop_keeps_mail_on_the_server_and_takes_only_what_is_new() -> Result<()> {
+fn mpop_keeps_mail_on_server_and_fetches_only_new_messages() -> Result<()> {
     let node = TestNode::start()?;
     let maildir = maildir(&node, "mail")?;
     let rc = format!(
@@ -160,12 +160,12 @@ fn mpop_keeps_mail_on_the_server_and_takes_only_what_is_new() -> Result<()> {
     let rc = file(&node, "mpoprc", &rc)?;
     for (delivered, expected) in [(3, 3), (0, 3), (2, 5)] {
         deliver(&node, "anna@example.test", delivered)?;
-        let mut mpop = program(&node, "mpop");
+        let mut mpop = client_command(&node, "mpop");
         let output = run(mpop.arg("-C").arg(&rc), "")?;
         ensure!(output.status.success(), "{}", text(&output));
-        ensure!(fetched(&maildir.join("new"))? == expected, "{}", text(&output));
+        ensure!(count_fetched(&maildir.join("new"))? == expected, "{}", text(&output));
     }
-    ensure!(left(&node, &format!("anna:{PASSWORD}"))? == 5);
+    ensure!(count_on_server(&node, &format!("anna:{PASSWORD}"))? == 5);
     Ok(())
 }
 
@@ -211,10 +211,10 @@ print("ok")
 "#;
 
 #[test]
-fn python_poplib_works_through_a_session() -> Result<()> {
+fn python_poplib_completes_a_session() -> Result<()> {
     let node = TestNode::start()?;
     deliver(&node, "anna@example.test", 3)?;
-    let mut python = program(&node, "python3");
+    let mut python = client_command(&node, "python3");
     python.args(["-c", POPLIB]);
     python.args([node.port("pop3s").port().to_string(), node.port("pop3").port().to_string()]);
     python.arg(node.ca()).args(["anna", PASSWORD]);
@@ -226,7 +226,7 @@ fn python_poplib_works_through_a_session() -> Result<()> {
 /// Starts a node on the well-known ports of the lab's mail host, and waits until alice is mapped.
 fn node_in(lab: &AdLab) -> Result<TestNode> {
     let reader = lab.account("posthouse-read");
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
          bind_password = '{}'\nkeytab_file = '{}'\n",
         lab.dns_domain,
@@ -236,7 +236,7 @@ fn node_in(lab: &AdLab) -> Result<TestNode> {
         reader.password,
         lab.keytab.display()
     );
-    let options = NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() };
+    let options = NodeOptions { extra_answers, listen: Some("standard"), ..NodeOptions::default() };
     let node = TestNode::with(options)?;
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
@@ -262,13 +262,13 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     let node = node_in(lab)?;
     deliver(&node, "alice@example.test", 2)?;
     let ca = node.ca().display().to_string();
-    let mut curl = program(&node, "curl");
+    let mut curl = client_command(&node, "curl");
     curl.env("KRB5CCNAME", ccache).args(["-sS", "--cacert", &ca]);
     curl.args(["--login-options", "AUTH=GSSAPI", "-u", "alice@AD.EXAMPLE.TEST:"]);
     let printed = text(&run(curl.arg(format!("pop3s://{HOST}/1")), "")?);
     ensure!(printed.contains(".dot of 0"), "curl: {printed}\n{}", node.log());
     for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
-        let mut pop3test = program(&node, "/usr/lib/cyrus/bin/pop3test");
+        let mut pop3test = client_command(&node, "/usr/lib/cyrus/bin/pop3test");
         // As with imtest, the connection is cleartext and has no SASL security layer. See
         // `DirectoryUser::run_cyrus_client` for the reasons.
         pop3test.env("KRB5CCNAME", ccache);
@@ -283,9 +283,9 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
         maildir.display()
     );
     let rc = file(&node, "mpoprc", &rc)?;
-    let mut mpop = program(&node, "mpop");
+    let mut mpop = client_command(&node, "mpop");
     let output = run(mpop.env("KRB5CCNAME", ccache).arg("-C").arg(&rc), "")?;
-    ensure!(fetched(&maildir.join("new"))? == 2, "mpop: {}\n{}", text(&output), node.log());
+    ensure!(count_fetched(&maildir.join("new"))? == 2, "mpop: {}\n{}", text(&output), node.log());
     let out = node.scratch().join("out");
     fs::create_dir_all(&out)?;
     let rc = format!(
@@ -295,6 +295,6 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     );
     let rc = file(&node, "fetchmailrc", &rc)?;
     let printed = text(&run(fetchmail(&node, &rc).env("KRB5CCNAME", ccache), "")?);
-    ensure!(fetched(&out)? == 2, "fetchmail: {printed}\n{}", node.log());
+    ensure!(count_fetched(&out)? == 2, "fetchmail: {printed}\n{}", node.log());
     Ok(())
 }

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use posthouse_tests::{
-    checker::judge,
+    checker::check_history,
     cluster::{TestCluster, wait},
-    ledger::Op,
-    load::{Endpoint, Load, LoadOptions, last_views, message},
+    history::Op,
+    load::{Load, LoadOptions, NodeEndpoint, message, read_final_views},
     node::TestNode,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) {
-    wait(PATIENCE, || {
-        let mut smtp = Endpoint::of(cluster, node)?.smtp(PATIENCE)?;
+    wait(TIMEOUT, || {
+        let mut smtp = NodeEndpoint::for_node(cluster, node)?.smtp(TIMEOUT)?;
         let reply = smtp.deliver(&format!("{user}@example.test"), &message(id))?;
         ensure!(reply.starts_with("250"), "{reply}");
         Ok(())
@@ -25,9 +25,9 @@ fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) {
 }
 
 /// Waits until a node shows each of these messages exactly once in a user's INBOX.
-fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
-    wait(PATIENCE, || {
-        let mut imap = Endpoint::of(cluster, node)?.imap(user, PATIENCE)?;
+fn expect_messages(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
+    wait(TIMEOUT, || {
+        let mut imap = NodeEndpoint::for_node(cluster, node)?.imap(user, TIMEOUT)?;
         let found = imap.message_ids("INBOX")?;
         for id in ids {
             let times = found.iter().filter(|one| one == id).count();
@@ -42,55 +42,55 @@ fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
 
 /// Runs a CLI command and returns its output. It retries failures until the timeout, because quorum
 /// is lost briefly on a busy machine.
-fn told(node: &TestNode, words: &[&str]) -> String {
-    wait(PATIENCE, || {
-        let output = node.command(words)?;
+fn run_ok(node: &TestNode, args: &[&str]) -> String {
+    wait(TIMEOUT, || {
+        let output = node.command(args)?;
         let errors = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "{words:?}: {errors}");
+        ensure!(output.status.success(), "{args:?}: {errors}");
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", node.log()))
 }
 
 /// Runs a CLI command that must fail, and returns its standard error.
-fn refused(node: &TestNode, words: &[&str]) -> String {
-    let output = node.command(words).unwrap();
-    assert!(!output.status.success(), "{words:?}: {output:?}");
+fn run_failing(node: &TestNode, args: &[&str]) -> String {
+    let output = node.command(args).unwrap();
+    assert!(!output.status.success(), "{args:?}: {output:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 /// Recovers the cluster on the surviving node with one command, after checking that its dry run
 /// describes the possible data loss.
-fn go_on_alone(cluster: &mut TestCluster, left: usize, lost: &[usize]) {
+fn recover_on_survivor(cluster: &mut TestCluster, survivor: usize, lost: &[usize]) {
     let lost: Vec<String> = lost.iter().map(usize::to_string).collect();
-    let order = ["cluster", "recover", "--lost", &lost.join(",")];
+    let recover_args = ["cluster", "recover", "--lost", &lost.join(",")];
     // A node that was just killed may still count as reachable.
-    let plan = wait(PATIENCE, || {
-        let plan = cluster.node(left).command([&order[..], &["--dry-run"]].concat())?;
+    let plan = wait(TIMEOUT, || {
+        let plan = cluster.node(survivor).command([&recover_args[..], &["--dry-run"]].concat())?;
         ensure!(plan.status.success(), "{}", String::from_utf8_lossy(&plan.stderr));
         Ok(String::from_utf8_lossy(&plan.stdout).into_owned())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     let year = "has what was changed until 20";
-    let copy = format!("the copy on node {left}");
+    let copy = format!("the copy on node {survivor}");
     let last = lost.last().unwrap();
     for wanted in
         [year, &copy, "came and was changed until 20", &format!("{last} had accepted any")]
     {
         assert!(plan.contains(wanted), "{wanted} is missing in:\n{plan}");
     }
-    told(cluster.node(left), &[&order[..], &["--yes"]].concat());
-    cluster.node_mut(left).find_services().unwrap();
-    let status = cluster.status(left).unwrap();
+    run_ok(cluster.node(survivor), &[&recover_args[..], &["--yes"]].concat());
+    cluster.node_mut(survivor).reload_ports().unwrap();
+    let status = cluster.status(survivor).unwrap();
     let stores = status["stores"].as_array().unwrap();
     assert!(stores.iter().all(|store| store["quorum"] == true), "{status:#}");
-    let again = refused(cluster.node(left), &["cluster", "recover", "--yes"]);
+    let again = run_failing(cluster.node(survivor), &["cluster", "recover", "--yes"]);
     assert!(again.contains("nothing stands still"), "{again}");
 }
 
 /// Checks the status on node 2 after the loss of node 1, which was the only voter of store 1 and of
 /// the directory.
-fn last_copies_are_named(cluster: &TestCluster) -> anyhow::Result<()> {
+fn check_status_names_last_replicas(cluster: &TestCluster) -> anyhow::Result<()> {
     let status = cluster.status(2)?;
     let domain = &status["domain_group"];
     ensure!(domain["voters"] == serde_json::json!([1]), "{domain}");
@@ -101,14 +101,17 @@ fn last_copies_are_named(cluster: &TestCluster) -> anyhow::Result<()> {
     ensure!(votes == [(&1.into(), &true.into()), (&2.into(), &false.into())], "{first}");
     ensure!(replicas[1]["lag"] == 0 && replicas[1]["last_change"].is_u64(), "{first}");
     let nodes = status["nodes"].as_array().context("no nodes")?;
-    let said = nodes[1]["what_if_lost"].as_str().context("nothing is said")?;
-    ensure!(said.contains("store 1 stands still already, and this is perhaps"), "{said}");
+    let output_text = nodes[1]["what_if_lost"].as_str().context("nothing is said")?;
+    ensure!(
+        output_text.contains("store 1 stands still already, and this is perhaps"),
+        "{output_text}"
+    );
     Ok(())
 }
 
 /// Overwrites the start of a database, as a faulty disk might. The WAL is removed, because it could
 /// still hold all the data.
-fn damage(path: &std::path::Path) {
+fn corrupt_database(path: &std::path::Path) {
     let _ = std::fs::remove_file(format!("{}-wal", path.display()));
     let mut bytes = std::fs::read(path).unwrap();
     let end = bytes.len().min(4096);
@@ -117,32 +120,32 @@ fn damage(path: &std::path::Path) {
 }
 
 #[test]
-fn databases_that_a_disk_did_not_keep_come_from_the_other_nodes() {
+fn corrupt_databases_are_rebuilt_from_other_nodes() {
     let mut cluster = TestCluster::start(3).unwrap();
     deliver(&cluster, 1, "anna", "before");
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     cluster.stop(3).unwrap();
     let data = cluster.node(3).data().to_owned();
     let files = ["store-1/store.db", "domain/directory.sqlite"];
-    files.iter().for_each(|file| damage(&data.join(file)));
+    files.iter().for_each(|file| corrupt_database(&data.join(file)));
     deliver(&cluster, 1, "anna", "meanwhile");
     cluster.restart(3).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     for file in files {
         let (folder, name) = file.split_once('/').unwrap();
-        let aside = data.join(folder).join("damaged").join(name);
-        assert!(aside.exists(), "{} is kept for a while", aside.display());
+        let quarantined = data.join(folder).join("damaged").join(name);
+        assert!(quarantined.exists(), "{} is kept for a while", quarantined.display());
     }
     cluster.node(3).wait_for_log(&["store", "was lost and is filled anew"]).unwrap();
     cluster.kill(1).unwrap();
-    has(&cluster, 3, "anna", &["before", "meanwhile"]);
+    expect_messages(&cluster, 3, "anna", &["before", "meanwhile"]);
 }
 
 #[test]
-fn a_node_that_is_alone_says_what_to_do_about_a_damaged_database() {
+fn single_node_suggests_a_remedy_for_corrupt_database() {
     let mut cluster = TestCluster::start(1).unwrap();
     cluster.stop(1).unwrap();
-    damage(&cluster.node(1).data().join("store-1/store.db"));
+    corrupt_database(&cluster.node(1).data().join("store-1/store.db"));
     assert!(cluster.restart(1).is_err());
     let log = cluster.node(1).log();
     assert!(log.contains("no other node has a replica") && log.contains("backup"), "{log}");
@@ -150,36 +153,37 @@ fn a_node_that_is_alone_says_what_to_do_about_a_damaged_database() {
 }
 
 #[test]
-fn of_two_nodes_the_one_that_is_left_goes_on_when_it_is_told_to() {
+fn survivor_of_two_nodes_resumes_after_recover_command() {
     let mut cluster = TestCluster::start(2).unwrap();
     for user in ["anna", "bob"] {
         deliver(&cluster, 1, user, "before");
     }
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     cluster.kill(1).unwrap();
     // Node 2 cannot know whether node 1 is dead. The store that it leads accepts and queues mail
     // for the mailboxes of node 1.
     deliver(&cluster, 2, "anna", "alone");
-    let refusal = refused(cluster.node(2), &["cluster", "promote", "1", "2", "--yes"]);
+    let refusal = run_failing(cluster.node(2), &["cluster", "promote", "1", "2", "--yes"]);
     assert!(!refusal.is_empty());
-    wait(PATIENCE, || last_copies_are_named(&cluster)).unwrap_or_else(|error| panic!("{error:#}"));
-    go_on_alone(&mut cluster, 2, &[1]);
+    wait(TIMEOUT, || check_status_names_last_replicas(&cluster))
+        .unwrap_or_else(|error| panic!("{error:#}"));
+    recover_on_survivor(&mut cluster, 2, &[1]);
     for user in ["anna", "bob"] {
         deliver(&cluster, 2, user, "after");
-        has(&cluster, 2, user, &["before", "after"]);
+        expect_messages(&cluster, 2, user, &["before", "after"]);
     }
     cluster.wait_until_delivered().unwrap();
-    has(&cluster, 2, "anna", &["before", "alone", "after"]);
+    expect_messages(&cluster, 2, "anna", &["before", "alone", "after"]);
     // The lost node learns that it was removed, whatever data it has.
     assert!(cluster.restart(1).is_err() || cluster.node(1).wait_for_log(&["removed"]).is_ok());
-    has(&cluster, 2, "anna", &["before", "alone", "after"]);
+    expect_messages(&cluster, 2, "anna", &["before", "alone", "after"]);
 }
 
 #[test]
-fn a_mailbox_that_was_lost_with_its_store_begins_anew_in_the_one_that_it_came_from() {
+fn mailbox_lost_with_its_store_is_recreated_in_previous_store() {
     let mut cluster = TestCluster::start(3).unwrap();
-    told(cluster.node(1), &["store", "set-replicas", "3", "1", "--yes"]);
-    wait(PATIENCE, || {
+    run_ok(cluster.node(1), &["store", "set-replicas", "3", "1", "--yes"]);
+    wait(TIMEOUT, || {
         let stores = cluster.status(1)?["stores"].clone();
         let third = stores.as_array().into_iter().flatten().find(|store| store["id"] == 3);
         let replicas = third.and_then(|store| store["replicas"].as_array()).context("no store")?;
@@ -190,67 +194,67 @@ fn a_mailbox_that_was_lost_with_its_store_begins_anew_in_the_one_that_it_came_fr
     cluster.move_mailbox("anna", 1).unwrap();
     deliver(&cluster, 1, "anna", "before");
     cluster.move_mailbox("anna", 3).unwrap();
-    has(&cluster, 1, "anna", &["before"]);
+    expect_messages(&cluster, 1, "anna", &["before"]);
     cluster.kill(3).unwrap();
     // The contents of the dead node are known although it is unreachable.
     let loss = "only replica of store 3 with 1 mailboxes: they would be lost";
-    wait(PATIENCE, || {
-        let refusal = refused(cluster.node(1), &["cluster", "remove", "3", "--yes"]);
+    wait(TIMEOUT, || {
+        let refusal = run_failing(cluster.node(1), &["cluster", "remove", "3", "--yes"]);
         ensure!(refusal.contains(loss) && !refusal.contains("no majority"), "{refusal}");
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    let plan = told(cluster.node(1), &["cluster", "remove", "3", "--force", "--yes"]);
+    let plan = run_ok(cluster.node(1), &["cluster", "remove", "3", "--force", "--yes"]);
     assert!(plan.contains(loss), "{plan}");
     deliver(&cluster, 2, "anna", "after");
-    has(&cluster, 2, "anna", &["after"]);
+    expect_messages(&cluster, 2, "anna", &["after"]);
 }
 
 #[test]
-fn one_of_three_goes_on_when_the_majority_is_lost_for_good() {
+fn survivor_of_three_nodes_recovers_from_permanent_quorum_loss() {
     let mut cluster = TestCluster::start(3).unwrap();
     for user in ["anna", "bob"] {
         deliver(&cluster, 2, user, "before");
     }
-    cluster.wait_until_whole().unwrap();
-    let refusal = refused(cluster.node(3), &["cluster", "recover", "--lost", "1,2", "--yes"]);
+    cluster.wait_until_healthy().unwrap();
+    let refusal = run_failing(cluster.node(3), &["cluster", "recover", "--lost", "1,2", "--yes"]);
     assert!(refusal.contains("node 1 (n1.example.test) answers"), "{refusal}");
     cluster.kill(1).unwrap();
     cluster.kill(2).unwrap();
-    wait(PATIENCE, || {
-        let refusal = refused(cluster.node(3), &["cluster", "recover", "--lost", "1", "--yes"]);
+    wait(TIMEOUT, || {
+        let refusal = run_failing(cluster.node(3), &["cluster", "recover", "--lost", "1", "--yes"]);
         ensure!(refusal.contains("name it as lost, too"), "{refusal}");
         Ok(())
     })
     .unwrap();
-    go_on_alone(&mut cluster, 3, &[1, 2]);
+    recover_on_survivor(&mut cluster, 3, &[1, 2]);
     for user in ["anna", "bob"] {
         deliver(&cluster, 3, user, "after");
-        has(&cluster, 3, user, &["before", "after"]);
+        expect_messages(&cluster, 3, user, &["before", "after"]);
     }
     // New nodes can join the recovered cluster.
     let number = cluster.add("main").unwrap();
-    has(&cluster, number, "bob", &["before", "after"]);
+    expect_messages(&cluster, number, "bob", &["before", "after"]);
 }
 
 #[test]
-fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
+fn replacement_node_becomes_home_of_mailboxes() {
     let mut cluster = TestCluster::start(3).unwrap();
     // Each node is the home of one mailbox.
     cluster.move_mailbox("chen", 2).unwrap();
     cluster.move_mailbox("bob", 3).unwrap();
     deliver(&cluster, 1, "bob", "before");
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     cluster.kill(3).unwrap();
-    let code = wait(PATIENCE, || {
+    let code = wait(TIMEOUT, || {
         let outcome = cluster.node(1).json(["cluster", "replace", "3", "--yes"])?;
         Ok(outcome["invite"]["code"].as_str().context("no code")?.to_owned())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     assert_eq!(cluster.add_with("main", Some(code)).unwrap(), 4);
-    has(&cluster, 4, "bob", &["before"]);
+    expect_messages(&cluster, 4, "bob", &["before"]);
     // The new node must first have been reachable for half a minute.
-    wait(PATIENCE * 2, || {
+    wait(TIMEOUT * 2, || {
         let stores = cluster.status(1)?["stores"].clone();
         let leads = |store: &&serde_json::Value| {
             store["home"] == 4 && store["leader"] == 4 && store["mailboxes"] != 0
@@ -259,21 +263,21 @@ fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
         found.with_context(|| format!("{stores:#}")).map(drop)
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    has(&cluster, 2, "bob", &["before"]);
+    expect_messages(&cluster, 2, "bob", &["before"]);
 }
 
 /// Rotates the cluster CA and waits until the old one is untrusted. `meanwhile` runs during the
 /// rotation.
-fn replace_authority(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut TestCluster)) {
+fn rotate_ca(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut TestCluster)) {
     let fingerprint = |cluster: &TestCluster| -> anyhow::Result<(String, String)> {
-        let authority = cluster.status(1)?["authority"].clone();
-        let text = |name: &str| Some(authority[name].as_str()?.to_owned());
+        let ca = cluster.status(1)?["authority"].clone();
+        let text = |name: &str| Some(ca[name].as_str()?.to_owned());
         text("fingerprint").zip(text("next_fingerprint")).context("no authority")
     };
     let (before, _) = fingerprint(cluster).unwrap();
-    wait(PATIENCE, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
+    wait(TIMEOUT, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
     meanwhile(cluster);
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let (now, next) = fingerprint(cluster)?;
         ensure!(now != before && next.is_empty(), "{now} is being replaced by {next}");
         Ok(())
@@ -283,53 +287,53 @@ fn replace_authority(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut Test
 
 /// Attack A40.
 #[test]
-fn the_authority_is_replaced_to_its_end_while_clients_work_and_a_node_comes_and_goes() {
+fn ca_rotation_completes_under_load_and_across_node_restart() {
     let mut cluster = TestCluster::start(3).unwrap();
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
-    load.wait_for(100, PATIENCE).unwrap();
+    load.wait_for(100, TIMEOUT).unwrap();
     let began: Vec<_> = (1..=3).map(|number| cluster.node(number).log().len()).collect();
-    replace_authority(&mut cluster, |_| load.wait_for(100, PATIENCE).unwrap());
+    rotate_ca(&mut cluster, |_| load.wait_for(100, TIMEOUT).unwrap());
     // Connections that were authenticated with the old CA are renewed within seconds.
-    load.wait_for(400, PATIENCE).unwrap();
-    let history = load.ledger().history();
+    load.wait_for(400, TIMEOUT).unwrap();
+    let history = load.recorder().history();
     let deliveries = history.iter().filter(|one| matches!(one.op, Op::Deliver { .. }));
-    let refused: Vec<_> = deliveries.filter(|one| !one.outcome.is_done()).collect();
-    assert!(refused.is_empty(), "{refused:?}");
+    let failures: Vec<_> = deliveries.filter(|one| !one.outcome.is_done()).collect();
+    assert!(failures.is_empty(), "{failures:?}");
     for (number, began) in (1..).zip(began) {
         let log = cluster.node(number).log().split_off(began);
-        let refused = ["cannot be reached", "cannot be renewed", "certificate is not"];
-        let bad = log.lines().find(|line| refused.iter().any(|text| line.contains(text)));
+        let failures = ["cannot be reached", "cannot be renewed", "certificate is not"];
+        let bad = log.lines().find(|line| failures.iter().any(|text| line.contains(text)));
         assert_eq!(bad, None, "node {number}");
     }
 
     // An offline node blocks the rotation, and rejoins normally when it restarts.
     cluster.stop(3).unwrap();
     load.refresh(&cluster);
-    replace_authority(&mut cluster, |cluster| {
-        load.wait_for(200, PATIENCE).unwrap();
+    rotate_ca(&mut cluster, |cluster| {
+        load.wait_for(200, TIMEOUT).unwrap();
         let waits = cluster.status(1).unwrap()["authority"]["waiting_for"].clone();
         assert!(waits.as_array().unwrap().contains(&3.into()), "{waits}");
         cluster.restart(3).unwrap();
         load.refresh(cluster);
     });
-    load.wait_for(200, PATIENCE).unwrap();
+    load.wait_for(200, TIMEOUT).unwrap();
     let history = load.finish();
-    cluster.wait_until_whole().unwrap();
-    let (last, damaged) = last_views(&cluster, 3, &options.mailboxes).unwrap();
-    let verdict = judge(&history, &last, &damaged);
-    assert!(verdict.violations.is_empty() && verdict.acknowledged > 200, "{verdict:#?}");
+    cluster.wait_until_healthy().unwrap();
+    let (last, damaged) = read_final_views(&cluster, 3, &options.mailboxes).unwrap();
+    let report = check_history(&history, &last, &damaged);
+    assert!(report.violations.is_empty() && report.acknowledged > 200, "{report:#?}");
 }
 
 #[test]
-fn a_node_that_missed_a_new_authority_comes_back_with_a_code_and_everything_it_has() {
+fn node_that_missed_ca_rotation_rejoins_with_its_data() {
     let mut cluster = TestCluster::start(3).unwrap();
     deliver(&cluster, 1, "anna", "before");
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     cluster.stop(3).unwrap();
-    wait(PATIENCE, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
+    wait(TIMEOUT, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
     // The offline node blocks the rotation, so `--finish` forces it.
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let output = cluster.node(1).command(["cluster", "rotate-ca", "--finish", "--yes"])?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         Ok(())
@@ -344,22 +348,22 @@ fn a_node_that_missed_a_new_authority_comes_back_with_a_code_and_everything_it_h
         assert!(warnings.contains("posthouse join --again CODE"), "node {node}: {warnings}");
     }
     cluster.stop(3).unwrap();
-    let code = wait(PATIENCE, || cluster.invite(1)).unwrap();
-    let wrong = refused(cluster.node(3), &["join", &code]);
+    let code = wait(TIMEOUT, || cluster.invite(1)).unwrap();
+    let wrong = run_failing(cluster.node(3), &["join", &code]);
     assert!(wrong.contains("--again") || wrong.contains("already"), "{wrong}");
-    told(cluster.node(3), &["join", "--again", &code]);
+    run_ok(cluster.node(3), &["join", "--again", &code]);
     cluster.restart(3).unwrap();
-    cluster.wait_until_whole().unwrap();
-    has(&cluster, 3, "anna", &["before", "meanwhile"]);
+    cluster.wait_until_healthy().unwrap();
+    expect_messages(&cluster, 3, "anna", &["before", "meanwhile"]);
     let nodes = cluster.status(1).unwrap()["nodes"].as_array().unwrap().len();
     assert_eq!(nodes, 3, "it is the same member");
 }
 
 #[test]
-fn a_node_that_was_emptied_while_it_was_off_gives_its_replicas_up_when_it_comes_back() {
+fn node_drained_while_offline_removes_its_replicas_on_restart() {
     let mut cluster = TestCluster::start(3).unwrap();
     deliver(&cluster, 1, "anna", "before");
-    cluster.wait_until_whole().unwrap();
+    cluster.wait_until_healthy().unwrap();
     let stores = |cluster: &TestCluster| -> Vec<String> {
         let names = std::fs::read_dir(cluster.node(3).data()).unwrap();
         let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -367,27 +371,27 @@ fn a_node_that_was_emptied_while_it_was_off_gives_its_replicas_up_when_it_comes_
     };
     assert!(!stores(&cluster).is_empty(), "node 3 has no replica");
     cluster.stop(3).unwrap();
-    told(cluster.node(1), &["store", "drain", "3", "--yes"]);
+    run_ok(cluster.node(1), &["store", "drain", "3", "--yes"]);
     cluster.restart(3).unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let left = stores(&cluster);
         ensure!(left.is_empty(), "node 3 still has {left:?}");
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    has(&cluster, 3, "anna", &["before"]);
+    expect_messages(&cluster, 3, "anna", &["before"]);
 }
 
 #[test]
-fn a_node_is_emptied_and_leaves_while_mail_flows() {
+fn node_drains_and_leaves_while_mail_is_delivered() {
     let cluster = TestCluster::start(2).unwrap();
     for user in ["anna", "bob"] {
         deliver(&cluster, 1, user, "before");
     }
-    cluster.wait_until_whole().unwrap();
-    told(cluster.node(2), &["store", "drain", "1", "--yes"]);
+    cluster.wait_until_healthy().unwrap();
+    run_ok(cluster.node(2), &["store", "drain", "1", "--yes"]);
     deliver(&cluster, 1, "anna", "draining");
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let status = cluster.status(2)?;
         let stores = status["stores"].as_array().context("no stores")?;
         let led = stores.iter().filter(|store| store["leader"] == 1).count();
@@ -396,13 +400,13 @@ fn a_node_is_emptied_and_leaves_while_mail_flows() {
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     // The administrator cancels twice: first the drain, then the leave.
-    told(cluster.node(2), &["store", "undrain", "1", "--yes"]);
-    told(cluster.node(1), &["cluster", "leave", "--yes"]);
-    told(cluster.node(2), &["store", "undrain", "1", "--yes"]);
+    run_ok(cluster.node(2), &["store", "undrain", "1", "--yes"]);
+    run_ok(cluster.node(1), &["cluster", "leave", "--yes"]);
+    run_ok(cluster.node(2), &["store", "undrain", "1", "--yes"]);
     let state = cluster.status(2).unwrap()["nodes"][0]["state"].clone();
     assert_eq!(state, "active", "{}", cluster.logs());
-    told(cluster.node(1), &["cluster", "leave", "--yes"]);
-    wait(PATIENCE, || {
+    run_ok(cluster.node(1), &["cluster", "leave", "--yes"]);
+    wait(TIMEOUT, || {
         let status = cluster.status(2)?;
         let nodes = status["nodes"].as_array().context("no nodes")?;
         let first = nodes.iter().find(|node| node["id"] == 1);
@@ -412,7 +416,7 @@ fn a_node_is_emptied_and_leaves_while_mail_flows() {
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     let pid = nix::unistd::Pid::from_raw(cluster.node(1).pid() as i32);
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let ended = nix::sys::wait::waitpid(pid, Some(nix::sys::wait::WaitPidFlag::WNOHANG));
         ensure!(!matches!(ended, Ok(nix::sys::wait::WaitStatus::StillAlive)), "it still runs");
         Ok(())
@@ -420,7 +424,7 @@ fn a_node_is_emptied_and_leaves_while_mail_flows() {
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     for user in ["anna", "bob"] {
         deliver(&cluster, 2, user, "after");
-        has(&cluster, 2, user, &["before", "after"]);
+        expect_messages(&cluster, 2, user, &["before", "after"]);
     }
-    has(&cluster, 2, "anna", &["draining"]);
+    expect_messages(&cluster, 2, "anna", &["draining"]);
 }

@@ -5,14 +5,17 @@
 
 use anyhow::Result;
 use posthouse_tests::{
-    clients::mapped,
-    company::{PROMISE, Wrong, finds, hurry, recipients, signs_on},
+    clients::wait_for_mapped_user,
+    directory_checks::{
+        MAX_SYNC_DELAY, SoftAssertions, imap_login, recipients, search_address_book,
+        shorten_sync_interval,
+    },
     node::{NodeOptions, TestNode},
     od::{self, OdLab},
 };
 
 fn node(lab: &OdLab) -> Result<TestNode> {
-    let more_answers = format!(
+    let extra_answers = format!(
         "[directory]\nkind = 'ldap'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbase = '{}'\nbind_name = '{}'\n\
          bind_password = '{}'\n",
         lab.corp.domain,
@@ -22,32 +25,32 @@ fn node(lab: &OdLab) -> Result<TestNode> {
         lab.corp.reader,
         lab.reader_password
     );
-    TestNode::with(NodeOptions { more_answers, ..NodeOptions::default() })
+    TestNode::with(NodeOptions { extra_answers, ..NodeOptions::default() })
 }
 
 #[test]
-fn whoever_is_in_a_renamed_branch_signs_on_at_once_and_is_in_the_groups_within_a_minute() {
+fn renamed_subtree_keeps_logins_and_updates_groups_within_a_minute() {
     od::run(|lab| async move {
         let node = node(&lab)?;
-        hurry(&node)?;
-        mapped(&node, "zoe").await?;
-        let mut wrong = Wrong::default();
-        let good = |name: &str, when: &str, wrong: &mut Wrong| -> Result<()> {
-            let refused = signs_on(&node, name, &lab.passwords[&format!("{name}@corp")])?.err();
-            wrong.unless(refused.is_none(), || format!("{name} {when}: {refused:?}"));
+        shorten_sync_interval(&node)?;
+        wait_for_mapped_user(&node, "zoe").await?;
+        let mut checks = SoftAssertions::default();
+        let expect_login = |name: &str, when: &str, checks: &mut SoftAssertions| -> Result<()> {
+            let refused = imap_login(&node, name, &lab.passwords[&format!("{name}@corp")])?.err();
+            checks.check(refused.is_none(), || format!("{name} {when}: {refused:?}"));
             Ok(())
         };
-        good("john", "before", &mut wrong)?;
+        expect_login("john", "before", &mut checks)?;
         let base = &lab.corp.base;
         let rename = format!(
             "dn: ou=people,{base}\nchangetype: modrdn\nnewrdn: ou=staff\ndeleteoldrdn: 1\n\n"
         );
         lab.modify(&lab.corp, &rename).await?;
         // John has logged in before, and Zoe has not.
-        good("john", "right after it", &mut wrong)?;
-        good("zoe", "right after it", &mut wrong)?;
-        let refused = signs_on(&node, "john", "wrong")?.err();
-        wrong.unless(refused.as_deref() == Some("wrong-password"), || {
+        expect_login("john", "right after it", &mut checks)?;
+        expect_login("zoe", "right after it", &mut checks)?;
+        let refused = imap_login(&node, "john", "wrong")?.err();
+        checks.check(refused.as_deref() == Some("wrong-password"), || {
             format!("a wrong password: {refused:?}")
         });
 
@@ -59,10 +62,10 @@ fn whoever_is_in_a_renamed_branch_signs_on_at_once_and_is_in_the_groups_within_a
         );
         lab.modify(&lab.corp, &members).await?;
         let in_group = || Ok(recipients(&node, "sales@example.test")? == ["john@example.test"]);
-        wrong.within(PROMISE, "a member is known by the new name", in_group).await?;
-        good("zoe", "after a while", &mut wrong)?;
-        let found = finds(&node, "(mail=john@example.test)", "mail")?;
-        wrong.unless(found == ["john@example.test"], || format!("the address book has {found:?}"));
-        wrong.end()
+        checks.eventually(MAX_SYNC_DELAY, "a member is known by the new name", in_group).await?;
+        expect_login("zoe", "after a while", &mut checks)?;
+        let found = search_address_book(&node, "(mail=john@example.test)", "mail")?;
+        checks.check(found == ["john@example.test"], || format!("the address book has {found:?}"));
+        checks.finish()
     });
 }

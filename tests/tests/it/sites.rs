@@ -9,38 +9,38 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    checker::judge,
+    checker::check_history,
     cluster::{ClusterOptions, TestCluster, wait},
-    load::{Endpoint, Load, LoadOptions, Web, last_views},
+    link_proxy::LinkConditions,
+    load::{ApiClient, Load, LoadOptions, NodeEndpoint, read_final_views},
     netns,
     node::PASSWORD,
-    relay::Link,
 };
 use serde_json::Value;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const BERLIN: [usize; 3] = [1, 2, 3];
 const HAMBURG: [usize; 3] = [4, 5, 6];
 /// The round-trip time between the sites.
 const ROUND_TRIP: Duration = Duration::from_millis(150);
 /// How long the leader must stay the same. This is many times the election timeout.
-const STEADY: Duration = Duration::from_secs(10);
+const STABLE_LEADER_PERIOD: Duration = Duration::from_secs(10);
 /// A setting that no client changes.
 const SETTING: &str = "ldap.time_limit_seconds";
 
 /// The users of each site. The load clients use the first user of each.
-const BERLINERS: [&str; 2] = ["anna", "bob"];
-const HAMBURGERS: [&str; 2] = ["chen", "dora"];
+const BERLIN_USERS: [&str; 2] = ["anna", "bob"];
+const HAMBURG_USERS: [&str; 2] = ["chen", "dora"];
 
 /// Sets the conditions of all links between the sites.
-fn line(cluster: &TestCluster, link: Link) {
+fn set_wan_link(cluster: &TestCluster, link: LinkConditions) {
     for one in BERLIN {
-        HAMBURG.iter().for_each(|other| cluster.relay.set_both(one, *other, link));
+        HAMBURG.iter().for_each(|other| cluster.proxy.set_both(one, *other, link));
     }
 }
 
-fn far() -> Link {
-    Link::slow(ROUND_TRIP / 2, Duration::ZERO)
+fn wan_link() -> LinkConditions {
+    LinkConditions::slow(ROUND_TRIP / 2, Duration::ZERO)
 }
 
 fn list<'a>(value: &'a Value, name: &str) -> Result<&'a Vec<Value>> {
@@ -57,25 +57,26 @@ fn two_sites() -> TestCluster {
     let mut options = ClusterOptions::nodes(3);
     options.sites = vec!["berlin".to_owned(); 3];
     options.namespaces = true;
-    options.more_answers = format!(
+    options.extra_answers = format!(
         "[[users]]\nname = 'dora'\npassword = '{PASSWORD}'\n\
          [[groups]]\nname = 'both'\naddress = 'both'\nmembers = ['bob', 'dora']\n"
     );
     let mut cluster = TestCluster::with(options).unwrap();
-    line(&cluster, far());
+    set_wan_link(&cluster, wan_link());
     for site in ["hamburg", "hamburg", "berlin"] {
         cluster.add(site).unwrap();
     }
     // The last node joined with the wrong site, which is corrected here.
     let set = ["cluster", "set-site", "6", "hamburg", "--yes"];
-    wait(PATIENCE, || cluster.node(2).json(set)).unwrap();
-    let store = wait(PATIENCE * 2, || settled(&cluster.status(1)?)).unwrap_or_else(|error| {
-        panic!("{error:#}\n{:#}\n{}", cluster.status(1).unwrap_or_default(), cluster.logs())
-    });
-    for user in HAMBURGERS {
+    wait(TIMEOUT, || cluster.node(2).json(set)).unwrap();
+    let store =
+        wait(TIMEOUT * 2, || check_placement(&cluster.status(1)?)).unwrap_or_else(|error| {
+            panic!("{error:#}\n{:#}\n{}", cluster.status(1).unwrap_or_default(), cluster.logs())
+        });
+    for user in HAMBURG_USERS {
         cluster.move_mailbox(user, store).unwrap();
     }
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let status = cluster.status(4)?;
         let is_it = |one: &&Value| one["id"] == store;
         let moved = list(&status, "stores")?.iter().find(is_it);
@@ -88,23 +89,23 @@ fn two_sites() -> TestCluster {
 
 /// Checks that each store has its replicas in the site of its home node. Returns the id of a store
 /// in Hamburg.
-fn settled(status: &Value) -> Result<u64> {
+fn check_placement(status: &Value) -> Result<u64> {
     let voters = list(&status["domain_group"], "voters")?;
     let of_berlin = voters.iter().filter(|node| is_in(&BERLIN, node)).count();
     ensure!((voters.len(), of_berlin) == (5, 3), "voters: {voters:?}");
-    let mut far = None;
+    let mut hamburg_store = None;
     for store in list(status, "stores")? {
         let site = if is_in(&BERLIN, &store["home"]) { BERLIN } else { HAMBURG };
         let replicas = list(store, "replicas")?;
         let good = |copy: &&Value| copy["voter"] == true && is_in(&site, &copy["node"]);
         let good = replicas.iter().filter(good).count();
         ensure!((good, replicas.len()) == (3, 3) && is_in(&site, &store["leader"]), "{store:#}");
-        far = far.or_else(|| store["id"].as_u64().filter(|_| site == HAMBURG));
+        hamburg_store = hamburg_store.or_else(|| store["id"].as_u64().filter(|_| site == HAMBURG));
     }
-    far.context("no store is at home in Hamburg")
+    hamburg_store.context("no store is at home in Hamburg")
 }
 
-fn delivered(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
+fn deliver_ok(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
     let reply = cluster.deliver(node, user, id).unwrap();
     assert!(reply.starts_with("250"), "{id} by node {node}: {reply}");
     reply
@@ -112,31 +113,31 @@ fn delivered(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String
 
 /// Measures how long a user takes to log in and receive a message through a node of the user's
 /// site.
-fn signs_on_and_gets_mail(cluster: &TestCluster, node: usize, user: &str, id: &str) -> Duration {
+fn time_login_and_delivery(cluster: &TestCluster, node: usize, user: &str, id: &str) -> Duration {
     let begin = Instant::now();
-    let mut imap = Endpoint::of(cluster, node).unwrap().imap(user, PATIENCE).unwrap();
-    delivered(cluster, node, user, id);
+    let mut imap = NodeEndpoint::for_node(cluster, node).unwrap().imap(user, TIMEOUT).unwrap();
+    deliver_ok(cluster, node, user, id);
     assert!(imap.message_ids("INBOX").unwrap().contains(&id.to_owned()));
     begin.elapsed()
 }
 
-fn web(cluster: &TestCluster, node: usize) -> Web {
-    Endpoint::of(cluster, node).unwrap().web(PATIENCE).unwrap()
+fn web(cluster: &TestCluster, node: usize) -> ApiClient {
+    NodeEndpoint::for_node(cluster, node).unwrap().web(TIMEOUT).unwrap()
 }
 
 /// Changes settings from both sites for a while, and checks that the directory's leader stays the
 /// same. The check is retried, because the leader may still change while the group measures the
 /// latency between the sites.
-fn one_node_leads_the_directory(cluster: &TestCluster) {
+fn check_directory_leader_is_stable(cluster: &TestCluster) {
     let web = [web(cluster, 1), web(cluster, 4)];
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let (begin, leader) = (Instant::now(), cluster.leader(1, 0)?);
         for turn in 0.. {
             let (status, text) = web[turn % 2].set(SETTING, 100 + turn as u64)?;
             ensure!(status == 200, "{status} {text}");
             let now = cluster.leader(1, 0)?;
             ensure!(now == leader && now.is_some(), "{now:?} leads after {leader:?}");
-            if begin.elapsed() >= STEADY {
+            if begin.elapsed() >= STABLE_LEADER_PERIOD {
                 break;
             }
         }
@@ -146,34 +147,37 @@ fn one_node_leads_the_directory(cluster: &TestCluster) {
 }
 
 /// Checks that a node's address book contains the users of both sites.
-fn finds_everybody(cluster: &TestCluster, node: usize) {
-    let mut words = cluster.hosts.as_ref().unwrap().enter(node);
+fn check_address_book(cluster: &TestCluster, node: usize) {
+    let mut args = cluster.hosts.as_ref().unwrap().command_prefix(node);
     let search = "ldapsearch -LLL -x -b  -H ldaps://127.0.0.1 -w";
-    words.extend(search.split(' ').map(str::to_owned));
-    words.extend([PASSWORD, "-D", "bob@example.test", "(mail=*)", "mail"].map(str::to_owned));
-    let mut search = Command::new(&words[0]);
-    let output = search.args(&words[1..]).env("LDAPTLS_CACERT", cluster.node(node).ca()).output();
+    args.extend(search.split(' ').map(str::to_owned));
+    args.extend([PASSWORD, "-D", "bob@example.test", "(mail=*)", "mail"].map(str::to_owned));
+    let mut search = Command::new(&args[0]);
+    let output = search.args(&args[1..]).env("LDAPTLS_CACERT", cluster.node(node).ca()).output();
     let text = String::from_utf8(output.unwrap().stdout).unwrap();
-    for user in [BERLINERS, HAMBURGERS].concat() {
+    for user in [BERLIN_USERS, HAMBURG_USERS].concat() {
         assert!(text.contains(&format!("mail: {user}@example.test")), "node {node}: {text}");
     }
 }
 
 /// Checks that the site without quorum rejects setting changes with a clear error, and that the
 /// other site accepts them.
-fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
+fn check_settings_need_quorum(cluster: &TestCluster) {
     let hamburg = web(cluster, 4);
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let (status, text) = hamburg.set(SETTING, 7)?;
         ensure!(status == 503 && text.contains("settings are read-only"), "{status} {text}");
         Ok(())
     })
     .unwrap();
     let output = cluster.node(6).command(["setting", "set", SETTING, "7"]).unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success() && said.contains("settings are read-only"), "{said}");
+    let output_text = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(
+        !output.status.success() && output_text.contains("settings are read-only"),
+        "{output_text}"
+    );
     // If the leader was in the other site, the nodes with quorum first have to elect a new one.
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let (status, text) = web(cluster, 1).set(SETTING, 8)?;
         ensure!(status == 200, "{status} {text}");
         Ok(())
@@ -182,60 +186,64 @@ fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
 }
 
 #[test]
-fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
-    netns::possible().unwrap();
+fn two_sites_serve_users_locally_and_survive_wan_partition() {
+    netns::check_prerequisites().unwrap();
     let cluster = two_sites();
-    one_node_leads_the_directory(&cluster);
+    check_directory_leader_is_stable(&cluster);
     let options = LoadOptions {
-        mailboxes: [BERLINERS[0], HAMBURGERS[0]].map(str::to_owned).to_vec(),
-        flaggers: 0,
-        settings: 0,
-        rest: Duration::from_millis(100),
+        mailboxes: [BERLIN_USERS[0], HAMBURG_USERS[0]].map(str::to_owned).to_vec(),
+        flag_clients: 0,
+        setting_clients: 0,
+        think_time: Duration::from_millis(100),
         ..LoadOptions::default()
     };
     let load = Load::start(&cluster, options.clone()).unwrap();
-    load.wait_for(50, PATIENCE).unwrap();
+    load.wait_for(50, TIMEOUT).unwrap();
 
     // The partition has not been detected yet, so any operation that depends on the other site
     // would hang.
-    line(&cluster, Link::DARK);
+    set_wan_link(&cluster, LinkConditions::BLACKHOLE);
     for (node, user, id) in [(5, "dora", "near-dora"), (2, "bob", "near-bob")] {
-        let took = signs_on_and_gets_mail(&cluster, node, user, id);
+        let took = time_login_and_delivery(&cluster, node, user, id);
         assert!(took < Duration::from_secs(2), "{user} waited {took:?}");
     }
-    hamburg_cannot_change_settings_and_says_so(&cluster);
-    (1..=6).for_each(|node| finds_everybody(&cluster, node));
+    check_settings_need_quorum(&cluster);
+    (1..=6).for_each(|node| check_address_book(&cluster, node));
     for (node, user, id) in [(6, "bob", "to-berlin"), (3, "dora", "to-hamburg"), (4, "both", "all")]
     {
-        let reply = delivered(&cluster, node, user, id);
+        let reply = deliver_ok(&cluster, node, user, id);
         assert!(reply.contains("waits"), "{reply}");
     }
     cluster.wait_for_inbox(5, "dora", &["near-dora", "all"]).unwrap();
     cluster.wait_for_inbox(1, "bob", &["near-bob"]).unwrap();
-    let abroad = Endpoint::of(&cluster, 4).unwrap().imap("bob", PATIENCE).err().unwrap();
-    assert!(format!("{abroad:#}").contains("is out of reach: the line"), "{abroad:#}");
-    load.wait_for(100, PATIENCE).unwrap();
+    let remote_login_error =
+        NodeEndpoint::for_node(&cluster, 4).unwrap().imap("bob", TIMEOUT).err().unwrap();
+    assert!(
+        format!("{remote_login_error:#}").contains("is out of reach: the line"),
+        "{remote_login_error:#}"
+    );
+    load.wait_for(100, TIMEOUT).unwrap();
 
-    line(&cluster, far());
+    set_wan_link(&cluster, wan_link());
     // The queued mail is delivered without any intervention.
     cluster.wait_for_inbox(2, "dora", &["near-dora", "all", "to-hamburg"]).unwrap();
     cluster.wait_for_inbox(5, "bob", &["near-bob", "all", "to-berlin"]).unwrap();
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let shown = web(&cluster, 6).setting(SETTING)?;
         ensure!(shown == 8, "Hamburg shows {shown}");
         let (status, text) = web(&cluster, 5).set(SETTING, 8)?;
         ensure!(status == 200, "{status} {text}");
-        let waits = cluster.node(6).json(["queue", "list"])?;
-        ensure!(waits.as_array().is_some_and(Vec::is_empty), "{waits:#}");
+        let queue = cluster.node(6).json(["queue", "list"])?;
+        ensure!(queue.as_array().is_some_and(Vec::is_empty), "{queue:#}");
         Ok(())
     })
     .unwrap();
     let history = load.finish();
     // The latency is removed, because every message is then read sequentially.
-    line(&cluster, Link::default());
-    let (last, damaged) = last_views(&cluster, 1, &options.mailboxes).unwrap();
-    let verdict = judge(&history, &last, &damaged);
-    assert!(verdict.violations.is_empty() && verdict.acknowledged > 50, "{verdict:#?}");
+    set_wan_link(&cluster, LinkConditions::default());
+    let (last, damaged) = read_final_views(&cluster, 1, &options.mailboxes).unwrap();
+    let report = check_history(&history, &last, &damaged);
+    assert!(report.violations.is_empty() && report.acknowledged > 50, "{report:#?}");
     cluster.wait_for_inbox(2, "dora", &["near-dora", "all", "to-hamburg"]).unwrap();
     cluster.wait_for_inbox(5, "bob", &["near-bob", "all", "to-berlin"]).unwrap();
 }

@@ -18,7 +18,7 @@ use posthouse_tests::{
     wire::free_dns_address,
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A process that is killed when the test ends.
 struct Daemon(Child);
@@ -37,7 +37,7 @@ fn spawn(command: &mut Command) -> Daemon {
 }
 
 fn wait_until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = probe() {
             return found;
@@ -50,8 +50,12 @@ fn wait_until<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
 /// Works like [`wait_until`], but prints the node's log on timeout. It periodically retries mail
 /// that was deferred because the machine is busy, since these tests do not cover the retry
 /// schedule.
-fn wait_at<T>(node: &TestNode, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+fn wait_with_queue_retries<T>(
+    node: &TestNode,
+    what: &str,
+    mut probe: impl FnMut() -> Option<T>,
+) -> T {
+    let deadline = Instant::now() + TIMEOUT;
     for round in 1.. {
         if let Some(found) = probe() {
             return found;
@@ -120,7 +124,7 @@ fn captured(folder: &Path) -> Vec<String> {
         .collect()
 }
 
-fn succeed(command: &mut Command) -> String {
+fn run_ok(command: &mut Command) -> String {
     let output = run(command);
     let text = text(&output);
     assert!(output.status.success(), "{command:?}: {text}");
@@ -149,7 +153,7 @@ fn client_script(node: &TestNode, what: &str, port: &str, user: &str) -> String 
         PASSWORD,
         "--ca",
     ]);
-    succeed(command.arg(node.ca()))
+    run_ok(command.arg(node.ca()))
 }
 
 fn count(node: &TestNode, user: &str) -> usize {
@@ -183,7 +187,7 @@ fn node_with_dns(records: &[&str], port: u16) -> (TestNode, Daemon) {
 }
 
 #[test]
-fn swaks_delivers_and_is_refused_as_it_should_be() {
+fn swaks_is_accepted_and_rejected_as_expected() {
     let node = TestNode::start().unwrap();
     let auth = ["--auth-user", "anna", "--auth-password", PASSWORD];
     let mail = ["--from", "anna@example.test", "--to", "bob@example.test"];
@@ -276,7 +280,7 @@ fn smtplib_submits_and_reads_back() {
 }
 
 #[test]
-fn msmtp_submits_and_the_message_outlives_a_kill() {
+fn msmtp_submission_survives_sigkill() {
     let mut node = TestNode::start().unwrap();
     let config = node.scratch().join("msmtprc");
     let (port, ca) = (node.port("submission").port(), node.ca());
@@ -287,14 +291,18 @@ fn msmtp_submits_and_the_message_outlives_a_kill() {
     );
     fs::write(&config, text).unwrap();
     fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
-    let letter = node.scratch().join("letter");
+    let message_file = node.scratch().join("letter");
     fs::write(
-        &letter,
+        &message_file,
         "From: anna@example.test\nTo: team@example.test\nSubject: by msmtp\n\nhello\n",
     )
     .unwrap();
     let mut command = Command::new("msmtp");
-    command.arg("-C").arg(&config).arg("team@example.test").stdin(fs::File::open(&letter).unwrap());
+    command
+        .arg("-C")
+        .arg(&config)
+        .arg("team@example.test")
+        .stdin(fs::File::open(&message_file).unwrap());
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     node.kill().unwrap();
@@ -306,7 +314,7 @@ fn msmtp_submits_and_the_message_outlives_a_kill() {
 }
 
 #[test]
-fn smtp_source_loads_and_nothing_is_lost() {
+fn smtp_source_load_loses_no_message() {
     let node = TestNode::start().unwrap();
     let start = Instant::now();
     let mut command = Command::new("smtp-source");
@@ -322,13 +330,13 @@ fn smtp_source_loads_and_nothing_is_lost() {
         "-t",
         "bob@example.test",
     ]);
-    succeed(command.arg(node.port("smtp").to_string()));
+    run_ok(command.arg(node.port("smtp").to_string()));
     println!("400 messages of 20 kB in {:?}", start.elapsed());
     assert_eq!(count(&node, "bob"), 400);
 }
 
 #[test]
-fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
+fn smtp_sink_receives_submissions_without_bare_line_endings() {
     let port = remote_port();
     let records = [
         "--mx-host=partner.test,dead.partner.test,5",
@@ -396,7 +404,7 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
 }
 
 #[test]
-fn refusals_of_next_hops_come_back_as_reports_and_greylisting_does_not() {
+fn permanent_failures_bounce_and_greylisting_is_retried() {
     let port = remote_port();
     let records = [
         "--mx-host=hard.test,mx.hard.test,10",
@@ -438,7 +446,9 @@ fn refusals_of_next_hops_come_back_as_reports_and_greylisting_does_not() {
     .enumerate()
     {
         send(&node, recipient);
-        wait_at(&node, "a report", || (count(&node, "anna") > number).then_some(()));
+        wait_with_queue_retries(&node, "a report", || {
+            (count(&node, "anna") > number).then_some(())
+        });
         let report = last(&node, "anna");
         assert!(
             report.contains("Action: failed")
@@ -453,17 +463,17 @@ fn refusals_of_next_hops_come_back_as_reports_and_greylisting_does_not() {
     node.kill().unwrap();
     node.spawn().unwrap();
     let _grey = sink("127.0.0.3", port, &grey, &[]);
-    wait_at(&node, "the message in the queue", || {
+    wait_with_queue_retries(&node, "the message in the queue", || {
         let queue = node.json(["queue", "list"]).ok()?.to_string();
         (queue.contains("friend@grey.test") || captured(&grey).len() == 1).then_some(())
     });
     assert!(node.command(["queue", "retry"]).unwrap().status.success());
-    wait_at(&node, "the message", || (captured(&grey).len() == 1).then_some(()));
+    wait_with_queue_retries(&node, "the message", || (captured(&grey).len() == 1).then_some(()));
     assert_eq!(count(&node, "anna"), 3, "no report about what arrived");
 }
 
 /// Sends numbered messages over one connection until it breaks, and reports the number of each acknowledged message.
-fn send_until_it_breaks(
+fn send_until_disconnected(
     address: SocketAddr,
     client: usize,
     round: usize,
@@ -472,11 +482,11 @@ fn send_until_it_breaks(
     let Ok(stream) = TcpStream::connect(address) else { return };
     let mut replies = BufReader::new(stream.try_clone().unwrap()).lines();
     let mut stream = stream;
-    let mut say = |text: String| -> Option<String> {
+    let mut send_command = |text: String| -> Option<String> {
         stream.write_all(text.as_bytes()).ok()?;
         replies.by_ref().map_while(Result::ok).find(|line| line.get(3..4) == Some(" "))
     };
-    if say(String::new()).is_none() || say("EHLO x.test\r\n".into()).is_none() {
+    if send_command(String::new()).is_none() || send_command("EHLO x.test\r\n".into()).is_none() {
         return;
     }
     for number in 0.. {
@@ -496,7 +506,7 @@ fn send_until_it_breaks(
         ];
         let mut last = String::new();
         for step in steps {
-            match say(step) {
+            match send_command(step) {
                 Some(reply) => last = reply,
                 None => return,
             }
@@ -508,7 +518,7 @@ fn send_until_it_breaks(
 }
 
 #[test]
-fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
+fn kills_under_load_neither_lose_nor_duplicate_acknowledged_mail() {
     let mut node = TestNode::start().unwrap();
     let mut acknowledged = BTreeSet::new();
     for round in 0..4 {
@@ -516,11 +526,11 @@ fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
         let (sender, receiver) = mpsc::channel();
         let clients = [0, 1, 2, 3].map(|client| {
             let sender = sender.clone();
-            std::thread::spawn(move || send_until_it_breaks(address, client, round, &sender))
+            std::thread::spawn(move || send_until_disconnected(address, client, round, &sender))
         });
         // The delay before the kill starts once the node accepts messages.
         for _ in 0..6 {
-            acknowledged.insert(receiver.recv_timeout(PATIENCE).unwrap());
+            acknowledged.insert(receiver.recv_timeout(TIMEOUT).unwrap());
         }
         std::thread::sleep(Duration::from_millis(300 + 170 * round as u64));
         node.kill().unwrap();
@@ -544,7 +554,7 @@ fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
 }
 
 /// Returns the recipients for whom the old server received messages with this subject.
-fn got_there(folder: &Path, subject: &str) -> Vec<String> {
+fn old_server_recipients(folder: &Path, subject: &str) -> Vec<String> {
     let all =
         captured(folder).into_iter().filter(|text| text.contains(&format!("Subject: {subject}\n")));
     let names = |text: String| -> Vec<String> {
@@ -557,41 +567,46 @@ fn got_there(folder: &Path, subject: &str) -> Vec<String> {
 }
 
 #[test]
-fn both_servers_share_the_domain_until_the_last_person_is_switched() {
+fn split_domain_routing_lasts_until_last_user_is_switched() {
     let port = remote_port();
     let (node, _dns) = node_with_dns(&["--host-record=old.test,127.0.0.2"], port);
     let folder = node.scratch().join("old");
     let _old = sink("127.0.0.2", port, &folder, &[]);
-    let migration = |words: &str| node.json(format!("migration {words}").split(' ')).unwrap();
+    let migration = |args: &str| node.json(format!("migration {args}").split(' ')).unwrap();
     // No user has a password for the old server, so no migration run connects to it. Mail routing
     // does not depend on the runs.
     migration(&format!("add old --imap 127.0.0.2:{port} --tls none"));
     migration("people old anna bob");
-    let send = |port: &str, to: &str, more: &[&str]| {
-        let output = swaks(&node, port, &[&["--to", &format!("{to}@example.test")], more].concat());
+    let send = |port: &str, to: &str, extra_args: &[&str]| {
+        let output =
+            swaks(&node, port, &[&["--to", &format!("{to}@example.test")], extra_args].concat());
         assert!(output.status.success(), "{}", text(&output));
     };
-    let from_outside = |to: &str, subject: &str| {
+    let send_inbound = |to: &str, subject: &str| {
         send("smtp", to, &["--from", "pal@old.test", "--h-Subject", subject])
     };
     // Once the queue is empty, no further mail can arrive.
-    let arrived = |subject: &str, there: &[&str], here: [usize; 3]| {
+    let expect_delivered = |subject: &str, at_old_server: &[&str], local_counts: [usize; 3]| {
         let is_empty = |queue: serde_json::Value| {
             queue.get("items").unwrap_or(&queue).as_array().unwrap().is_empty()
         };
-        wait_at(&node, "an empty queue", || {
+        wait_with_queue_retries(&node, "an empty queue", || {
             is_empty(node.json(["queue", "list"]).unwrap()).then_some(())
         });
-        assert_eq!(got_there(&folder, subject), there, "{subject}");
-        assert_eq!(["anna", "bob", "chen"].map(|user| count(&node, user)), here, "{subject}");
+        assert_eq!(old_server_recipients(&folder, subject), at_old_server, "{subject}");
+        assert_eq!(
+            ["anna", "bob", "chen"].map(|user| count(&node, user)),
+            local_counts,
+            "{subject}"
+        );
     };
-    from_outside("anna", "unshared");
-    arrived("unshared", &[], [1, 0, 0]);
+    send_inbound("anna", "unshared");
+    expect_delivered("unshared", &[], [1, 0, 0]);
 
     migration(&format!("share old example.test old.test:{port} --tls none"));
-    from_outside("anna", "own");
-    from_outside("info-desk", "alias");
-    from_outside("stays-there", "unknown");
+    send_inbound("anna", "own");
+    send_inbound("info-desk", "alias");
+    send_inbound("stays-there", "unknown");
     let colleague =
         ["--tlsc", "--auth", "PLAIN", "--auth-user", "admin", "--auth-password", PASSWORD];
     send(
@@ -599,30 +614,30 @@ fn both_servers_share_the_domain_until_the_last_person_is_switched() {
         "team",
         &[&colleague[..], &["--from", "admin@example.test", "--h-Subject", "group"]].concat(),
     );
-    arrived("group", &["anna", "bob"], [1, 0, 1]);
-    assert_eq!(got_there(&folder, "own"), ["anna"]);
-    assert_eq!(got_there(&folder, "alias"), ["anna", "bob"]);
-    assert_eq!(got_there(&folder, "unknown"), ["stays-there"]);
+    expect_delivered("group", &["anna", "bob"], [1, 0, 1]);
+    assert_eq!(old_server_recipients(&folder, "own"), ["anna"]);
+    assert_eq!(old_server_recipients(&folder, "alias"), ["anna", "bob"]);
+    assert_eq!(old_server_recipients(&folder, "unknown"), ["stays-there"]);
 
     // The old server starts forwarding too early, and sends back a message that it received.
     let got = captured(&folder).into_iter().find(|text| text.contains("Subject: own\n")).unwrap();
     let back = node.scratch().join("back");
     fs::write(&back, got).unwrap();
     send("smtp", "anna", &["--from", "pal@old.test", "--data", &format!("@{}", back.display())]);
-    arrived("own", &["anna"], [2, 0, 1]);
+    expect_delivered("own", &["anna"], [2, 0, 1]);
 
     migration("switch old anna --no-wait");
-    from_outside("team", "one is here");
-    arrived("one is here", &["bob"], [3, 0, 2]);
+    send_inbound("team", "one is here");
+    expect_delivered("one is here", &["bob"], [3, 0, 2]);
     migration("switch old anna --back");
-    from_outside("anna", "back");
-    arrived("back", &["anna"], [3, 0, 2]);
+    send_inbound("anna", "back");
+    expect_delivered("back", &["anna"], [3, 0, 2]);
     migration("switch old --domain example.test --no-wait");
-    from_outside("team", "all are here");
-    arrived("all are here", &[], [4, 1, 3]);
+    send_inbound("team", "all are here");
+    expect_delivered("all are here", &[], [4, 1, 3]);
     // When the migration is removed, no user's mail is still routed to the old server.
     migration("switch old bob --back");
     migration("remove old");
-    from_outside("bob", "over");
-    arrived("over", &[], [4, 2, 3]);
+    send_inbound("bob", "over");
+    expect_delivered("over", &[], [4, 2, 3]);
 }

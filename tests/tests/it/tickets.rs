@@ -11,22 +11,22 @@ use posthouse_tests::{
     cluster::{TestCluster, wait},
     lab::AdLab,
     node::{NodeOptions, TestNode},
-    wire::Lines,
+    wire::LineStream,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The failure reason for a valid ticket whose user is not mapped.
-const TAKEN: &str = "nobody in the directory is";
+const ACCEPTED_UNMAPPED: &str = "nobody in the directory is";
 const REPLAY: &str = "the authenticator was used before";
 
 /// Creates tokens as a client does, with the same ticket and a new authenticator each time.
-struct Client {
+struct TicketClient {
     lab: AdLab,
     runtime: tokio::runtime::Runtime,
     ccache: String,
 }
 
-impl Client {
+impl TicketClient {
     fn start() -> Result<Self> {
         let lab = AdLab::start_blocking()?;
         let runtime = tokio::runtime::Runtime::new()?;
@@ -48,14 +48,14 @@ impl Client {
 
 /// Presents a token to a node over IMAP. Returns the failure reason that the administrator sees,
 /// and the response time.
-fn show(node: &TestNode, token: &str) -> Result<(String, Duration)> {
-    let mut imap = Lines::plain(node.port("imap"))?;
+fn present_token(node: &TestNode, token: &str) -> Result<(String, Duration)> {
+    let mut imap = LineStream::plain(node.port("imap"))?;
     imap.line()?;
     let began = Instant::now();
     imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;
-    let answer = imap.line()?;
+    let response = imap.line()?;
     let took = began.elapsed();
-    ensure!(answer.starts_with("a NO"), "{answer}");
+    ensure!(response.starts_with("a NO"), "{response}");
     let newest = node.json(["auth", "explain", "last", "--limit", "1"])?;
     let newest = newest.get("items").unwrap_or(&newest);
     Ok((newest[0]["reason"].as_str().context("no reason")?.to_owned(), took))
@@ -69,12 +69,12 @@ fn put_keytab(node: &TestNode, lab: &AdLab) -> Result<()> {
 }
 
 #[test]
-fn an_authenticator_is_taken_once_by_three_nodes_together() {
-    let client = Client::start().unwrap();
+fn authenticator_is_accepted_once_across_three_nodes() {
+    let client = TicketClient::start().unwrap();
     let cluster = TestCluster::start(3).unwrap();
     put_keytab(cluster.node(1), &client.lab).unwrap();
     for number in 1..=3 {
-        wait(PATIENCE, || {
+        wait(TIMEOUT, || {
             let entries = cluster.node(number).json(["auth", "keytab"])?;
             ensure!(!entries["entries"].as_array().context("no list")?.is_empty());
             Ok(())
@@ -82,70 +82,73 @@ fn an_authenticator_is_taken_once_by_three_nodes_together() {
         .unwrap();
     }
     // Whichever node accepted the token first, every node detects the replay.
-    for taker in 1..=3 {
+    for first_node in 1..=3 {
         let token = client.token().unwrap();
-        let (reason, _) = show(cluster.node(taker), &token).unwrap();
-        assert!(reason.starts_with(TAKEN), "node {taker}: {reason}");
+        let (reason, _) = present_token(cluster.node(first_node), &token).unwrap();
+        assert!(reason.starts_with(ACCEPTED_UNMAPPED), "node {first_node}: {reason}");
         for number in 1..=3 {
-            let (reason, _) = show(cluster.node(number), &token).unwrap();
-            assert_eq!(reason, REPLAY, "node {taker} had it, shown to node {number}");
+            let (reason, _) = present_token(cluster.node(number), &token).unwrap();
+            assert_eq!(reason, REPLAY, "node {first_node} had it, shown to node {number}");
         }
     }
     // The response to a new authenticator waits for quorum, and the response to a known one does
     // not. Both latencies are printed.
     let mut new: Vec<_> = (0..9).map(|_| client.token().unwrap()).collect();
     let mut took: Vec<_> =
-        new.iter().map(|token| show(cluster.node(2), token).unwrap().1).collect();
+        new.iter().map(|token| present_token(cluster.node(2), token).unwrap().1).collect();
     took.sort();
     let mut known: Vec<_> =
-        new.drain(..).map(|token| show(cluster.node(3), &token).unwrap().1).collect();
+        new.drain(..).map(|token| present_token(cluster.node(3), &token).unwrap().1).collect();
     known.sort();
     println!("a new authenticator: {:?}, a known one on another node: {:?}", took[4], known[4]);
 
     // A partitioned node accepts tickets, logs a warning, and replicates the used authenticators
     // later.
-    cluster.cut(&[3]);
-    wait(PATIENCE, || {
+    cluster.partition(&[3]);
+    wait(TIMEOUT, || {
         let status = cluster.node(3).json(["cluster", "status"]);
         let refused =
             cluster.node(3).command(["setting", "set", "sources.interval_seconds", "31"])?;
-        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-        ensure!(said.contains("read-only"), "node 3 still has a majority: {said} {status:?}");
+        let output_text = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(
+            output_text.contains("read-only"),
+            "node 3 still has a majority: {output_text} {status:?}"
+        );
         Ok(())
     })
     .unwrap();
     let token = client.token().unwrap();
-    let (reason, took) = show(cluster.node(3), &token).unwrap();
-    assert!(reason.starts_with(TAKEN), "{reason}");
+    let (reason, took) = present_token(cluster.node(3), &token).unwrap();
+    assert!(reason.starts_with(ACCEPTED_UNMAPPED), "{reason}");
     assert!(took < Duration::from_secs(5), "{took:?}");
     cluster.node(3).wait_for_log(&["known on this node only"]).unwrap();
-    assert_eq!(show(cluster.node(3), &token).unwrap().0, REPLAY);
+    assert_eq!(present_token(cluster.node(3), &token).unwrap().0, REPLAY);
     cluster.heal().unwrap();
     cluster
         .node(3)
         .wait_for_log(&["other nodes know of used Kerberos authenticators again"])
         .unwrap();
-    assert_eq!(show(cluster.node(1), &token).unwrap().0, REPLAY);
+    assert_eq!(present_token(cluster.node(1), &token).unwrap().0, REPLAY);
 }
 
 #[test]
-fn a_ticket_is_good_in_its_time_only() {
-    let client = Client::start().unwrap();
-    for (jump, says) in [
-        ("+0s", TAKEN),
-        ("+3m", TAKEN),
+fn ticket_is_accepted_only_within_its_validity_period() {
+    let client = TicketClient::start().unwrap();
+    for (offset, expected_reason) in [
+        ("+0s", ACCEPTED_UNMAPPED),
+        ("+3m", ACCEPTED_UNMAPPED),
         ("+10m", "the clocks differ too much"),
         ("-10m", "the ticket is not valid now"),
         ("+11h", "the ticket is not valid now"),
     ] {
         let node = TestNode::with(NodeOptions {
-            wrapper: vec!["faketime".into(), "-f".into(), jump.into()],
+            wrapper: vec!["faketime".into(), "-f".into(), offset.into()],
             environment: vec![("DONT_FAKE_MONOTONIC".into(), "1".into())],
             ..NodeOptions::default()
         })
         .unwrap();
         put_keytab(&node, &client.lab).unwrap();
-        let (reason, _) = show(&node, &client.token().unwrap()).unwrap();
-        assert!(reason.starts_with(says), "{jump}: {reason}");
+        let (reason, _) = present_token(&node, &client.token().unwrap()).unwrap();
+        assert!(reason.starts_with(expected_reason), "{offset}: {reason}");
     }
 }

@@ -5,15 +5,15 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Result, ensure};
 use posthouse_tests::{
     cluster::{ClusterOptions, TestCluster, wait},
-    machine::FakeMachine,
+    fake_appliance::FakeAppliance,
     node::TestNode,
 };
 use serde_json::{Value, json};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Writes an update file that is large enough to be transferred in several chunks.
-fn update(folder: &Path, version: &str) -> (String, Vec<u8>) {
+fn write_update_file(folder: &Path, version: &str) -> (String, Vec<u8>) {
     let mut content = format!("{version}\n").into_bytes();
     content.extend((0..2_500_000_u32).map(|number| (number % 251) as u8));
     let path = folder.join(format!("{version}.update"));
@@ -21,9 +21,9 @@ fn update(folder: &Path, version: &str) -> (String, Vec<u8>) {
     (path.display().to_string(), content)
 }
 
-fn refused(node: &TestNode, words: &[&str]) -> String {
-    let output = node.command(words).unwrap();
-    assert!(!output.status.success(), "{words:?}: {output:?}");
+fn run_failing(node: &TestNode, args: &[&str]) -> String {
+    let output = node.command(args).unwrap();
+    assert!(!output.status.success(), "{args:?}: {output:?}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
@@ -32,8 +32,8 @@ fn round(cluster: &TestCluster, node: usize) -> Result<Value> {
 }
 
 /// Waits until the node requests a reboot, and simulates it.
-fn boot(cluster: &mut TestCluster, machine: &FakeMachine, node: usize) {
-    machine.wait_for_restart(PATIENCE).unwrap_or_else(|error| {
+fn boot(cluster: &mut TestCluster, machine: &FakeAppliance, node: usize) {
+    machine.wait_for_restart(TIMEOUT).unwrap_or_else(|error| {
         panic!("node {node}: {error}\n{:#}", round(cluster, 1).unwrap_or_default())
     });
     cluster.stop(node).unwrap();
@@ -42,12 +42,12 @@ fn boot(cluster: &mut TestCluster, machine: &FakeMachine, node: usize) {
 }
 
 #[test]
-fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
+fn rolling_update_proceeds_in_order_and_stops_at_first_failure() {
     let folder = tempfile::tempdir().unwrap();
     let machines: Vec<_> = (1..=3)
-        .map(|number| FakeMachine::start(folder.path(), &format!("m{number}"), "1.0.0").unwrap())
+        .map(|number| FakeAppliance::start(folder.path(), &format!("m{number}"), "1.0.0").unwrap())
         .collect();
-    let wrappers = machines.iter().map(FakeMachine::wrapper).collect();
+    let wrappers = machines.iter().map(FakeAppliance::wrapper).collect();
     let options = ClusterOptions { wrappers, ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options).unwrap();
     let versions = || machines.iter().map(|machine| machine.state().running).collect::<Vec<_>>();
@@ -55,15 +55,16 @@ fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
     let nonsense = folder.path().join("nonsense");
     fs::write(&nonsense, "nonsense").unwrap();
     let start = ["update", "cluster", "start"];
-    let told = refused(cluster.node(1), &[&start[..], &[nonsense.to_str().unwrap()]].concat());
-    assert!(told.contains("not an update"), "{told}");
+    let stderr =
+        run_failing(cluster.node(1), &[&start[..], &[nonsense.to_str().unwrap()]].concat());
+    assert!(stderr.contains("not an update"), "{stderr}");
 
     // Node 2 is updated first, and the release fails its trial there.
-    let (bad, _) = update(folder.path(), "1.1.0");
-    machines[1].refuse("1.1.0");
+    let (bad, _) = write_update_file(folder.path(), "1.1.0");
+    machines[1].fail_trial_of("1.1.0");
     cluster.node(1).json([&start[..], &[&bad]].concat()).unwrap();
     boot(&mut cluster, &machines[1], 2);
-    let stopped = wait(PATIENCE, || {
+    let stopped = wait(TIMEOUT, || {
         let round = round(&cluster, 3)?;
         ensure!(round["state"] == "stopped", "{round:#}");
         Ok(round)
@@ -75,12 +76,12 @@ fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
 
     // The next release works. The leader is updated last, and finishes the rollout after its own
     // restart.
-    let (good, content) = update(folder.path(), "1.2.0");
+    let (good, content) = write_update_file(folder.path(), "1.2.0");
     cluster.node(1).json([&start[..], &[&good]].concat()).unwrap();
     for node in [2, 3, 1] {
         boot(&mut cluster, &machines[node - 1], node);
     }
-    wait(PATIENCE, || {
+    wait(TIMEOUT, || {
         let round = round(&cluster, 2)?;
         ensure!(round["state"] == "done" && round["done"] == json!([2, 3, 1]), "{round:#}");
         Ok(())
@@ -91,17 +92,17 @@ fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
 }
 
 #[test]
-fn a_node_that_is_no_appliance_says_how_it_is_updated() {
+fn non_appliance_node_explains_how_to_update() {
     let node = TestNode::start().unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let (path, _) = update(folder.path(), "2.0.0");
-    for words in [
+    let (path, _) = write_update_file(folder.path(), "2.0.0");
+    for args in [
         &["update", "install", &path][..],
         &["update", "revert"],
         &["update", "cluster", "start", &path],
     ] {
-        let told = refused(&node, words);
-        assert!(told.contains("restart the service"), "{words:?}: {told}");
+        let stderr = run_failing(&node, args);
+        assert!(stderr.contains("restart the service"), "{args:?}: {stderr}");
     }
     let status = node.json(["update", "cluster", "status"]).unwrap();
     assert_eq!(status["nodes"][0]["appliance"], false);

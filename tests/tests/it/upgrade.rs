@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::LEVEL;
 use posthouse_tests::{
-    cluster::{ClusterOptions, PATIENCE, TestCluster, wait},
-    dav::{Dav, event},
+    cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
+    dav::{DavClient, event},
     node::{NodeOptions, PASSWORD, TestNode},
     wire::{Imap, Smtp},
 };
@@ -32,7 +32,7 @@ fn old_node(data: &Path) -> Result<TestNode> {
 }
 
 fn check_mail(node: &TestNode) -> Result<()> {
-    let mut imap = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+    let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
     let status = imap.ok("STATUS INBOX (MESSAGES UIDNEXT UIDVALIDITY UNSEEN)")?.join("\n");
     for part in ["MESSAGES 20", "UIDNEXT 21", "UIDVALIDITY 1", "UNSEEN 15"] {
         ensure!(status.contains(part), "{part} is missing in {status}");
@@ -50,17 +50,17 @@ fn check_calendars(into: &TestNode, from: &TestNode, guest: &str) -> Result<()> 
          ATTENDEE;PARTSTAT=NEEDS-ACTION:mailto:{guest}@example.test"
     );
     // The level rises shortly after the start.
-    let anna = wait(PATIENCE, || Dav::new(into, Vec::new(), "anna"))?;
+    let anna = wait(TIMEOUT, || DavClient::new(into, Vec::new(), "anna"))?;
     anna.put("after", &event("after", &lines))?;
     for user in ["anna", guest] {
-        let dav = wait(PATIENCE, || Dav::new(from, Vec::new(), user))?;
+        let dav = wait(TIMEOUT, || DavClient::new(from, Vec::new(), user))?;
         dav.wait_for("after", &["SUMMARY:After the update"])?;
     }
     Ok(())
 }
 
 #[test]
-fn a_node_from_before_clusters_keeps_its_mail_and_becomes_a_cluster() -> Result<()> {
+fn level_1_node_keeps_its_mail_and_forms_a_cluster() -> Result<()> {
     let folder = tempfile::tempdir()?;
     unpack(folder.path())?;
     let mut node = old_node(folder.path())?;
@@ -82,7 +82,7 @@ fn a_node_from_before_clusters_keeps_its_mail_and_becomes_a_cluster() -> Result<
 }
 
 #[test]
-fn an_older_program_does_not_touch_what_a_newer_one_wrote() -> Result<()> {
+fn older_release_refuses_newer_data_format() -> Result<()> {
     let mut node = TestNode::start()?;
     node.stop()?;
     let format = node.data().join("format.json");
@@ -95,7 +95,7 @@ fn an_older_program_does_not_touch_what_a_newer_one_wrote() -> Result<()> {
 }
 
 /// Makes a node behave like the last release without mailbox moves.
-const PREVIOUS: &str = "max_level = 2\n";
+const PREVIOUS_RELEASE_TOML: &str = "max_level = 2\n";
 
 fn level(cluster: &TestCluster) -> Result<u64> {
     let status = cluster.node(1).json(["cluster", "status"])?;
@@ -103,11 +103,11 @@ fn level(cluster: &TestCluster) -> Result<u64> {
 }
 
 /// Restarts a node as the current or the previous release.
-fn change_program(cluster: &mut TestCluster, number: usize, previous: bool) -> Result<()> {
+fn switch_release(cluster: &mut TestCluster, number: usize, previous: bool) -> Result<()> {
     cluster.stop(number)?;
     let path = cluster.node(number).data().join("node.toml");
-    let text = fs::read_to_string(&path)?.replace(PREVIOUS, "");
-    fs::write(&path, if previous { format!("{PREVIOUS}{text}") } else { text })?;
+    let text = fs::read_to_string(&path)?.replace(PREVIOUS_RELEASE_TOML, "");
+    fs::write(&path, if previous { format!("{PREVIOUS_RELEASE_TOML}{text}") } else { text })?;
     cluster.restart(number)
 }
 
@@ -117,9 +117,9 @@ fn deliver_and_read(cluster: &TestCluster, into: usize, from: usize, id: &str) -
     let reply = smtp.deliver("anna@example.test", &message)?;
     ensure!(reply.starts_with("250"), "{reply}");
     let node = cluster.node(from);
-    let mut imap = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
-    let there = imap.message_ids("INBOX")?;
-    let times = there.iter().filter(|found| *found == id).count();
+    let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+    let ids = imap.message_ids("INBOX")?;
+    let times = ids.iter().filter(|found| *found == id).count();
     ensure!(times == 1, "{id} is there {times} times");
     Ok(())
 }
@@ -131,14 +131,17 @@ fn move_anna(cluster: &TestCluster) -> Result<std::result::Result<(), String>> {
 }
 
 #[test]
-fn a_rolling_update_raises_the_level_when_the_last_node_has_it() -> Result<()> {
-    let options = ClusterOptions { more_node_toml: PREVIOUS.into(), ..ClusterOptions::nodes(3) };
+fn rolling_update_raises_level_after_the_last_node() -> Result<()> {
+    let options = ClusterOptions {
+        extra_node_toml: PREVIOUS_RELEASE_TOML.into(),
+        ..ClusterOptions::nodes(3)
+    };
     let mut cluster = TestCluster::with(options)?;
     ensure!(level(&cluster)? == 2, "nodes of the previous program agreed on more than they know");
     deliver_and_read(&cluster, 1, 3, "old@x")?;
     for number in [3, 2] {
-        change_program(&mut cluster, number, false)?;
-        cluster.wait_until_whole()?;
+        switch_release(&mut cluster, number, false)?;
+        cluster.wait_until_healthy()?;
         deliver_and_read(&cluster, number, 1, &format!("mixed{number}@x"))?;
         ensure!(level(&cluster)? == 2, "the level rose before node 1 knew it");
         let refused = move_anna(&cluster)?
@@ -146,8 +149,8 @@ fn a_rolling_update_raises_the_level_when_the_last_node_has_it() -> Result<()> {
             .context("a command was proposed that node 1 does not know")?;
         ensure!(refused.contains("level"), "{refused}");
     }
-    change_program(&mut cluster, 1, false)?;
-    cluster.wait_until_whole()?;
+    switch_release(&mut cluster, 1, false)?;
+    cluster.wait_until_healthy()?;
     let deadline = Instant::now() + Duration::from_secs(20);
     while level(&cluster)? < u64::from(LEVEL) {
         ensure!(Instant::now() < deadline, "the level does not rise");
@@ -166,7 +169,7 @@ fn a_rolling_update_raises_the_level_when_the_last_node_has_it() -> Result<()> {
     deliver_and_read(&cluster, 1, 2, "new@x")?;
     check_calendars(cluster.node(3), cluster.node(1), "bob")?;
     let late =
-        change_program(&mut cluster, 3, true).err().context("the previous program started")?;
+        switch_release(&mut cluster, 3, true).err().context("the previous program started")?;
     ensure!(format!("{late:#}").contains(&format!("level {LEVEL}")), "{late:#}");
     Ok(())
 }

@@ -3,21 +3,21 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_directory::{Actor, SourceId, fresh_id, key};
+use posthouse_directory::{Actor, SourceId, key, new_id};
 
 use super::*;
 use crate::{
-    Authenticator, Service, TlsFacts,
+    Authenticator, Service, TlsSessionInfo,
     credential::{document_key, fixed},
-    fake::{Fake, authenticator, mapped, origin, user},
-    prove::{password::text::Password, scram::keys},
+    fake::{MemoryDirectory, authenticator, mapped, origin, user},
+    verify::{password::text::Password, scram::keys},
 };
 
 const PASSWORD: &str = "correct horse";
 
 /// A SCRAM client that tests can configure to misbehave.
 #[derive(Clone)]
-struct Client {
+struct TestClient {
     name: &'static str,
     password: &'static str,
     gs2_header: &'static str,
@@ -25,7 +25,7 @@ struct Client {
     nonce: &'static str,
 }
 
-impl Client {
+impl TestClient {
     fn new(name: &'static str, password: &'static str) -> Self {
         Self { name, password, gs2_header: "n,,", binding: Vec::new(), nonce: "clients-nonce" }
     }
@@ -71,8 +71,8 @@ impl Client {
         &self,
         auth: &Authenticator,
         mechanism: &str,
-        origin: &Origin,
-    ) -> Result<String, Reason> {
+        origin: &LoginOrigin,
+    ) -> Result<String, AuthError> {
         let mut exchange = auth.start(mechanism, origin.clone())?;
         let challenge = match exchange.step(self.first().as_bytes()).await {
             Step::Challenge(challenge) => String::from_utf8(challenge).unwrap(),
@@ -92,141 +92,147 @@ impl Client {
 }
 
 /// Returns a TLS 1.3 origin with both channel binding types.
-fn bound_origin() -> Origin {
-    let facts = TlsFacts {
+fn bound_origin() -> LoginOrigin {
+    let tls_info = TlsSessionInfo {
         end_point: Some(b"end point".to_vec()),
         exporter: Some(b"exporter".to_vec()),
         certificate: None,
     };
-    origin(Service::Imap, false).under_tls(facts)
+    origin(Service::Imap, false).with_tls(tls_info)
 }
 
 /// Creates three users: `anna` has SCRAM keys, `old` has only a password verifier, and `alice` is
 /// mapped from a directory.
-async fn with_users() -> (Arc<Fake>, Authenticator, tempfile::TempDir) {
-    let fake = Fake::new();
+async fn with_users() -> (Arc<MemoryDirectory>, Authenticator, tempfile::TempDir) {
+    let fake = MemoryDirectory::new();
     let (auth, folder) = authenticator(fake.clone()).await;
     fake.texts.lock().insert(key::SCRAM, "always".to_owned());
     fake.set(key::SCRAM_PLUS, 1);
     fake.put(user("anna", None));
-    let anna = auth.inner.people.login("anna").unwrap();
+    let anna = auth.inner.directory.login("anna").unwrap();
     auth.set_password(Actor::System("test".into()), &anna, PASSWORD).await.unwrap();
     fake.put(user("old", Some(auth.hash_password(PASSWORD).await)));
-    fake.put(mapped("alice", SourceId(fresh_id()), "alice@AD.EXAMPLE.TEST"));
+    fake.put(mapped("alice", SourceId(new_id()), "alice@AD.EXAMPLE.TEST"));
     (fake, auth, folder)
 }
 
 #[tokio::test]
-async fn a_local_user_signs_on_with_and_without_channel_binding() {
+async fn local_user_authenticates_with_and_without_channel_binding() {
     let (_fake, auth, _folder) = with_users().await;
     let (tls, bound) = (origin(Service::Imap, true), bound_origin());
     for (what, client, mechanism, origin, expected) in [
-        ("plain", Client::new("anna", PASSWORD), "SCRAM-SHA-256", &tls, Ok("anna")),
-        ("any case", Client::new("ANNA", PASSWORD), "scram-sha-256", &tls, Ok("anna")),
-        ("wrong", Client::new("anna", "wrong"), "SCRAM-SHA-256", &tls, Err("wrong_password")),
-        ("nobody", Client::new("bert", PASSWORD), "SCRAM-SHA-256", &tls, Err("unknown_user")),
-        ("before", Client::new("old", PASSWORD), "SCRAM-SHA-256", &tls, Err("not_kept")),
-        ("mapped", Client::new("alice", PASSWORD), "SCRAM-SHA-256", &tls, Err("not_kept")),
-        ("unable", Client::bound("n,,", b""), "SCRAM-SHA-256", &bound, Ok("anna")),
+        ("plain", TestClient::new("anna", PASSWORD), "SCRAM-SHA-256", &tls, Ok("anna")),
+        ("any case", TestClient::new("ANNA", PASSWORD), "scram-sha-256", &tls, Ok("anna")),
+        ("wrong", TestClient::new("anna", "wrong"), "SCRAM-SHA-256", &tls, Err("wrong_password")),
+        ("nobody", TestClient::new("bert", PASSWORD), "SCRAM-SHA-256", &tls, Err("unknown_user")),
+        ("before", TestClient::new("old", PASSWORD), "SCRAM-SHA-256", &tls, Err("not_kept")),
+        ("mapped", TestClient::new("alice", PASSWORD), "SCRAM-SHA-256", &tls, Err("not_kept")),
+        ("unable", TestClient::bound("n,,", b""), "SCRAM-SHA-256", &bound, Ok("anna")),
         (
             "exporter",
-            Client::bound("p=tls-exporter,,", b"exporter"),
+            TestClient::bound("p=tls-exporter,,", b"exporter"),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Ok("anna"),
         ),
         (
             "end point",
-            Client::bound("p=tls-server-end-point,,", b"end point"),
+            TestClient::bound("p=tls-server-end-point,,", b"end point"),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Ok("anna"),
         ),
         (
             "another connection",
-            Client::bound("p=tls-exporter,,", b"a relay's"),
+            TestClient::bound("p=tls-exporter,,", b"a relay's"),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Err("channel_binding"),
         ),
         (
             "the other kind's data",
-            Client::bound("p=tls-exporter,,", b"end point"),
+            TestClient::bound("p=tls-exporter,,", b"end point"),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Err("channel_binding"),
         ),
         (
             "a kind that there is not",
-            Client::bound("p=tls-unique,,", b"finished"),
+            TestClient::bound("p=tls-unique,,", b"finished"),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Err("not_available"),
         ),
         // An attacker has removed -PLUS from the mechanism list.
-        ("downgrade", Client::bound("y,,", b""), "SCRAM-SHA-256", &bound, Err("channel_binding")),
-        ("no binding here", Client::bound("y,,", b""), "SCRAM-SHA-256", &tls, Ok("anna")),
+        (
+            "downgrade",
+            TestClient::bound("y,,", b""),
+            "SCRAM-SHA-256",
+            &bound,
+            Err("channel_binding"),
+        ),
+        ("no binding here", TestClient::bound("y,,", b""), "SCRAM-SHA-256", &tls, Ok("anna")),
         (
             "-PLUS in name only",
-            Client::bound("n,,", b""),
+            TestClient::bound("n,,", b""),
             "SCRAM-SHA-256-PLUS",
             &bound,
             Err("malformed"),
         ),
         (
             "bound without -PLUS",
-            Client::bound("p=tls-exporter,,", b"exporter"),
+            TestClient::bound("p=tls-exporter,,", b"exporter"),
             "SCRAM-SHA-256",
             &bound,
             Err("malformed"),
         ),
         (
             "-PLUS where nothing binds",
-            Client::bound("p=tls-exporter,,", b"exporter"),
+            TestClient::bound("p=tls-exporter,,", b"exporter"),
             "SCRAM-SHA-256-PLUS",
             &tls,
             Err("not_available"),
         ),
-        ("as herself", Client::bound("n,a=anna,", b""), "SCRAM-SHA-256", &tls, Ok("anna")),
+        ("as herself", TestClient::bound("n,a=anna,", b""), "SCRAM-SHA-256", &tls, Ok("anna")),
         (
             "as somebody",
-            Client::bound("n,a=old,", b""),
+            TestClient::bound("n,a=old,", b""),
             "SCRAM-SHA-256",
             &tls,
             Err("not_authorized"),
         ),
     ] {
         let got = client.run(&auth, mechanism, origin).await;
-        let got = got.as_deref().map_err(Reason::label);
+        let got = got.as_deref().map_err(AuthError::label);
         assert_eq!(got, expected, "{what}");
     }
     assert!(auth.start("SCRAM-SHA-256", origin(Service::Imap, false)).is_err(), "without TLS");
 }
 
 #[tokio::test]
-async fn minus_plus_is_not_shown_to_clients_that_would_choose_it_in_vain() {
+async fn plus_variant_works_without_being_advertised() {
     let (fake, auth, _folder) = with_users().await;
     let bound = bound_origin();
     let scram = || {
-        let offered = auth.offered(&bound).into_iter();
+        let offered = auth.offered_mechanisms(&bound).into_iter();
         offered.filter(|name| name.starts_with("SCRAM")).collect::<Vec<_>>()
     };
     assert_eq!(scram(), ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-256"]);
     fake.set(key::SCRAM_PLUS, 0);
     assert_eq!(scram(), ["SCRAM-SHA-256"]);
-    let exporter = Client::bound("p=tls-exporter,,", b"exporter");
-    let elsewhere = Client::bound("p=tls-exporter,,", b"a relay's");
+    let exporter = TestClient::bound("p=tls-exporter,,", b"exporter");
+    let relayed = TestClient::bound("p=tls-exporter,,", b"a relay's");
     for (what, client, mechanism, expected) in [
-        ("could bind, and does not see how", Client::bound("y,,", b""), "SCRAM-SHA-256", true),
+        ("could bind, and does not see how", TestClient::bound("y,,", b""), "SCRAM-SHA-256", true),
         ("told to use it", exporter, "SCRAM-SHA-256-PLUS", true),
-        ("told to, with somebody between", elsewhere, "SCRAM-SHA-256-PLUS", false),
+        ("told to, with somebody between", relayed, "SCRAM-SHA-256-PLUS", false),
     ] {
         assert_eq!(client.run(&auth, mechanism, &bound).await.is_ok(), expected, "{what}");
     }
 }
 
 #[tokio::test]
-async fn the_first_answer_does_not_tell_who_is_known() {
+async fn server_first_message_does_not_reveal_known_users() {
     let (fake, auth, _folder) = with_users().await;
     fake.put(user("two", Some(auth.hash_password(PASSWORD).await)));
     let challenge = async |name: &str| {
@@ -252,39 +258,39 @@ async fn the_first_answer_does_not_tell_who_is_known() {
 }
 
 #[tokio::test]
-async fn keys_follow_the_password_and_come_with_the_next_sign_on_where_they_are_missing() {
+async fn keys_track_password_and_are_backfilled_at_login() {
     let (fake, auth, _folder) = with_users().await;
     let tls = origin(Service::Imap, true);
-    let old = Client::new("old", PASSWORD);
+    let old = TestClient::new("old", PASSWORD);
     assert!(old.run(&auth, "SCRAM-SHA-256", &tls).await.is_err());
-    auth.password("old", PASSWORD, &tls).await.unwrap();
-    let id = auth.inner.people.login("old").unwrap().id;
-    let kept = || {
+    auth.verify_password("old", PASSWORD, &tls).await.unwrap();
+    let id = auth.inner.directory.login("old").unwrap().id;
+    let has_keys = || {
         fake.documents.lock().contains_key(&(
-            posthouse_directory::Space::Credential,
+            posthouse_directory::DocumentSpace::Credential,
             document_key(id, fixed::SCRAM_SHA_256),
         ))
     };
     let deadline = std::time::Instant::now() + Duration::from_secs(10);
-    while !kept() {
+    while !has_keys() {
         assert!(std::time::Instant::now() < deadline);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert_eq!(old.run(&auth, "SCRAM-SHA-256", &tls).await, Ok("old".to_owned()));
 
     // Any password change invalidates the keys of the previous password.
-    let anna = auth.inner.people.login("anna").unwrap();
+    let anna = auth.inner.directory.login("anna").unwrap();
     let verifier = auth.hash_password("another").await;
     let change = posthouse_directory::Change::SetPassword { account: anna.id, verifier };
-    auth.inner.people.change(Actor::System("test".into()), change).await.unwrap();
-    let before = Client::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await;
-    assert_eq!(before, Err(Reason::NotKept("keys for SCRAM".to_owned())));
+    auth.inner.directory.change(Actor::System("test".into()), change).await.unwrap();
+    let before = TestClient::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await;
+    assert_eq!(before, Err(AuthError::NotKept("keys for SCRAM".to_owned())));
     auth.set_password(Actor::System("test".into()), &anna, "a third").await.unwrap();
-    let got = Client::new("anna", "a third").run(&auth, "SCRAM-SHA-256", &tls).await;
+    let got = TestClient::new("anna", "a third").run(&auth, "SCRAM-SHA-256", &tls).await;
     assert_eq!(got, Ok("anna".to_owned()));
 
     // Keys that are copied to another account do not work.
-    let credential = posthouse_directory::Space::Credential;
+    let credential = posthouse_directory::DocumentSpace::Credential;
     let stolen =
         fake.documents.lock()[&(credential, document_key(anna.id, fixed::SCRAM_SHA_256))].clone();
     fake.documents
@@ -295,26 +301,27 @@ async fn keys_follow_the_password_and_come_with_the_next_sign_on_where_they_are_
 }
 
 #[tokio::test]
-async fn guesses_lock_the_account_out_and_the_right_password_does_not_help_then() {
+async fn lockout_also_rejects_correct_password() {
     let (fake, auth, _folder) = with_users().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
     let tls = origin(Service::Imap, true);
     for _ in 0..3 {
-        let got = Client::new("anna", "wrong").run(&auth, "SCRAM-SHA-256", &tls).await;
-        assert_eq!(got, Err(Reason::WrongPassword));
+        let got = TestClient::new("anna", "wrong").run(&auth, "SCRAM-SHA-256", &tls).await;
+        assert_eq!(got, Err(AuthError::WrongPassword));
     }
-    let got = Client::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await;
+    let got = TestClient::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await;
     assert_eq!(got.unwrap_err().label(), "locked_out");
-    assert!(auth.password("anna", PASSWORD, &tls).await.is_err(), "for every mechanism");
+    assert!(auth.verify_password("anna", PASSWORD, &tls).await.is_err(), "for every mechanism");
     auth.unlock("anna").await;
-    assert!(Client::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await.is_ok());
+    assert!(TestClient::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await.is_ok());
 }
 
 #[tokio::test]
-async fn it_is_offered_where_it_works_for_everybody() {
+async fn scram_is_offered_only_if_all_users_have_keys() {
     let (fake, auth, _folder) = with_users().await;
     let tls = bound_origin();
-    let offered = || auth.offered(&tls).iter().filter(|name| name.starts_with("SCRAM")).count();
+    let offered =
+        || auth.offered_mechanisms(&tls).iter().filter(|name| name.starts_with("SCRAM")).count();
     let becomes = async |number: usize, what: &str| {
         let deadline = std::time::Instant::now() + Duration::from_secs(10);
         while offered() != number {
@@ -327,22 +334,22 @@ async fn it_is_offered_where_it_works_for_everybody() {
     assert_eq!(offered(), 0);
     fake.texts.lock().remove(&key::SCRAM);
     becomes(0, "old has no keys, alice is of a directory").await;
-    let id = |name: &str| auth.inner.people.login(name).unwrap().id;
+    let id = |name: &str| auth.inner.directory.login(name).unwrap().id;
     fake.remove(id("old"));
     fake.remove(id("alice"));
     becomes(2, "anna is left").await;
     fake.put(user("group mailbox", None));
-    let clear = auth.offered(&origin(Service::Imap, false));
+    let clear = auth.offered_mechanisms(&origin(Service::Imap, false));
     assert!(!clear.contains(&"SCRAM-SHA-256"));
-    fake.put(mapped("alice", SourceId(fresh_id()), "alice@AD.EXAMPLE.TEST"));
+    fake.put(mapped("alice", SourceId(new_id()), "alice@AD.EXAMPLE.TEST"));
     becomes(0, "alice again").await;
 }
 
 #[test]
-fn the_example_of_rfc_7677() {
+fn matches_rfc7677_example() {
     let password = Password::new("pencil").unwrap();
     let salt = STANDARD.decode("W22ZaJ0SNY7soEsUEjb6gQ==").unwrap();
-    let keys = Keys::derive(&password, &salt, 4_096).unwrap();
+    let keys = ScramKeys::derive(&password, &salt, 4_096).unwrap();
     let nonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
     let signed = format!(
         "n=user,r=rOprNGfwEbeRWgbNEkqO,{},c=biws,r={nonce}",
@@ -350,8 +357,8 @@ fn the_example_of_rfc_7677() {
     );
     let last = format!("c=biws,r={nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=");
     let last = message::client_final(last.as_bytes()).unwrap();
-    assert!(keys.accept(&last.proof, signed.as_bytes()));
-    let signature = keys.signature(signed.as_bytes());
+    assert!(keys.verify_proof(&last.proof, signed.as_bytes()));
+    let signature = keys.server_signature(signed.as_bytes());
     assert_eq!(
         message::server_final(&signature),
         b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="
@@ -359,9 +366,9 @@ fn the_example_of_rfc_7677() {
 }
 
 #[test]
-fn the_same_key_strokes_are_the_same_password_by_saslprep() {
+fn saslprep_normalises_equivalent_passwords() {
     let keys = |password: &str| {
-        Keys::derive(&Password::new(password).unwrap(), b"salt", 4_096).unwrap().stored
+        ScramKeys::derive(&Password::new(password).unwrap(), b"salt", 4_096).unwrap().stored
     };
     for (one, other, same) in [
         ("I\u{ad}X", "IX", true), // These examples are from RFC 4013 §3.

@@ -10,20 +10,20 @@ use std::{
 };
 
 use super::*;
-use crate::env::{Disk, File, Open};
+use crate::env::{Disk, File, OpenMode};
 
 /// Wraps the real disk, and fails every sync while `broken` is set.
-struct Fragile {
+struct FailingDisk {
     disk: Arc<dyn Disk>,
     broken: Arc<AtomicBool>,
 }
 
-struct FragileFile {
+struct FailingFile {
     file: Arc<dyn File>,
     broken: Arc<AtomicBool>,
 }
 
-impl File for FragileFile {
+impl File for FailingFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.file.read_at(buffer, offset)
     }
@@ -48,18 +48,18 @@ impl File for FragileFile {
     }
 }
 
-impl Disk for Fragile {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
+impl Disk for FailingDisk {
+    fn open(&self, path: &Path, how: OpenMode) -> io::Result<Arc<dyn File>> {
         let file = self.disk.open(path, how)?;
-        Ok(Arc::new(FragileFile { file, broken: self.broken.clone() }))
+        Ok(Arc::new(FailingFile { file, broken: self.broken.clone() }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         self.disk.create_dir_all(path)
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        self.disk.list(folder)
+    fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
+        self.disk.list(dir)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -70,48 +70,48 @@ impl Disk for Fragile {
         self.disk.remove(path)
     }
 
-    fn sync_dir(&self, folder: &Path) -> io::Result<()> {
-        self.disk.sync_dir(folder)
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        self.disk.sync_dir(dir)
     }
 
     fn free_space(&self, path: &Path) -> io::Result<u64> {
         self.disk.free_space(path)
     }
 
-    fn lock(&self, folder: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        self.disk.lock(folder)
+    fn lock(&self, dir: &Path) -> io::Result<Box<dyn Send + Sync>> {
+        self.disk.lock(dir)
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_disk_fails_gives_up_and_says_so() {
-    let (switch, folder) = (Switch::default(), tempfile::tempdir().unwrap());
+async fn leader_with_failed_disk_steps_down_and_reports_error() {
+    let (switch, dir) = (Switch::default(), tempfile::tempdir().unwrap());
     let broken = Arc::new(AtomicBool::new(false));
     let mut env = Environment::real();
-    env.disk = Arc::new(Fragile { disk: env.disk, broken: broken.clone() });
-    let (path, network) = (folder.path().join("log"), switch.port(1));
+    env.disk = Arc::new(FailingDisk { disk: env.disk, broken: broken.clone() });
+    let (path, network) = (dir.path().join("log"), switch.port(1));
     let options = NodeOptions { id: NodeId(1), log: path, network, level: crate::LEVEL };
     let node = Node::open(env, options).await.unwrap();
-    let group = start_group(&node, folder.path(), true).await;
+    let group = start_group(&node, dir.path(), true).await;
     let others = [Member::start(&switch, 2).await, Member::start(&switch, 3).await];
     for id in [2, 3] {
         group.add_learner(NodeId(id)).await.unwrap();
     }
     group.set_voters([1, 2, 3].map(NodeId).into()).await.unwrap();
-    others[0].group.submit(word("one")).await.unwrap();
+    others[0].group.submit(command("one")).await.unwrap();
     broken.store(true, Ordering::SeqCst);
     let start = Instant::now();
     // The other members may commit the command, but the failed node never acknowledges it.
-    let _ = group.propose(word("two")).await;
+    let _ = group.propose(command("two")).await;
     assert!(!group.leads());
-    others[0].group.submit(word("three")).await.unwrap();
+    others[0].group.submit(command("three")).await.unwrap();
     println!("another leads {:?} after the failure", start.elapsed());
     assert!(
-        group.status().failed.is_some_and(|why| why.contains("broken")),
+        group.status().failed.is_some_and(|reason| reason.contains("broken")),
         "{:?}",
         group.status()
     );
     assert!(!group.status().quorum);
-    let refused = group.propose(word("four")).await;
+    let refused = group.propose(command("four")).await;
     assert!(matches!(refused, Err(ProposeError::Storage(_))), "{refused:?}");
 }

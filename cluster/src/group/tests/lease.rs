@@ -6,17 +6,21 @@ use std::sync::{
 };
 
 use super::*;
-use crate::{Applied, Command, MachineError, StateMachine};
+use crate::{AppliedPosition, Command, MachineError, StateMachine};
 
 /// A ledger that blocks in `apply` while its flag is set.
-struct Held(Ledger, Arc<AtomicBool>);
+struct PausableLedger(Ledger, Arc<AtomicBool>);
 
-impl StateMachine for Held {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+impl StateMachine for PausableLedger {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.0.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         while self.1.load(Ordering::SeqCst) {
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -27,7 +31,7 @@ impl StateMachine for Held {
         self.0.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<crate::machine::CopyWork, MachineError> {
+    fn snapshot(&mut self, into: &Path) -> Result<crate::machine::SnapshotJob, MachineError> {
         self.0.snapshot(into)
     }
 
@@ -37,21 +41,21 @@ impl StateMachine for Held {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_has_its_lease_while_it_applies_and_must_not_be_read_then() {
-    let folder = tempfile::tempdir().unwrap();
-    let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+async fn leader_keeps_lease_but_serves_no_reads_while_applying() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
-    let (ledger, held) = (Ledger::open(&ledger_path(folder.path(), GROUP.0)), Arc::default());
-    let machine = Held(ledger, Arc::clone(&held));
+    let (ledger, paused) = (Ledger::open(&ledger_path(dir.path(), GROUP.0)), Arc::default());
+    let machine = PausableLedger(ledger, Arc::clone(&paused));
     let spec = GroupSpec { id: GROUP, name: "one".into(), bootstrap: true };
     let group = node.start_group(spec, Box::new(machine)).await.unwrap();
-    until("it leads", async || group.leads()).await;
-    held.store(true, Ordering::SeqCst);
+    wait_until("it leads", async || group.leads()).await;
+    paused.store(true, Ordering::SeqCst);
     let proposer = group.clone();
-    let proposed = tokio::spawn(async move { proposer.propose(word("one")).await });
-    until("it is committed", async || !group.leads()).await;
+    let proposed = tokio::spawn(async move { proposer.propose(command("one")).await });
+    wait_until("it is committed", async || !group.leads()).await;
     assert!(group.has_lease());
-    held.store(false, Ordering::SeqCst);
+    paused.store(false, Ordering::SeqCst);
     proposed.await.unwrap().unwrap();
     assert!(group.leads() && group.has_lease());
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
-    network::{Handler, LinkError, Network, PeerState, Service},
+    network::{LinkError, Network, PeerState, RequestHandler, Service},
 };
 
 /// How a node fails.
@@ -25,17 +25,17 @@ pub enum Failure {
 }
 
 #[derive(Default)]
-struct State {
-    handlers: HashMap<(NodeId, Service), Arc<dyn Handler>>,
+struct SwitchState {
+    handlers: HashMap<(NodeId, Service), Arc<dyn RequestHandler>>,
     failed: HashMap<NodeId, Failure>,
     cut: HashSet<(NodeId, NodeId)>,
     delay: Duration,
-    asked: HashMap<Service, u64>,
+    request_counts: HashMap<Service, u64>,
 }
 
 /// Connects the nodes.
 #[derive(Clone, Default)]
-pub struct Switch(Arc<Mutex<State>>);
+pub struct Switch(Arc<Mutex<SwitchState>>);
 
 impl Switch {
     /// Returns the network interface of node `id`.
@@ -69,7 +69,7 @@ impl Switch {
 
     /// Returns the number of requests sent to `service` so far.
     pub fn asked(&self, service: Service) -> u64 {
-        self.0.lock().asked.get(&service).copied().unwrap_or(0)
+        self.0.lock().request_counts.get(&service).copied().unwrap_or(0)
     }
 
     /// Removes a node's handlers, as if its process had exited.
@@ -84,19 +84,19 @@ struct Port {
 }
 
 impl Network for Port {
-    fn ask(
+    fn request(
         &self,
         to: NodeId,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>> {
         let (me, switch) = (self.me, self.switch.clone());
         Box::pin(async move {
-            let lost = |why: &str| LinkError::Lost(to, why.to_owned());
+            let lost = |reason: &str| LinkError::Lost(to, reason.to_owned());
             let (handler, failed, delay) = {
                 let mut state = switch.0.lock();
-                *state.asked.entry(service).or_default() += 1;
+                *state.request_counts.entry(service).or_default() += 1;
                 let failed = [me, to].iter().find_map(|node| state.failed.get(node)).copied();
                 let cut = state.cut.contains(&(me, to)).then_some(Failure::Silent);
                 let handler = state.handlers.get(&(to, service)).cloned();
@@ -104,42 +104,44 @@ impl Network for Port {
             };
             match (handler, failed) {
                 (_, Some(Failure::Silent)) => {
-                    tokio::time::sleep(patience).await;
+                    tokio::time::sleep(timeout).await;
                     Err(lost("timeout"))
                 }
                 (None, _) | (_, Some(Failure::Refuses)) => {
                     Err(LinkError::Unreachable(to, "connection refused".into()))
                 }
                 (Some(handler), None) => {
-                    let answer = tokio::spawn(async move {
+                    let response = tokio::spawn(async move {
                         if !delay.is_zero() {
                             tokio::time::sleep(delay).await;
                         }
-                        let answer = handler.handle(me, question).await;
+                        let response = handler.handle(me, request).await;
                         if !delay.is_zero() {
                             tokio::time::sleep(delay).await;
                         }
-                        answer
+                        response
                     });
-                    let answer = tokio::time::timeout(patience, answer).await;
+                    let response = tokio::time::timeout(timeout, response).await;
                     let gone = {
                         let state = switch.0.lock();
                         state.failed.contains_key(&me)
                             || state.failed.contains_key(&to)
                             || state.cut.contains(&(to, me))
                     };
-                    match answer {
+                    match response {
                         _ if gone => Err(lost("the connection broke")),
                         Err(_) => Err(lost("timeout")),
                         Ok(Err(_)) => Err(lost("the handler ended")),
-                        Ok(Ok(answer)) => answer.map_err(|why| LinkError::Refused(to, why)),
+                        Ok(Ok(response)) => {
+                            response.map_err(|reason| LinkError::Refused(to, reason))
+                        }
                     }
                 }
             }
         })
     }
 
-    fn serve(&self, service: Service, handler: Arc<dyn Handler>) {
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>) {
         self.switch.0.lock().handlers.insert((self.me, service), handler);
     }
 

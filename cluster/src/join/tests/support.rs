@@ -7,49 +7,52 @@ use zeroize::Zeroizing;
 
 use crate::{
     Environment, NodeId,
-    authority::{Authority, VALIDITY},
+    ca::{CertificateAuthority, VALIDITY},
     env::BoxFuture,
-    join::{Admission, Door, InviteCode, InviteId, JoinRefusal, JoinRequest, SecretVerifier},
+    join::{
+        Admission, InviteCode, InviteId, JoinHandler, JoinRefusal, JoinRequest, SecretVerifier,
+    },
     link::Peer,
 };
 
 pub(super) const VAULT_KEY: &[u8] = b"the key of the vault, not for strangers";
 
 #[derive(Clone)]
-pub(super) enum Fate {
+pub(super) enum InviteState {
     Open,
     Used(Vec<u8>),
-    Is(JoinRefusal),
+    Refused(JoinRefusal),
 }
 
-pub(super) struct TestDoor {
-    pub(super) authority: Arc<Authority>,
-    pub(super) invites: Mutex<BTreeMap<InviteId, (SecretVerifier, Fate)>>,
+pub(super) struct TestJoinHandler {
+    pub(super) authority: Arc<CertificateAuthority>,
+    pub(super) invites: Mutex<BTreeMap<InviteId, (SecretVerifier, InviteState)>>,
     pub(super) peers: Vec<Peer>,
-    pub(super) seen: Mutex<Vec<(InviteId, JoinRequest, SocketAddr)>>,
+    pub(super) requests: Mutex<Vec<(InviteId, JoinRequest, SocketAddr)>>,
 }
 
-impl TestDoor {
-    pub(super) fn new(authority: &Arc<Authority>, peers: Vec<Peer>) -> Arc<Self> {
+impl TestJoinHandler {
+    pub(super) fn new(authority: &Arc<CertificateAuthority>, peers: Vec<Peer>) -> Arc<Self> {
         let (authority, invites) = (Arc::clone(authority), Mutex::default());
-        Arc::new(Self { authority, invites, peers, seen: Mutex::default() })
+        Arc::new(Self { authority, invites, peers, requests: Mutex::default() })
     }
 
-    pub(super) fn invite(&self, code: &InviteCode, fate: Fate) {
-        self.invites.lock().insert(code.invite, (code.verifier(), fate));
+    pub(super) fn invite(&self, code: &InviteCode, state: InviteState) {
+        self.invites.lock().insert(code.invite, (code.verifier(), state));
     }
 
     fn decide(&self, invite: InviteId, request: &JoinRequest) -> Result<Admission, JoinRefusal> {
         let mut invites = self.invites.lock();
-        let (_, fate) = invites.get_mut(&invite).ok_or(JoinRefusal::Unknown)?;
-        match fate {
-            Fate::Is(refusal) => return Err(refusal.clone()),
-            Fate::Used(by) if *by != request.public_key => return Err(JoinRefusal::Used),
-            _ => *fate = Fate::Used(request.public_key.clone()),
+        let (_, state) = invites.get_mut(&invite).ok_or(JoinRefusal::Unknown)?;
+        match state {
+            InviteState::Refused(refusal) => return Err(refusal.clone()),
+            InviteState::Used(by) if *by != request.public_key => return Err(JoinRefusal::Used),
+            _ => *state = InviteState::Used(request.public_key.clone()),
         }
         let now = Environment::real().clock.now();
         let node = NodeId(7);
-        let certificate = self.authority.certify(&request.public_key, node, now, VALIDITY);
+        let certificate =
+            self.authority.issue_certificate(&request.public_key, node, now, VALIDITY);
         Ok(Admission {
             node,
             store: 7,
@@ -63,7 +66,7 @@ impl TestDoor {
     }
 }
 
-impl Door for TestDoor {
+impl JoinHandler for TestJoinHandler {
     fn verifier(&self, invite: &InviteId) -> Option<SecretVerifier> {
         self.invites.lock().get(invite).map(|(verifier, _)| *verifier)
     }
@@ -74,8 +77,8 @@ impl Door for TestDoor {
         request: JoinRequest,
         from: SocketAddr,
     ) -> BoxFuture<Result<Admission, JoinRefusal>> {
-        let decided = self.decide(invite, &request);
-        self.seen.lock().push((invite, request, from));
-        Box::pin(async move { decided })
+        let decision = self.decide(invite, &request);
+        self.requests.lock().push((invite, request, from));
+        Box::pin(async move { decision })
     }
 }

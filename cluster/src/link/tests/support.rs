@@ -18,18 +18,18 @@ use tokio::{
 
 use crate::{
     Environment, NodeId,
-    authority::{Authority, NodeKey, VALIDITY},
+    ca::{CertificateAuthority, NodeKey, VALIDITY},
     env::{BoxFuture, Clock, Timestamp},
-    link::{LinkOptions, Links, Peer, Timing},
-    network::{Handler, LinkError, Network, Service},
+    link::{LinkOptions, LinkTiming, Links, Peer},
+    network::{LinkError, Network, RequestHandler, Service},
 };
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A wall clock with an offset in milliseconds.
-struct WrongClock(Arc<dyn Clock>, i64);
+struct SkewedClock(Arc<dyn Clock>, i64);
 
-impl Clock for WrongClock {
+impl Clock for SkewedClock {
     fn now(&self) -> Timestamp {
         Timestamp(self.0.now().0.saturating_add_signed(self.1))
     }
@@ -43,14 +43,14 @@ impl Clock for WrongClock {
     }
 }
 
-pub(crate) fn wrong_clock(by: i64) -> Environment {
+pub(crate) fn skewed_env(by: i64) -> Environment {
     let mut env = Environment::real();
-    env.clock = Arc::new(WrongClock(env.clock, by));
+    env.clock = Arc::new(SkewedClock(env.clock, by));
     env
 }
 
-pub(crate) fn authority() -> Authority {
-    Authority::generate("Example", Environment::real().clock.now()).unwrap()
+pub(crate) fn authority() -> CertificateAuthority {
+    CertificateAuthority::generate("Example", Environment::real().clock.now()).unwrap()
 }
 
 /// Echoes requests and counts them.
@@ -59,56 +59,57 @@ pub(crate) struct Echo {
     pub(crate) seen: AtomicUsize,
 }
 
-impl Handler for Echo {
-    fn handle(&self, _: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>> {
+impl RequestHandler for Echo {
+    fn handle(&self, _: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
         self.seen.fetch_add(1, Ordering::SeqCst);
         Box::pin(async move {
-            match &question[..] {
+            match &request[..] {
                 b"refuse" => Err("no".into()),
                 b"explain" => Err("ä".repeat(1 << 20)),
                 b"never" => std::future::pending().await,
-                _ => Ok(question),
+                _ => Ok(request),
             }
         })
     }
 }
 
-pub(crate) fn timing() -> Timing {
-    Timing {
-        ping: Duration::from_millis(20),
-        handshake: Duration::from_secs(2),
-        ..Timing::default()
+pub(crate) fn timing() -> LinkTiming {
+    LinkTiming {
+        ping_interval: Duration::from_millis(20),
+        handshake_timeout: Duration::from_secs(2),
+        ..LinkTiming::default()
     }
 }
 
 /// Returns the timing for tests of the idle timeout. Other tests must not use it, because a descheduled thread can exceed it.
-pub(crate) fn short_idle_timeout() -> Timing {
-    Timing { silence: Duration::from_millis(300), ..timing() }
+pub(crate) fn short_idle_timeout() -> LinkTiming {
+    LinkTiming { idle_timeout: Duration::from_millis(300), ..timing() }
 }
 
-pub(crate) struct Maker<'a> {
-    pub(crate) authority: &'a Authority,
+pub(crate) struct NodeBuilder<'a> {
+    pub(crate) authority: &'a CertificateAuthority,
     pub(crate) env: Environment,
     pub(crate) validity: Duration,
-    pub(crate) timing: Timing,
+    pub(crate) timing: LinkTiming,
     pub(crate) key: NodeKey,
 }
 
-impl<'a> Maker<'a> {
-    pub(crate) fn new(authority: &'a Authority) -> Self {
+impl<'a> NodeBuilder<'a> {
+    pub(crate) fn new(authority: &'a CertificateAuthority) -> Self {
         let key = NodeKey::generate().unwrap();
         Self { authority, env: Environment::real(), validity: VALIDITY, timing: timing(), key }
     }
 
-    pub(crate) async fn make(self, number: u64) -> TestNode {
+    pub(crate) async fn build(self, number: u64) -> TestNode {
         let id = NodeId(number);
         let now = Environment::real().clock.now();
-        let certified = self.authority.certify(self.key.public_key(), id, now, self.validity);
+        let certified =
+            self.authority.issue_certificate(self.key.public_key(), id, now, self.validity);
         let options = LinkOptions {
             id,
             key: self.key.clone(),
             certificate: certified.unwrap(),
-            authorities: vec![self.authority.certificate_der().to_vec()],
+            ca_certificates: vec![self.authority.certificate_der().to_vec()],
             listener: TcpListener::bind("127.0.0.1:0").await.unwrap(),
             level: 2,
             timing: self.timing,
@@ -143,13 +144,13 @@ impl TestNode {
         Peer { node: self.id, addresses, key: self.key.public_key_hash(), removed: false }
     }
 
-    pub(crate) async fn ask(&self, to: NodeId, question: &[u8]) -> Result<Bytes, LinkError> {
-        let question = Bytes::copy_from_slice(question);
-        self.links.ask(to, Service::STORE, question, PATIENCE).await
+    pub(crate) async fn request(&self, to: NodeId, request: &[u8]) -> Result<Bytes, LinkError> {
+        let request = Bytes::copy_from_slice(request);
+        self.links.request(to, Service::STORE, request, REQUEST_TIMEOUT).await
     }
 
     /// Waits until a connection attempt to `node` has failed, and returns the reason.
-    pub(crate) async fn problem_of(&self, node: NodeId) -> String {
+    pub(crate) async fn wait_for_link_error(&self, node: NodeId) -> String {
         eventually("a problem", || {
             let state = self.links.peers().into_iter().find(|state| state.node == node)?;
             state.problem.filter(|problem| !state.reachable && problem != "not connected yet")
@@ -159,13 +160,13 @@ impl TestNode {
 }
 
 /// Starts `count` nodes and waits until they are fully connected.
-pub(crate) async fn nodes(authority: &Authority, count: u64) -> Vec<TestNode> {
+pub(crate) async fn nodes(authority: &CertificateAuthority, count: u64) -> Vec<TestNode> {
     let mut nodes = Vec::new();
     for number in 1..=count {
-        nodes.push(Maker::new(authority).make(number).await);
+        nodes.push(NodeBuilder::new(authority).build(number).await);
     }
     introduce(&nodes);
-    until("all links", || nodes.iter().all(|node| node.links.all_up())).await;
+    wait_until("all links", || nodes.iter().all(|node| node.links.all_up())).await;
     nodes
 }
 
@@ -176,9 +177,9 @@ pub(crate) fn introduce(nodes: &[TestNode]) {
 }
 
 /// Waits until `probe` returns a value.
-pub(crate) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(crate) async fn eventually<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     for _ in 0..2000 {
-        if let Some(found) = look() {
+        if let Some(found) = probe() {
             return found;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -186,68 +187,68 @@ pub(crate) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T
     panic!("waited in vain for {what}");
 }
 
-pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     eventually(what, || holds().then_some(())).await;
 }
 
 /// The proxy forwards data unchanged.
 pub(crate) const PASS: u8 = 0;
 /// The proxy reads all data and forwards none.
-pub(crate) const HOLE: u8 = 1;
+pub(crate) const BLACK_HOLE: u8 = 1;
 /// The proxy flips a bit in each chunk.
-pub(crate) const FLIP: u8 = 2;
+pub(crate) const FLIP_BIT: u8 = 2;
 /// The proxy sends each chunk twice.
-pub(crate) const TWICE: u8 = 3;
+pub(crate) const DUPLICATE: u8 = 3;
 
 /// A TCP proxy between two nodes that records traffic and injects faults.
-pub(crate) struct Relay {
+pub(crate) struct FaultProxy {
     pub(crate) address: SocketAddr,
-    pub(crate) harm: Arc<AtomicU8>,
+    pub(crate) fault: Arc<AtomicU8>,
     pub(crate) seen: Arc<Mutex<Vec<u8>>>,
 }
 
-impl Relay {
-    pub(crate) async fn to(target: SocketAddr) -> Self {
+impl FaultProxy {
+    pub(crate) async fn start(target: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (harm, seen) = (Arc::new(AtomicU8::new(PASS)), Arc::new(Mutex::new(Vec::new())));
-        let (harm_there, seen_there) = (Arc::clone(&harm), Arc::clone(&seen));
+        let (fault, seen) = (Arc::new(AtomicU8::new(PASS)), Arc::new(Mutex::new(Vec::new())));
+        let (task_fault, task_seen) = (Arc::clone(&fault), Arc::clone(&seen));
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let Ok(far) = TcpStream::connect(target).await else { continue };
                 let (near_read, near_write) = near.into_split();
                 let (far_read, far_write) = far.into_split();
                 for (read, write) in [(near_read, far_write), (far_read, near_write)] {
-                    let (harm, seen) = (Arc::clone(&harm_there), Arc::clone(&seen_there));
-                    tokio::spawn(pass(read, write, harm, seen));
+                    let (fault, seen) = (Arc::clone(&task_fault), Arc::clone(&task_seen));
+                    tokio::spawn(forward(read, write, fault, seen));
                 }
             }
         });
-        Self { address, harm, seen }
+        Self { address, fault, seen }
     }
 
-    pub(crate) fn set(&self, harm: u8) {
-        self.harm.store(harm, Ordering::SeqCst);
+    pub(crate) fn set_fault(&self, fault: u8) {
+        self.fault.store(fault, Ordering::SeqCst);
     }
 }
 
 /// Starts two nodes. The first uses `timing` and reaches the second only through the proxy.
-pub(crate) async fn with_relay(timing: Timing) -> (Vec<TestNode>, Relay) {
+pub(crate) async fn with_proxy(timing: LinkTiming) -> (Vec<TestNode>, FaultProxy) {
     let authority = authority();
-    let first = Maker { timing, ..Maker::new(&authority) }.make(1).await;
-    let second = Maker::new(&authority).make(2).await;
-    let relay = Relay::to(second.address()).await;
-    first.links.set_peers(vec![second.peer_at(relay.address)]);
+    let first = NodeBuilder { timing, ..NodeBuilder::new(&authority) }.build(1).await;
+    let second = NodeBuilder::new(&authority).build(2).await;
+    let proxy = FaultProxy::start(second.address()).await;
+    first.links.set_peers(vec![second.peer_at(proxy.address)]);
     second.links.set_peers(vec![first.peer()]);
-    until("the link", || first.links.all_up()).await;
-    first.ask(NodeId(2), b"x").await.unwrap();
-    (vec![first, second], relay)
+    wait_until("the link", || first.links.all_up()).await;
+    first.request(NodeId(2), b"x").await.unwrap();
+    (vec![first, second], proxy)
 }
 
 /// Waits until requests succeed again.
-pub(crate) async fn answers_again(node: &TestNode, to: NodeId) {
+pub(crate) async fn wait_for_recovery(node: &TestNode, to: NodeId) {
     for _ in 0..2000 {
-        if node.ask(to, b"again").await.is_ok() {
+        if node.request(to, b"again").await.is_ok() {
             return;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -255,27 +256,27 @@ pub(crate) async fn answers_again(node: &TestNode, to: NodeId) {
     panic!("{to} does not answer again");
 }
 
-async fn pass(
+async fn forward(
     mut read: tokio::net::tcp::OwnedReadHalf,
     mut write: tokio::net::tcp::OwnedWriteHalf,
-    harm: Arc<AtomicU8>,
+    fault: Arc<AtomicU8>,
     seen: Arc<Mutex<Vec<u8>>>,
 ) {
     let mut buffer = vec![0; 64 << 10];
     while let Ok(n @ 1..) = read.read(&mut buffer).await {
-        let piece = &mut buffer[..n];
-        seen.lock().extend_from_slice(piece);
-        let times = match harm.load(Ordering::SeqCst) {
-            HOLE => 0,
-            TWICE => 2,
-            FLIP => {
-                piece[n / 2] ^= 0x10;
+        let chunk = &mut buffer[..n];
+        seen.lock().extend_from_slice(chunk);
+        let times = match fault.load(Ordering::SeqCst) {
+            BLACK_HOLE => 0,
+            DUPLICATE => 2,
+            FLIP_BIT => {
+                chunk[n / 2] ^= 0x10;
                 1
             }
             _ => 1,
         };
         for _ in 0..times {
-            if write.write_all(piece).await.is_err() {
+            if write.write_all(chunk).await.is_err() {
                 return;
             }
         }

@@ -11,79 +11,85 @@ use futures_util::FutureExt;
 use super::support::*;
 use crate::{
     NodeId,
-    link::{Timing, channel::most_open, frame::MAX_REASON},
-    network::{Class, Hint, LinkError, MAX_MESSAGE, Network, Service},
+    link::{LinkTiming, channel::max_pending_requests, frame::MAX_REASON_LEN},
+    network::{LinkError, MAX_MESSAGE_SIZE, Network, PeerEvent, Service, TrafficClass},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn questions_of_all_sizes_are_answered_and_refusals_carry_their_text() {
+async fn requests_of_all_sizes_succeed_and_refusals_carry_reason() {
     let nodes = nodes(&authority(), 2).await;
-    for size in [0, 1, 100, 4 << 10, 5000, 64 << 10, (64 << 10) + 1, 1 << 20, MAX_MESSAGE] {
-        let question = vec![size as u8; size];
-        assert_eq!(nodes[0].ask(NodeId(2), &question).await.unwrap(), question, "{size}");
+    for size in [0, 1, 100, 4 << 10, 5000, 64 << 10, (64 << 10) + 1, 1 << 20, MAX_MESSAGE_SIZE] {
+        let request = vec![size as u8; size];
+        assert_eq!(nodes[0].request(NodeId(2), &request).await.unwrap(), request, "{size}");
     }
-    let refused = nodes[0].ask(NodeId(2), b"refuse").await;
+    let refused = nodes[0].request(NodeId(2), b"refuse").await;
     assert_eq!(refused, Err(LinkError::Refused(NodeId(2), "no".into())));
-    let explained = nodes[0].ask(NodeId(2), b"explain").await;
-    assert_eq!(explained, Err(LinkError::Refused(NodeId(2), "ä".repeat(MAX_REASON / 2))));
-    let too_large = nodes[0].ask(NodeId(2), &vec![0; MAX_MESSAGE + 1]).await;
+    let explained = nodes[0].request(NodeId(2), b"explain").await;
+    assert_eq!(explained, Err(LinkError::Refused(NodeId(2), "ä".repeat(MAX_REASON_LEN / 2))));
+    let too_large = nodes[0].request(NodeId(2), &vec![0; MAX_MESSAGE_SIZE + 1]).await;
     assert!(matches!(too_large, Err(LinkError::Refused(..))), "{too_large:?}");
-    let nowhere = nodes[0].links.ask(NodeId(2), Service(99), Bytes::new(), PATIENCE).await;
+    let nowhere =
+        nodes[0].links.request(NodeId(2), Service(99), Bytes::new(), REQUEST_TIMEOUT).await;
     assert!(matches!(nowhere, Err(LinkError::Refused(_, text)) if text.contains("service 99")));
-    let unknown = nodes[0].ask(NodeId(9), b"x").await;
+    let unknown = nodes[0].request(NodeId(9), b"x").await;
     assert!(matches!(unknown, Err(LinkError::Unreachable(..))), "{unknown:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_questions_at_a_time_wait_for_each_other_and_all_get_their_own_answers() {
+async fn concurrent_requests_queue_and_get_their_own_responses() {
     let nodes = nodes(&authority(), 2).await;
-    let asked = (0..5000u32).map(|n| {
-        let node = &nodes[0];
-        async move { node.ask(NodeId(2), &n.to_be_bytes()).await.unwrap() == n.to_be_bytes()[..] }
-    });
-    let answers = futures_util::future::join_all(asked).await;
-    assert!(answers.iter().all(|right| *right));
+    let pending =
+        (0..5000u32).map(|n| {
+            let node = &nodes[0];
+            async move {
+                node.request(NodeId(2), &n.to_be_bytes()).await.unwrap() == n.to_be_bytes()[..]
+            }
+        });
+    let responses = futures_util::future::join_all(pending).await;
+    assert!(responses.iter().all(|right| *right));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn questions_beyond_the_bound_are_certainly_not_handed_over() {
+async fn requests_beyond_limit_are_not_delivered() {
     let nodes = nodes(&authority(), 2).await;
-    let bound = most_open(Class::Bulk);
-    let ask = |patience| nodes[0].links.ask(NodeId(2), Service::BODIES, "never".into(), patience);
-    let open: Vec<_> = (0..bound).map(|_| tokio::spawn(ask(PATIENCE))).collect();
-    until("all to be handed over", || nodes[1].echo.seen.load(Ordering::SeqCst) == bound).await;
-    let surplus = ask(Duration::from_millis(50)).await;
+    let bound = max_pending_requests(TrafficClass::Bulk);
+    let send =
+        |timeout| nodes[0].links.request(NodeId(2), Service::BODIES, "never".into(), timeout);
+    let open: Vec<_> = (0..bound).map(|_| tokio::spawn(send(REQUEST_TIMEOUT))).collect();
+    wait_until("all to be handed over", || nodes[1].echo.seen.load(Ordering::SeqCst) == bound)
+        .await;
+    let surplus = send(Duration::from_millis(50)).await;
     assert!(matches!(surplus, Err(LinkError::Unreachable(..))), "{surplus:?}");
     assert_eq!(nodes[1].echo.seen.load(Ordering::SeqCst), bound);
     // Other classes are unaffected.
-    assert!(nodes[0].ask(NodeId(2), b"x").await.is_ok());
+    assert!(nodes[0].request(NodeId(2), b"x").await.is_ok());
     open.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_that_does_not_come_in_time_is_lost_not_unreachable() {
+async fn response_timeout_is_lost_not_unreachable() {
     let nodes = nodes(&authority(), 2).await;
     let timeout = Duration::from_millis(100);
-    nodes[0].ask(NodeId(2), b"x").await.unwrap();
-    let mut late = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), timeout);
+    nodes[0].request(NodeId(2), b"x").await.unwrap();
+    let mut late = nodes[0].links.request(NodeId(2), Service::STORE, "never".into(), timeout);
     // The first poll queues the request. The timeout cannot take effect before the next poll.
     assert_eq!(late.as_mut().now_or_never(), None);
-    until("the request", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
+    wait_until("the request", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
     let late = late.await;
     assert!(matches!(late, Err(LinkError::Lost(..))), "{late:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_stops_loses_open_questions_and_later_ones_were_not_handed_over() {
+async fn a_node_that_stops_loses_pending_requests_and_becomes_unreachable() {
     let nodes = nodes(&authority(), 2).await;
     let hints = Arc::new(parking_lot::Mutex::new(Vec::new()));
     let noted = Arc::clone(&hints);
     nodes[0].links.watch(Arc::new(move |node, hint| noted.lock().push((node, hint))));
-    nodes[0].ask(NodeId(2), b"x").await.unwrap();
-    until("the peer", || nodes[0].links.peers()[0].reachable).await;
-    let open = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), PATIENCE);
+    nodes[0].request(NodeId(2), b"x").await.unwrap();
+    wait_until("the peer", || nodes[0].links.peers()[0].reachable).await;
+    let open = nodes[0].links.request(NodeId(2), Service::STORE, "never".into(), REQUEST_TIMEOUT);
     let open = tokio::spawn(open);
-    until("the question", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
+    wait_until("the question", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
     let stopped = Instant::now();
     nodes[1].links.stop().await;
     // The bind fails if the node still listens. This socket does not listen, so the peer's reconnection is refused.
@@ -91,38 +97,39 @@ async fn a_node_that_stops_loses_open_questions_and_later_ones_were_not_handed_o
     port.set_reuseaddr(true).unwrap();
     port.bind(nodes[1].address()).unwrap();
     assert!(matches!(open.await.unwrap(), Err(LinkError::Lost(..))));
-    until("the hint", || hints.lock().contains(&(NodeId(2), Hint::Died))).await;
+    wait_until("the hint", || hints.lock().contains(&(NodeId(2), PeerEvent::Died))).await;
     assert!(stopped.elapsed() < Duration::from_secs(1), "{:?}", stopped.elapsed());
-    let later = nodes[0].ask(NodeId(2), b"x").await;
+    let later = nodes[0].request(NodeId(2), b"x").await;
     assert!(matches!(later, Err(LinkError::Unreachable(..))), "{later:?}");
-    until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
+    wait_until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_black_hole_is_noticed_in_the_settled_time_and_healed_by_itself() {
-    let (nodes, relay) = with_relay(short_idle_timeout()).await;
+async fn a_black_hole_is_detected_by_idle_timeout_and_link_recovers() {
+    let (nodes, proxy) = with_proxy(short_idle_timeout()).await;
     eventually("an answer", || nodes[0].links.peers()[0].round_trip).await;
-    relay.set(HOLE);
+    proxy.set_fault(BLACK_HOLE);
     let since = Instant::now();
-    let lost = nodes[0].ask(NodeId(2), b"x").await;
+    let lost = nodes[0].request(NodeId(2), b"x").await;
     assert!(matches!(lost, Err(LinkError::Lost(..) | LinkError::Unreachable(..))), "{lost:?}");
     let noticed = since.elapsed();
     assert!(
         noticed > Duration::from_millis(100) && noticed < Duration::from_secs(2),
         "{noticed:?}"
     );
-    until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
-    relay.set(PASS);
-    answers_again(&nodes[0], NodeId(2)).await;
-    until("the link to count as healed", || nodes[0].links.peers()[0].reachable).await;
+    wait_until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
+    proxy.set_fault(PASS);
+    wait_for_recovery(&nodes[0], NodeId(2)).await;
+    wait_until("the link to count as healed", || nodes[0].links.peers()[0].reachable).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn round_trip_clock_and_level_of_a_peer_are_measured() {
     let authority = authority();
     let hour = 3_600_000;
-    let first = Maker::new(&authority).make(1).await;
-    let second = Maker { env: wrong_clock(hour), ..Maker::new(&authority) }.make(2).await;
+    let first = NodeBuilder::new(&authority).build(1).await;
+    let second =
+        NodeBuilder { env: skewed_env(hour), ..NodeBuilder::new(&authority) }.build(2).await;
     let nodes = [first, second];
     introduce(&nodes);
     let state = eventually("a measurement", || {
@@ -138,20 +145,24 @@ async fn round_trip_clock_and_level_of_a_peer_are_measured() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_bodies_do_not_delay_small_questions() {
+async fn large_bodies_do_not_delay_small_requests() {
     let nodes = Arc::new(nodes(&authority(), 2).await);
     let there = Arc::clone(&nodes);
     let bodies = tokio::spawn(async move {
         loop {
-            let body = Bytes::from(vec![7; MAX_MESSAGE]);
-            there[0].links.ask(NodeId(2), Service::BODIES, body, PATIENCE).await.unwrap();
+            let body = Bytes::from(vec![7; MAX_MESSAGE_SIZE]);
+            there[0]
+                .links
+                .request(NodeId(2), Service::BODIES, body, REQUEST_TIMEOUT)
+                .await
+                .unwrap();
         }
     });
-    until("a body", || nodes[1].echo.seen.load(Ordering::SeqCst) > 0).await;
+    wait_until("a body", || nodes[1].echo.seen.load(Ordering::SeqCst) > 0).await;
     let mut worst = Duration::ZERO;
     for service in [Service::RAFT, Service::STORE].into_iter().cycle().take(60) {
         let since = Instant::now();
-        nodes[0].links.ask(NodeId(2), service, "x".into(), PATIENCE).await.unwrap();
+        nodes[0].links.request(NodeId(2), service, "x".into(), REQUEST_TIMEOUT).await.unwrap();
         worst = worst.max(since.elapsed());
     }
     assert!(!bodies.is_finished());
@@ -161,25 +172,25 @@ async fn large_bodies_do_not_delay_small_questions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_questions_of_the_same_class_do_not_delay_small_ones() {
+async fn large_requests_of_the_same_class_do_not_delay_small_ones() {
     let nodes = Arc::new(nodes(&authority(), 2).await);
     let large: Vec<_> = (0..4)
         .map(|_| {
-            let body = Bytes::from(vec![7; MAX_MESSAGE]);
-            tokio::spawn(nodes[0].links.ask(NodeId(2), Service::STORE, body, PATIENCE))
+            let body = Bytes::from(vec![7; MAX_MESSAGE_SIZE]);
+            tokio::spawn(nodes[0].links.request(NodeId(2), Service::STORE, body, REQUEST_TIMEOUT))
         })
         .collect();
-    until("no small one before", || nodes[0].links.peers()[0].reachable).await;
-    nodes[0].ask(NodeId(2), b"x").await.unwrap();
-    let unfinished = large.iter().filter(|asked| !asked.is_finished()).count();
+    wait_until("no small one before", || nodes[0].links.peers()[0].reachable).await;
+    nodes[0].request(NodeId(2), b"x").await.unwrap();
+    let unfinished = large.iter().filter(|pending| !pending.is_finished()).count();
     assert!(unfinished > 0, "the small one came last");
-    for asked in large {
-        assert_eq!(asked.await.unwrap().unwrap().len(), MAX_MESSAGE);
+    for pending in large {
+        assert_eq!(pending.await.unwrap().unwrap().len(), MAX_MESSAGE_SIZE);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_address_that_answers_is_used_even_when_the_first_one_is_dead() {
+async fn dialer_falls_back_to_working_address() {
     let authority = authority();
     let nodes = nodes(&authority, 2).await;
     let dead = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -188,9 +199,11 @@ async fn the_address_that_answers_is_used_even_when_the_first_one_is_dead() {
     let refusing = "127.0.0.1:1".to_owned();
     let others = [dead.local_addr().unwrap().to_string(), refusing, "nowhere".to_owned()];
     peer.addresses.splice(0..0, others);
-    let third = Maker { timing: Timing::default(), ..Maker::new(&authority) }.make(3).await;
+    let third = NodeBuilder { timing: LinkTiming::default(), ..NodeBuilder::new(&authority) }
+        .build(3)
+        .await;
     third.links.set_peers(vec![peer]);
     nodes[1].links.set_peers(vec![third.peer()]);
-    until("the peer", || third.links.peers()[0].reachable).await;
-    assert!(third.ask(NodeId(2), b"x").await.is_ok());
+    wait_until("the peer", || third.links.peers()[0].reachable).await;
+    assert!(third.request(NodeId(2), b"x").await.is_ok());
 }

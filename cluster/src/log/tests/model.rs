@@ -32,7 +32,7 @@ async fn run(seed: u64) {
         let group = random.random_range(0..3);
         let Some(model) = models.get_mut(&group) else { continue };
         let next = model.first + model.entries.len() as u64;
-        let (done, result) = waiting();
+        let (done, result) = completion();
         match random.random_range(0..10) {
             0..=5 => {
                 let count = random.random_range(1..6);
@@ -60,7 +60,7 @@ async fn run(seed: u64) {
                 model.vote = Some(vote);
             }
             _ => {
-                let how = if random.random() { Crash::Power } else { Crash::Process };
+                let how = if random.random() { CrashKind::Power } else { CrashKind::Process };
                 if random.random_bool(0.3) {
                     close(log).await;
                 }

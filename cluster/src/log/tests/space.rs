@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use super::*;
 
 #[tokio::test]
-async fn a_failed_sync_is_final_until_the_log_is_opened_again() {
+async fn failed_sync_is_permanent_until_reopen() {
     let disk = SimDisk::new(5);
     let log = open(&disk);
     append(&log, ONE, 0).await.unwrap();
@@ -15,15 +15,15 @@ async fn a_failed_sync_is_final_until_the_log_is_opened_again() {
     let syncs = disk.syncs();
     assert!(matches!(append(&log, ONE, 2).await, Err(LogError::Storage(_))));
     assert!(matches!(append(&log, TWO, 0).await, Err(LogError::Storage(_))));
-    assert!(log.failed().is_some());
+    assert!(log.failure().is_some());
     assert_eq!(disk.syncs(), syncs, "it must not be tried again");
-    let log = open(&disk.crash(Crash::Power));
+    let log = open(&disk.crash(CrashKind::Power));
     assert_eq!(log.state(ONE).next, 1);
     append(&log, ONE, 1).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_full_disk_at_a_sync_is_final_too() {
+async fn disk_full_during_sync_is_permanent() {
     let disk = SimDisk::new(5);
     let log = open(&disk);
     disk.fail_at(disk.operations() + 2, ErrorKind::StorageFull);
@@ -32,11 +32,11 @@ async fn a_full_disk_at_a_sync_is_final_too() {
 }
 
 #[tokio::test]
-async fn a_write_that_finds_no_space_waits_until_there_is_some() {
+async fn write_on_full_disk_waits_for_space() {
     let disk = SimDisk::new(5);
     let log = open(&disk);
     disk.fail_at(disk.operations() + 1, ErrorKind::StorageFull);
-    let (done, mut result) = waiting();
+    let (done, mut result) = completion();
     log.append(ONE, vec![(0, entry(0))], done).unwrap();
     tokio::task::yield_now().await;
     assert!(result.try_recv().is_err(), "neither acknowledged nor refused");
@@ -44,14 +44,14 @@ async fn a_write_that_finds_no_space_waits_until_there_is_some() {
     log.check_space();
     result.await.unwrap().unwrap();
     assert!(!log.is_full());
-    assert_eq!(read(&open(&disk.crash(Crash::Power)), ONE), [entry(0)]);
+    assert_eq!(read(&open(&disk.crash(CrashKind::Power)), ONE), [entry(0)]);
 }
 
 #[tokio::test]
-async fn a_full_disk_shows_while_what_was_accepted_still_fits() {
+async fn log_reports_full_while_in_flight_writes_still_fit() {
     let disk = SimDisk::new(5);
-    disk.set_capacity(4 * SMALL.segment);
-    let options = LogOptions { min_free: SMALL.segment / 2, ..SMALL };
+    disk.set_capacity(4 * SMALL.segment_size);
+    let options = LogOptions { min_free: SMALL.segment_size / 2, ..SMALL };
     let log = try_open(&disk, options).unwrap();
     let mut next = 0;
     while !log.is_full() {
@@ -66,18 +66,18 @@ async fn a_full_disk_shows_while_what_was_accepted_still_fits() {
         bytes += entry(next).len();
         next += 1;
     }
-    assert!(log.failed().is_none());
+    assert!(log.failure().is_none());
     disk.set_capacity(1 << 20);
     log.check_space();
     tokio::task::yield_now().await;
     assert!(!log.is_full());
     append(&log, ONE, next).await.unwrap();
-    let log = try_open(&disk.crash(Crash::Power), options).unwrap();
+    let log = try_open(&disk.crash(CrashKind::Power), options).unwrap();
     assert_eq!(read(&log, ONE), (0..=next).map(entry).collect::<Vec<_>>());
 }
 
 #[tokio::test]
-async fn an_error_at_any_operation_loses_nothing_that_was_acknowledged() {
+async fn error_at_any_operation_loses_no_acknowledged_entry() {
     let mut failed = 0;
     for operation in 1.. {
         let disk = SimDisk::new(operation);
@@ -90,14 +90,14 @@ async fn an_error_at_any_operation_loses_nothing_that_was_acknowledged() {
                 }
                 acknowledged = index + 1;
                 if index % 50 == 49 {
-                    let (done, result) = waiting();
+                    let (done, result) = completion();
                     let _ = log.purge(ONE, index - 10, Bytes::new(), done);
                     let _ = result.await;
                 }
             }
         }
         let reached = disk.operations() >= operation;
-        let log = open(&disk.crash(Crash::Power));
+        let log = open(&disk.crash(CrashKind::Power));
         let state = log.state(ONE);
         assert!(state.next >= acknowledged, "error at operation {operation}: {state:?}");
         let expected: Vec<_> = (state.first..state.next).map(entry).collect();
@@ -111,28 +111,28 @@ async fn an_error_at_any_operation_loses_nothing_that_was_acknowledged() {
 }
 
 #[tokio::test]
-async fn a_log_on_a_full_disk_comes_up_and_recovers_when_there_is_space() {
+async fn log_opens_on_full_disk_and_recovers_with_space() {
     let disk = SimDisk::new(5);
-    disk.set_capacity(3 * SMALL.segment);
+    disk.set_capacity(3 * SMALL.segment_size);
     let log = open(&disk);
     let mut next = 0;
     while !log.is_full() {
         append(&log, ONE, next).await.unwrap();
         next += 1;
     }
-    let mut disk = disk.crash(Crash::Power);
+    let mut disk = disk.crash(CrashKind::Power);
     for _ in 0..2 {
         // Another program uses almost all the remaining space.
-        let used = 3 * SMALL.segment - disk.free_space(Path::new(FOLDER)).unwrap();
-        disk.set_capacity(used + SMALL.segment / 8);
+        let used = 3 * SMALL.segment_size - disk.free_space(Path::new(DIR)).unwrap();
+        disk.set_capacity(used + SMALL.segment_size / 8);
         let log = open(&disk);
         assert!(log.is_full());
         assert_eq!(read(&log, ONE), (0..next).map(entry).collect::<Vec<_>>());
-        let (done, saved) = waiting();
+        let (done, saved) = completion();
         log.save_vote(ONE, Bytes::from_static(b"vote"), done).unwrap();
         saved.await.unwrap().unwrap();
-        disk = disk.crash(Crash::Power);
-        disk.set_capacity(3 * SMALL.segment);
+        disk = disk.crash(CrashKind::Power);
+        disk.set_capacity(3 * SMALL.segment_size);
     }
     disk.set_capacity(1 << 20);
     let log = open(&disk);
@@ -141,10 +141,10 @@ async fn a_log_on_a_full_disk_comes_up_and_recovers_when_there_is_space() {
 }
 
 #[tokio::test]
-async fn a_log_of_another_version_is_refused() {
+async fn unknown_segment_version_is_rejected() {
     let disk = SimDisk::new(5);
     close(open(&disk)).await;
-    let other = Path::new(FOLDER).join("0000000000000009.v3.segment");
-    disk.open(&other, Open::New).unwrap();
+    let other = Path::new(DIR).join("0000000000000009.v3.segment");
+    disk.open(&other, OpenMode::CreateNew).unwrap();
     assert!(matches!(try_open(&disk, SMALL), Err(OpenError::Damaged(what)) if what.contains("v3")));
 }

@@ -7,9 +7,9 @@ use super::*;
 /// The simulated duration of one round of the planner and all groups.
 const ROUND: Duration = Duration::from_secs(60);
 /// The number of rounds within which placement must converge.
-const PATIENCE: usize = 400;
+const MAX_ROUNDS: usize = 400;
 /// This many rounds without a change count as convergence. Replicas catch up during them.
-const QUIET: usize = 10;
+const QUIET_ROUNDS: usize = 10;
 
 #[derive(Clone, Debug)]
 enum Event {
@@ -23,14 +23,14 @@ enum Event {
 }
 
 /// A model of a cluster in which reachable replicas catch up one at a time.
-struct World {
-    view: View,
+struct ModelCluster {
+    view: ClusterView,
     next: u64,
 }
 
-impl World {
+impl ModelCluster {
     fn new(sites: &[u8]) -> Self {
-        let mut world = Self { view: View::default(), next: 1 };
+        let mut world = Self { view: ClusterView::default(), next: 1 };
         for site in sites {
             world.add(*site);
         }
@@ -44,7 +44,7 @@ impl World {
         self.next += 1;
         let site = ["a", "b", "c", "d"][usize::from(site) % 4].to_owned();
         let since = Duration::ZERO;
-        let node = NodeView { id, site, draining: false, answers: true, since, disk_free: None };
+        let node = NodeView { id, site, draining: false, reachable: true, since, disk_free: None };
         self.view.nodes.push(node);
         self.view.stores.push(StoreView {
             id: GroupId(id.0),
@@ -56,20 +56,20 @@ impl World {
             spooled: Some(0),
             bytes: 0,
             group: Some(GroupView { voters: BTreeSet::from([id]), ..GroupView::default() }),
-            stuck: GroupView::default(),
+            leaderless: GroupView::default(),
         });
     }
 
-    fn happen(&mut self, event: &Event) {
+    fn apply_event(&mut self, event: &Event) {
         let at = |number: usize, length: usize| (length > 0).then(|| number % length.max(1));
         let length = self.view.nodes.len();
         match event {
             Event::Kill(n) | Event::Revive(n) => {
-                let answers = matches!(event, Event::Revive(_));
+                let reachable = matches!(event, Event::Revive(_));
                 if let Some(node) = at(*n, length).and_then(|n| self.view.nodes.get_mut(n))
-                    && node.answers != answers
+                    && node.reachable != reachable
                 {
-                    (node.answers, node.since) = (answers, Duration::ZERO);
+                    (node.reachable, node.since) = (reachable, Duration::ZERO);
                 }
             }
             Event::Drain(n) => {
@@ -82,7 +82,7 @@ impl World {
             }
             Event::Remove(n) => {
                 let Some(id) = at(*n, length).map(|n| self.view.nodes[n].id) else { return };
-                self.see();
+                self.update_groups();
                 if can_remove(&self.view, id).is_ok() {
                     self.view.nodes.retain(|node| node.id != id);
                     for store in &mut self.view.stores {
@@ -113,35 +113,35 @@ impl World {
     }
 
     /// Updates leaders and readiness from the reachability of the nodes.
-    fn see(&mut self) {
-        let answering: BTreeSet<NodeId> =
-            self.view.nodes.iter().filter(|n| n.answers).map(|n| n.id).collect();
-        let look = |group: &mut GroupView| {
-            let live = &group.voters & &answering;
+    fn update_groups(&mut self) {
+        let reachable: BTreeSet<NodeId> =
+            self.view.nodes.iter().filter(|n| n.reachable).map(|n| n.id).collect();
+        let update = |group: &mut GroupView| {
+            let live = &group.voters & &reachable;
             let majority = live.len() > group.voters.len() / 2;
             if !majority {
                 group.leader = None;
-                group.ready = &group.ready & &answering;
+                group.ready = &group.ready & &reachable;
                 return;
             }
             // The leader has all acknowledged entries, and replicates them to reachable members.
             if group.leader.is_none_or(|leader| !live.contains(&leader)) {
                 group.leader = live.first().copied();
             }
-            let there = &(&group.voters | &group.learners) & &answering;
-            group.ready = &group.ready & &there;
+            let present = &(&group.voters | &group.learners) & &reachable;
+            group.ready = &group.ready & &present;
             group.ready.extend(group.leader);
-            let filled = there.difference(&group.ready).next().copied();
+            let filled = present.difference(&group.ready).next().copied();
             group.ready.extend(filled);
         };
-        look(&mut self.view.domain);
+        update(&mut self.view.domain);
         for store in &mut self.view.stores {
-            store.group.as_mut().map(look);
+            store.group.as_mut().map(update);
         }
     }
 
     /// Returns the planner's view, which omits groups without a leader.
-    fn seen(&self) -> View {
+    fn planner_view(&self) -> ClusterView {
         let mut view = self.view.clone();
         for store in &mut view.stores {
             if store.group.as_ref().is_some_and(|group| group.leader.is_none()) {
@@ -156,22 +156,22 @@ impl World {
         for node in &mut self.view.nodes {
             node.since += ROUND;
         }
-        self.see();
+        self.update_groups();
         let mut busy = false;
         if self.view.domain.leader.is_some() {
-            for action in plan(&self.seen()) {
+            for action in plan(&self.planner_view()) {
                 busy = true;
-                self.obey(action.order);
-                self.see();
+                self.apply_change(action.change);
+                self.update_groups();
             }
         }
         for at in 0..self.view.stores.len() {
-            let seen = self.seen();
-            let Some(group) = seen.stores[at].group.clone() else { continue };
-            let target = store_target(&seen, &seen.stores[at]);
-            if let Some((step, _)) = next_step(&seen, &group, &target) {
+            let observed = self.planner_view();
+            let Some(group) = observed.stores[at].group.clone() else { continue };
+            let target = store_target(&observed, &observed.stores[at]);
+            if let Some((step, _)) = next_step(&observed, &group, &target) {
                 busy = true;
-                let changed = change(&seen, group, step);
+                let changed = apply_step(&observed, group, step);
                 self.view.stores[at].group = Some(changed);
             }
         }
@@ -179,29 +179,29 @@ impl World {
     }
 
     /// Runs until nothing is left to do. Returns `false` if placement does not converge.
-    fn rests(&mut self) -> bool {
+    fn converges(&mut self) -> bool {
         let mut quiet = 0;
-        for _ in 0..PATIENCE {
+        for _ in 0..MAX_ROUNDS {
             quiet = if self.round() { 0 } else { quiet + 1 };
-            if quiet == QUIET {
+            if quiet == QUIET_ROUNDS {
                 return true;
             }
         }
         false
     }
 
-    fn obey(&mut self, order: Order) {
+    fn apply_change(&mut self, order: PlacementChange) {
         match order {
-            Order::Domain(step) => {
-                self.view.domain = change(&self.view, self.view.domain.clone(), step);
+            PlacementChange::Domain(step) => {
+                self.view.domain = apply_step(&self.view, self.view.domain.clone(), step);
             }
-            Order::Store { store, home, replicas } => {
+            PlacementChange::Store { store, home, replicas } => {
                 let view = self.view.clone();
                 let item = self.view.stores.iter_mut().find(|item| item.id == store).unwrap();
                 let ready = &item.group.as_ref().unwrap().ready;
                 assert!(replicas.contains(&home));
                 assert!(
-                    replicas.iter().any(|id| view.answers(*id) && ready.contains(id)),
+                    replicas.iter().any(|id| view.is_reachable(*id) && ready.contains(id)),
                     "a complete one stays"
                 );
                 let more = replicas.difference(&item.replicas).count();
@@ -213,7 +213,7 @@ impl World {
                 assert!(more + fewer <= 1, "one change at a time");
                 (item.home, item.replicas) = (home, replicas);
             }
-            Order::RemoveStore(id) => {
+            PlacementChange::RemoveStore(id) => {
                 let item = self.view.stores.iter().find(|item| item.id == id).unwrap();
                 assert!(item.retired && item.mailboxes == 0);
                 self.view.stores.retain(|item| item.id != id);
@@ -223,18 +223,19 @@ impl World {
 }
 
 /// Applies a step and asserts that it is safe.
-fn change(view: &View, mut group: GroupView, step: MemberStep) -> GroupView {
-    let complete = |group: &GroupView, id: &NodeId| view.answers(*id) && group.ready.contains(id);
-    assert!(view.majority_answers(&group.voters), "only a group with a majority can change");
+fn apply_step(view: &ClusterView, mut group: GroupView, step: MemberStep) -> GroupView {
+    let complete =
+        |group: &GroupView, id: &NodeId| view.is_reachable(*id) && group.ready.contains(id);
+    assert!(view.has_reachable_quorum(&group.voters), "only a group with a majority can change");
     match step {
         MemberStep::AddLearner(id) => {
-            assert!(!group.has(id) && view.answers(id));
+            assert!(!group.contains(id) && view.is_reachable(id));
             group.learners.insert(id);
         }
         MemberStep::SetVoters(voters) => {
-            assert!(view.majority_answers(&voters), "a majority of the new voters answers");
+            assert!(view.has_reachable_quorum(&voters), "a majority of the new voters answers");
             assert!(voters.iter().any(|id| complete(&group, id)), "a complete one votes");
-            assert!(voters.iter().all(|id| group.has(*id)));
+            assert!(voters.iter().all(|id| group.contains(*id)));
             let all = &group.voters | &group.learners;
             group.learners = &all - &voters;
             group.voters = voters;
@@ -270,7 +271,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
 }
 
 /// Checks the invariants of a converged cluster in which all nodes are reachable.
-fn check_rest(view: &View) {
+fn check_converged(view: &ClusterView) {
     let active = view.nodes.iter().filter(|node| !node.draining).count();
     let odd = |n: usize| if n.is_multiple_of(2) { n.saturating_sub(1) } else { n };
     assert!(view.domain.voters.len() >= odd(active.min(MAX_VOTERS)).min(3).min(active), "{view:?}");
@@ -294,30 +295,30 @@ fn check_rest(view: &View) {
         let draining = |id: &NodeId| view.node(*id).is_some_and(|node| node.draining);
         assert!(!store.replicas.iter().any(draining), "emptied: {store:?}");
         let home = view.site(store.home);
-        let abroad = store.replicas.iter().any(|id| view.site(*id) != home);
+        let off_site = store.replicas.iter().any(|id| view.site(*id) != home);
         let more = view.nodes.iter().any(|node| {
             Some(node.site.as_str()) == home && !node.draining && !store.replicas.contains(&node.id)
         });
-        assert!(!(abroad && more), "there is room in the site of its home: {store:?}");
+        assert!(!(off_site && more), "there is room in the site of its home: {store:?}");
     }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
     #[test]
-    fn whatever_dies_nothing_complete_is_given_up_and_all_comes_to_rest(
+    fn random_failures_keep_a_complete_replica_and_converge(
         sites in prop::collection::vec(0u8..4, 1..9), events in events()
     ) {
-        let mut world = World::new(&sites);
+        let mut world = ModelCluster::new(&sites);
         for event in &events {
-            world.happen(event);
+            world.apply_event(event);
         }
         // Placement also converges while the failed nodes stay down.
-        prop_assert!(world.rests(), "no rest: {:?}", plan(&world.seen()));
+        prop_assert!(world.converges(), "no rest: {:?}", plan(&world.planner_view()));
         for number in 0..world.view.nodes.len() {
-            world.happen(&Event::Revive(number));
+            world.apply_event(&Event::Revive(number));
         }
-        prop_assert!(world.rests(), "no rest: {:?}", plan(&world.seen()));
-        check_rest(&world.view);
+        prop_assert!(world.converges(), "no rest: {:?}", plan(&world.planner_view()));
+        check_converged(&world.view);
     }
 }

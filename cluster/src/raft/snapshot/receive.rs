@@ -7,110 +7,125 @@ use openraft::{async_runtime::WatchReceiver, storage::Snapshot, vote::leader_id_
 use parking_lot::RwLock;
 
 use super::{
-    Copies, Copy, FileInfo, MAX_FILES, MIN_FREE,
-    wire::{self, Begin, Begun, End, Ended, Part, Question},
+    MAX_FILES, MIN_FREE_SPACE, SnapshotDir, SnapshotFile, SnapshotTransfers,
+    wire::{
+        self, BeginRequest, BeginResponse, ChunkRequest, EndRequest, EndResponse, SnapshotRequest,
+    },
 };
 use crate::{
-    Applied, NodeId,
-    env::{Disk, File, Open},
+    AppliedPosition, NodeId,
+    env::{Disk, File, OpenMode},
     raft::{Raft, SnapshotMeta, Vote, codec, machine::SnapshotData},
 };
 
 /// The subdirectory of the group's snapshot directory that holds an incoming snapshot.
-pub(super) const FOLDER: &str = "in";
+pub(super) const INCOMING_DIR: &str = "in";
 
 /// The open files of a snapshot, in the order of its file list.
-pub(super) type Opened = Vec<Arc<dyn File>>;
+pub(super) type OpenFiles = Vec<Arc<dyn File>>;
 
 /// A partly received snapshot.
-pub(super) struct Incoming {
+pub(super) struct IncomingSnapshot {
     pub(super) id: u128,
     pub(super) from: NodeId,
-    pub(super) applied: Applied,
-    pub(super) files: Vec<FileInfo>,
-    pub(super) opened: Opened,
-    pub(super) have: Vec<u64>,
-    pub(super) touched: Duration,
+    pub(super) applied: AppliedPosition,
+    pub(super) files: Vec<SnapshotFile>,
+    pub(super) opened: OpenFiles,
+    pub(super) received: Vec<u64>,
+    pub(super) last_activity: Duration,
 }
 
-impl Incoming {
-    fn done(&self) -> (u64, u64) {
-        (self.have.iter().sum(), self.files.iter().map(|file| file.size).sum())
+impl IncomingSnapshot {
+    fn progress(&self) -> (u64, u64) {
+        (self.received.iter().sum(), self.files.iter().map(|file| file.size).sum())
     }
 }
 
-impl Copies {
+impl SnapshotTransfers {
     /// Handles a snapshot request from another member. `raft` installs the snapshot, and `next` is
     /// the first entry that is not applied locally.
-    pub(crate) async fn answer(
+    pub(crate) async fn handle_request(
         &self,
         raft: &RwLock<Raft>,
         next: u64,
         from: NodeId,
-        question: Question,
+        request: SnapshotRequest,
     ) -> Result<Bytes, String> {
-        match question {
-            Question::Begin(begin) => {
+        match request {
+            SnapshotRequest::Begin(begin) => {
                 let term = raft.read().metrics().borrow_watched().current_term;
-                begun(self, (term, next), from, begin).await
+                handle_begin(self, (term, next), from, begin).await
             }
-            Question::Part(part) => part_here(self, from, part).await,
-            Question::End(end) => ended(self, raft, from, end).await,
-            Question::Fetch(fetch) => wire::to_bytes(&self.offer(fetch.at_least).await?),
-            Question::Read(read) => self.read(&read).await,
+            SnapshotRequest::Chunk(chunk) => handle_chunk(self, from, chunk).await,
+            SnapshotRequest::End(end) => handle_end(self, raft, from, end).await,
+            SnapshotRequest::Fetch(fetch) => wire::to_bytes(&self.offer(fetch.min_index).await?),
+            SnapshotRequest::Read(read) => self.read_chunk(&read).await,
         }
     }
 }
 
-fn failed(error: io::Error) -> String {
+fn storage_error(error: io::Error) -> String {
     format!("the copy cannot be kept here: {error}")
 }
 
 /// Returns a file's name during the transfer. The name is stable, so that a restarted process finds
 /// the data received earlier.
-fn unfinished(id: u128, number: usize) -> String {
+fn partial_file_name(id: u128, number: usize) -> String {
     format!("{id:032x}.{number}")
 }
 
-async fn begun(
-    copies: &Copies,
+async fn handle_begin(
+    transfers: &SnapshotTransfers,
     (term, next): (u64, u64),
     from: NodeId,
-    begin: Begin,
+    begin: BeginRequest,
 ) -> Result<Bytes, String> {
     if begin.term < term {
         return Err(format!("term {} is over, it is {term}", begin.term));
     }
-    copies.can_take(&begin.files, begin.schema)?;
-    let applied = Applied { index: begin.index, opaque: begin.opaque };
-    codec::position(Some(&applied)).map_err(|error| error.to_string())?;
+    transfers.check_installable(&begin.files, begin.schema)?;
+    let applied = AppliedPosition { index: begin.index, opaque: begin.opaque };
+    codec::decode_position(Some(&applied)).map_err(|error| error.to_string())?;
     if next > begin.index {
-        return wire::to_bytes(&Begun::NotNeeded);
+        return wire::to_bytes(&BeginResponse::NotNeeded);
     }
-    let mut slot = copies.inner.incoming.lock().await;
-    if let Some(incoming) = slot.as_mut().filter(|incoming| incoming.id == begin.copy) {
+    let mut slot = transfers.inner.incoming.lock().await;
+    if let Some(incoming) = slot.as_mut().filter(|incoming| incoming.id == begin.snapshot_id) {
         incoming.from = from;
-        return wire::to_bytes(&Begun::Have(incoming.have.clone()));
+        return wire::to_bytes(&BeginResponse::Received(incoming.received.clone()));
     }
     if let Some(other) = slot.take() {
-        copies.end_progress(other.from, false);
+        transfers.end_progress(other.from, false);
     }
-    let (folder, id, files) = (copies.inner.folder.join(FOLDER), begin.copy, begin.files.clone());
-    let prepared = copies.inner.bulk.run(move |disk| prepare(disk, folder, id, &files)).await;
-    let (opened, have) = prepared.map_err(failed)?;
-    let touched = copies.inner.bulk.env.clock.monotonic();
-    let (id, files) = (begin.copy, begin.files);
-    let incoming = Incoming { id, from, applied, files, opened, have: have.clone(), touched };
-    let (done, total) = incoming.done();
-    copies.set_progress(from, false, done, total);
+    let (dir, id, files) =
+        (transfers.inner.dir.join(INCOMING_DIR), begin.snapshot_id, begin.files.clone());
+    let prepared = transfers.inner.io.run(move |disk| open_files(disk, dir, id, &files)).await;
+    let (opened, received) = prepared.map_err(storage_error)?;
+    let last_activity = transfers.inner.io.env.clock.monotonic();
+    let (id, files) = (begin.snapshot_id, begin.files);
+    let incoming = IncomingSnapshot {
+        id,
+        from,
+        applied,
+        files,
+        opened,
+        received: received.clone(),
+        last_activity,
+    };
+    let (done, total) = incoming.progress();
+    transfers.set_progress(from, false, done, total);
     *slot = Some(incoming);
-    wire::to_bytes(&Begun::Have(have))
+    wire::to_bytes(&BeginResponse::Received(received))
 }
 
-impl Copies {
+impl SnapshotTransfers {
     /// Checks that a snapshot can be installed on this node. The sender retries until it can.
-    pub(super) fn can_take(&self, files: &[FileInfo], schema: u32) -> Result<(), String> {
-        if files.len() > MAX_FILES || !files.iter().all(FileInfo::is_sound) {
+    pub(super) fn check_installable(
+        &self,
+        files: &[SnapshotFile],
+        schema: u32,
+    ) -> Result<(), String> {
+        if files.len() > MAX_FILES || !files.iter().all(SnapshotFile::has_safe_name) {
             return Err("the copy has impossible files".into());
         }
         let known = self.inner.machine.schema.known;
@@ -124,116 +139,126 @@ impl Copies {
 }
 
 /// Opens the files of a snapshot, and keeps any data already received for it.
-pub(super) fn prepare(
+pub(super) fn open_files(
     disk: &dyn Disk,
-    folder: PathBuf,
+    dir: PathBuf,
     id: u128,
-    files: &[FileInfo],
-) -> io::Result<(Opened, Vec<u64>)> {
-    disk.create_dir_all(&folder)?;
-    let ours: Vec<_> = (0..files.len()).map(|n| folder.join(unfinished(id, n))).collect();
-    for path in disk.list(&folder)? {
+    files: &[SnapshotFile],
+) -> io::Result<(OpenFiles, Vec<u64>)> {
+    disk.create_dir_all(&dir)?;
+    let ours: Vec<_> = (0..files.len()).map(|n| dir.join(partial_file_name(id, n))).collect();
+    for path in disk.list(&dir)? {
         if !ours.contains(&path) {
             disk.remove(&path)?;
         }
     }
-    let (mut opened, mut have, mut missing) = (Vec::new(), Vec::new(), 0);
+    let (mut opened, mut received, mut missing) = (Vec::new(), Vec::new(), 0);
     for (path, info) in ours.iter().zip(files) {
-        let file = disk.open(path, Open::Create)?;
+        let file = disk.open(path, OpenMode::Create)?;
         let len = file.len()?.min(info.size);
         missing += info.size - len;
-        have.push(len);
+        received.push(len);
         opened.push(file);
     }
-    let free = disk.free_space(&folder)?;
+    let free = disk.free_space(&dir)?;
     // Installing writes all data twice more: to the database's WAL, and from there to the database.
     let total = files.iter().fold(0, |total: u64, file| total.saturating_add(file.size));
     let needed = missing.saturating_add(total.saturating_mul(2));
-    if free < needed.saturating_add(MIN_FREE) {
+    if free < needed.saturating_add(MIN_FREE_SPACE) {
         let text =
             format!("a copy needs {needed} more bytes until it is installed: {free} are free");
         return Err(io::Error::new(io::ErrorKind::StorageFull, text));
     }
-    Ok((opened, have))
+    Ok((opened, received))
 }
 
-async fn part_here(copies: &Copies, from: NodeId, part: Part) -> Result<Bytes, String> {
-    let mut slot = copies.inner.incoming.lock().await;
-    let Some(incoming) = slot.as_mut().filter(|incoming| incoming.id == part.copy) else {
+async fn handle_chunk(
+    transfers: &SnapshotTransfers,
+    from: NodeId,
+    chunk: ChunkRequest,
+) -> Result<Bytes, String> {
+    let mut slot = transfers.inner.incoming.lock().await;
+    let Some(incoming) = slot.as_mut().filter(|incoming| incoming.id == chunk.snapshot_id) else {
         return Err("the copy is not expected here".into());
     };
-    let number = part.file as usize;
-    let (Some(info), Some(file), Some(have)) = (
+    let number = chunk.file as usize;
+    let (Some(info), Some(file), Some(received)) = (
         incoming.files.get(number),
         incoming.opened.get(number).cloned(),
-        incoming.have.get_mut(number),
+        incoming.received.get_mut(number),
     ) else {
         return Err("the copy has no such file".into());
     };
-    let end = part.offset.saturating_add(part.data.len() as u64);
-    if part.offset > *have || end > info.size {
-        return Err(format!("the part does not follow on the {have} bytes that are here"));
+    let end = chunk.offset.saturating_add(chunk.data.len() as u64);
+    if chunk.offset > *received || end > info.size {
+        return Err(format!("the part does not follow on the {received} bytes that are here"));
     }
-    let write = move |_: &dyn Disk| file.write_at(&part.data, part.offset);
-    copies.inner.bulk.run(write).await.map_err(failed)?;
-    *have = end.max(*have);
-    incoming.touched = copies.inner.bulk.env.clock.monotonic();
-    let (done, total) = incoming.done();
-    copies.set_progress(from, false, done, total);
+    let write = move |_: &dyn Disk| file.write_at(&chunk.data, chunk.offset);
+    transfers.inner.io.run(write).await.map_err(storage_error)?;
+    *received = end.max(*received);
+    incoming.last_activity = transfers.inner.io.env.clock.monotonic();
+    let (done, total) = incoming.progress();
+    transfers.set_progress(from, false, done, total);
     Ok(Bytes::new())
 }
 
-async fn ended(
-    copies: &Copies,
+async fn handle_end(
+    transfers: &SnapshotTransfers,
     raft: &RwLock<Raft>,
     from: NodeId,
-    end: End,
+    end: EndRequest,
 ) -> Result<Bytes, String> {
-    let mut slot = copies.inner.incoming.lock().await;
-    let Some(incoming) = slot.take_if(|incoming| incoming.id == end.copy) else {
+    let mut slot = transfers.inner.incoming.lock().await;
+    let Some(incoming) = slot.take_if(|incoming| incoming.id == end.snapshot_id) else {
         return Err("the copy is not expected here".into());
     };
     // The lock stays held, so that no other snapshot uses the directory until this one is
     // installed.
-    copies.end_progress(incoming.from, false);
-    let checked = check(copies, &incoming).await;
-    let folder = copies.inner.folder.join(FOLDER);
-    let copy = Copy { folder, disk: copies.inner.bulk.env.disk.clone() };
+    transfers.end_progress(incoming.from, false);
+    let checked = verify_and_rename(transfers, &incoming).await;
+    let dir = transfers.inner.dir.join(INCOMING_DIR);
+    let copy = SnapshotDir { dir, disk: transfers.inner.io.env.disk.clone() };
     checked?;
-    let meta = codec::position(Some(&incoming.applied)).map_err(|error| error.to_string())?;
+    let meta =
+        codec::decode_position(Some(&incoming.applied)).map_err(|error| error.to_string())?;
     let meta = SnapshotMeta { last_log_id: meta.0, last_membership: meta.1 };
-    let snapshot = Snapshot { meta, snapshot: SnapshotData::Copy(copy) };
+    let snapshot = Snapshot { meta, snapshot: SnapshotData::Received(copy) };
     let vote = Vote { leader_id: LeaderId { term: end.term, node_id: from.0 }, committed: true };
     let raft = raft.read().clone();
     let installed = raft.install_full_snapshot(vote, snapshot).await;
-    let answer = installed.map_err(|fatal| format!("the copy cannot be installed: {fatal}"))?;
-    let Vote { leader_id, committed } = answer.vote;
-    wire::to_bytes(&Ended { term: leader_id.term, node: leader_id.node_id, committed })
+    let response = installed.map_err(|fatal| format!("the copy cannot be installed: {fatal}"))?;
+    let Vote { leader_id, committed } = response.vote;
+    wire::to_bytes(&EndResponse { term: leader_id.term, node: leader_id.node_id, committed })
 }
 
 /// Checks that all files are complete, synced and match their hashes, then gives them their final
 /// names.
-pub(super) async fn check(copies: &Copies, incoming: &Incoming) -> Result<(), String> {
-    let bulk = &copies.inner.bulk;
-    for ((info, file), have) in incoming.files.iter().zip(&incoming.opened).zip(&incoming.have) {
-        if *have != info.size {
-            return Err(format!("{have} bytes of {} are here, not {}", info.name, info.size));
+pub(super) async fn verify_and_rename(
+    transfers: &SnapshotTransfers,
+    incoming: &IncomingSnapshot,
+) -> Result<(), String> {
+    let bulk = &transfers.inner.io;
+    for ((info, file), received) in
+        incoming.files.iter().zip(&incoming.opened).zip(&incoming.received)
+    {
+        if *received != info.size {
+            return Err(format!("{received} bytes of {} are here, not {}", info.name, info.size));
         }
         let synced = file.clone();
-        bulk.run(move |_| synced.sync_data()).await.map_err(failed)?;
-        if bulk.hash(file.clone(), info.size).await.map_err(failed)? != info.hash {
+        bulk.run(move |_| synced.sync_data()).await.map_err(storage_error)?;
+        if bulk.hash(file.clone(), info.size).await.map_err(storage_error)? != info.hash {
             return Err(format!("{} is not what was sent", info.name));
         }
     }
-    let (folder, id) = (copies.inner.folder.join(FOLDER), incoming.id);
+    let (dir, id) = (transfers.inner.dir.join(INCOMING_DIR), incoming.id);
     let names: Vec<_> = incoming.files.iter().map(|file| file.name.clone()).collect();
     let rename = move |disk: &dyn Disk| {
         for (number, name) in names.iter().enumerate() {
-            disk.rename(&folder.join(unfinished(id, number)), &folder.join(name))?;
+            disk.rename(&dir.join(partial_file_name(id, number)), &dir.join(name))?;
         }
-        disk.sync_dir(&folder)
+        disk.sync_dir(&dir)
     };
-    bulk.run(rename).await.map_err(failed)
+    bulk.run(rename).await.map_err(storage_error)
 }
 
 #[cfg(test)]
@@ -244,16 +269,19 @@ mod tests {
     use crate::sim::SimDisk;
 
     #[test]
-    fn a_copy_is_taken_only_where_it_can_be_installed_too() {
-        let (disk, folder) = (SimDisk::new(1), Path::new("/in").to_owned());
-        let files = [FileInfo { name: "a".into(), size: 1000, hash: [0; 32] }];
+    fn snapshot_is_accepted_only_with_space_to_install_it() {
+        let (disk, dir) = (SimDisk::new(1), Path::new("/in").to_owned());
+        let files = [SnapshotFile { name: "a".into(), size: 1000, hash: [0; 32] }];
         for (free, fits) in [(2999, false), (3000, true)] {
-            disk.set_capacity(MIN_FREE + free);
-            assert_eq!(prepare(&disk, folder.clone(), 1, &files).is_ok(), fits, "{free} free");
+            disk.set_capacity(MIN_FREE_SPACE + free);
+            assert_eq!(open_files(&disk, dir.clone(), 1, &files).is_ok(), fits, "{free} free");
         }
         // Data that has already been received needs no further space.
-        disk.open(&folder.join(unfinished(1, 0)), Open::Write).unwrap().set_len(600).unwrap();
-        disk.set_capacity(MIN_FREE + 600 + 2400);
-        assert_eq!(prepare(&disk, folder, 1, &files).unwrap().1, [600]);
+        disk.open(&dir.join(partial_file_name(1, 0)), OpenMode::Write)
+            .unwrap()
+            .set_len(600)
+            .unwrap();
+        disk.set_capacity(MIN_FREE_SPACE + 600 + 2400);
+        assert_eq!(open_files(&disk, dir, 1, &files).unwrap().1, [600]);
     }
 }

@@ -15,58 +15,64 @@ use openraft::{
 };
 
 use super::{
-    Copies, FileInfo, Outgoing, PART, SLOTS, read_exactly,
-    wire::{self, Begin, Begun, End, Ended, Offer, Part, Question, Read},
+    CHUNK_SIZE, OUTGOING_SLOTS, OutgoingSnapshot, SnapshotFile, SnapshotTransfers, read_exact_at,
+    wire::{
+        self, BeginRequest, BeginResponse, ChunkRequest, EndRequest, EndResponse, ReadRequest,
+        SnapshotOffer, SnapshotRequest,
+    },
 };
 use crate::{
     NodeId,
-    env::{Disk, Open},
+    env::{Disk, OpenMode},
     network::{LinkError, Network, Service},
     raft::{Types, Vote},
 };
 
 /// The timeout for sending one chunk.
-pub(super) const PART_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for verifying and installing a snapshot on the receiver.
-pub(super) const INSTALL_PATIENCE: Duration = Duration::from_secs(1800);
+pub(super) const INSTALL_TIMEOUT: Duration = Duration::from_secs(1800);
 
-type Failed = StreamingError<Types>;
+type SendError = StreamingError<Types>;
 
 /// Returns an error that openraft retries after a backoff.
-fn later(reason: impl ToString) -> Failed {
+fn retry_later(reason: impl ToString) -> SendError {
     StreamingError::Unreachable(Unreachable::from_string(reason))
 }
 
-fn no_answer(error: LinkError) -> Failed {
+fn to_send_error(error: LinkError) -> SendError {
     match error {
         LinkError::Lost(..) => StreamingError::Network(NetworkError::from_string(error)),
-        error => later(error),
+        error => retry_later(error),
     }
 }
 
 /// The node that receives a snapshot.
-struct Receiver<'a> {
+struct SnapshotTarget<'a> {
     network: &'a dyn Network,
     to: NodeId,
 }
 
-impl Receiver<'_> {
-    async fn ask(&self, question: Question, patience: Duration) -> Result<Bytes, Failed> {
-        let bytes = question.encode().map_err(later)?;
-        self.network.ask(self.to, Service::SNAPSHOT, bytes, patience).await.map_err(no_answer)
+impl SnapshotTarget<'_> {
+    async fn call(&self, request: SnapshotRequest, timeout: Duration) -> Result<Bytes, SendError> {
+        let bytes = request.encode().map_err(retry_later)?;
+        self.network
+            .request(self.to, Service::SNAPSHOT, bytes, timeout)
+            .await
+            .map_err(to_send_error)
     }
 }
 
 /// Removes the progress entry when the transfer ends for any reason.
-struct Under<'a>(&'a Copies, NodeId);
+struct ProgressGuard<'a>(&'a SnapshotTransfers, NodeId);
 
-impl Drop for Under<'_> {
+impl Drop for ProgressGuard<'_> {
     fn drop(&mut self) {
         self.0.end_progress(self.1, true);
     }
 }
 
-impl Copies {
+impl SnapshotTransfers {
     /// Sends a snapshot that reaches the start of the local log and includes entry `min_index`.
     /// Returns once the receiver has installed it.
     pub(crate) async fn send(
@@ -74,29 +80,32 @@ impl Copies {
         network: &dyn Network,
         to: NodeId,
         vote: Vote,
-        at_least: u64,
-    ) -> Result<SnapshotResponse<Types>, Failed> {
-        let copy = self.outgoing(at_least).await.map_err(later)?;
-        let (group, receiver) = (self.inner.group, Receiver { network, to });
+        min_index: u64,
+    ) -> Result<SnapshotResponse<Types>, SendError> {
+        let snapshot = self.get_or_build(min_index).await.map_err(retry_later)?;
+        let (group, receiver) = (self.inner.group, SnapshotTarget { network, to });
         let term = vote.leader_id.term;
-        let begin = Question::Begin(Begin {
+        let begin = SnapshotRequest::Begin(BeginRequest {
             group,
-            copy: copy.id,
+            snapshot_id: snapshot.id,
             term,
-            index: copy.applied.index,
-            opaque: copy.applied.opaque.clone(),
-            files: copy.files.clone(),
+            index: snapshot.applied.index,
+            opaque: snapshot.applied.opaque.clone(),
+            files: snapshot.files.clone(),
             schema: self.inner.machine.schema.needed,
         });
-        let begun = receiver.ask(begin, PART_PATIENCE).await?;
-        let Begun::Have(have) = wire::from_bytes(&begun).map_err(later)? else {
+        let begin_response = receiver.call(begin, CHUNK_TIMEOUT).await?;
+        let BeginResponse::Received(received) =
+            wire::from_bytes(&begin_response).map_err(retry_later)?
+        else {
             return Ok(SnapshotResponse::new(vote));
         };
-        let _under = Under(self, to);
-        self.send_files(&receiver, &copy, &have).await?;
-        let end = Question::End(End { group, copy: copy.id, term });
-        let ended = receiver.ask(end, INSTALL_PATIENCE).await?;
-        let Ended { term, node, committed } = wire::from_bytes(&ended).map_err(later)?;
+        let _progress = ProgressGuard(self, to);
+        self.send_files(&receiver, &snapshot, &received).await?;
+        let end = SnapshotRequest::End(EndRequest { group, snapshot_id: snapshot.id, term });
+        let end_response = receiver.call(end, INSTALL_TIMEOUT).await?;
+        let EndResponse { term, node, committed } =
+            wire::from_bytes(&end_response).map_err(retry_later)?;
         let leader_id = LeaderId { term, node_id: node };
         tracing::info!(target: "operation", group = group.0, node = to.0, "a copy is installed");
         Ok(SnapshotResponse::new(Vote { leader_id, committed }))
@@ -104,30 +113,40 @@ impl Copies {
 
     async fn send_files(
         &self,
-        receiver: &Receiver<'_>,
-        copy: &Arc<Outgoing>,
-        have: &[u64],
-    ) -> Result<(), Failed> {
-        let bulk = &self.inner.bulk;
-        let total = copy.files.iter().map(|file| file.size).sum();
-        let mut done: u64 =
-            copy.files.iter().zip(have).map(|(file, have)| file.size.min(*have)).sum();
-        for (number, file) in copy.files.iter().enumerate() {
-            let path = copy.copy.folder.join(&file.name);
-            let open = move |disk: &dyn Disk| disk.open(&path, Open::Read);
-            let opened = bulk.run(open).await.map_err(later)?;
-            let mut offset = have.get(number).copied().unwrap_or(0).min(file.size);
+        receiver: &SnapshotTarget<'_>,
+        snapshot: &Arc<OutgoingSnapshot>,
+        received: &[u64],
+    ) -> Result<(), SendError> {
+        let io = &self.inner.io;
+        let total = snapshot.files.iter().map(|file| file.size).sum();
+        let mut done: u64 = snapshot
+            .files
+            .iter()
+            .zip(received)
+            .map(|(file, received)| file.size.min(*received))
+            .sum();
+        for (number, file) in snapshot.files.iter().enumerate() {
+            let path = snapshot.snapshot_dir.dir.join(&file.name);
+            let open = move |disk: &dyn Disk| disk.open(&path, OpenMode::Read);
+            let opened = io.run(open).await.map_err(retry_later)?;
+            let mut offset = received.get(number).copied().unwrap_or(0).min(file.size);
             while offset < file.size {
                 self.set_progress(receiver.to, true, done, total);
-                *copy.used.lock() = bulk.env.clock.monotonic();
-                let len = (file.size - offset).min(PART as u64) as usize;
+                *snapshot.last_used.lock() = io.env.clock.monotonic();
+                let len = (file.size - offset).min(CHUNK_SIZE as u64) as usize;
                 let opened = opened.clone();
-                let read = bulk.run(move |_| read_exactly(opened.as_ref(), offset, len)).await;
-                let data = Bytes::from(read.map_err(later)?);
-                bulk.rate.spend(len as u64).await;
-                let (group, copy) = (self.inner.group, copy.id);
-                let part = Part { group, copy, file: number as u32, offset, data };
-                receiver.ask(Question::Part(part), PART_PATIENCE).await?;
+                let read = io.run(move |_| read_exact_at(opened.as_ref(), offset, len)).await;
+                let data = Bytes::from(read.map_err(retry_later)?);
+                io.rate.acquire(len as u64).await;
+                let (group, snapshot) = (self.inner.group, snapshot.id);
+                let chunk = ChunkRequest {
+                    group,
+                    snapshot_id: snapshot,
+                    file: number as u32,
+                    offset,
+                    data,
+                };
+                receiver.call(SnapshotRequest::Chunk(chunk), CHUNK_TIMEOUT).await?;
                 offset += len as u64;
                 done += len as u64;
             }
@@ -136,80 +155,83 @@ impl Copies {
     }
 
     /// Offers a snapshot to a member that has requested one.
-    pub(super) async fn offer(&self, at_least: u64) -> Result<Offer, String> {
-        let copy = self.outgoing(at_least).await.map_err(|error| error.to_string())?;
-        *copy.used.lock() = self.inner.bulk.env.clock.monotonic();
-        Ok(Offer {
-            copy: copy.id,
-            index: copy.applied.index,
-            opaque: copy.applied.opaque.clone(),
-            files: copy.files.clone(),
+    pub(super) async fn offer(&self, min_index: u64) -> Result<SnapshotOffer, String> {
+        let snapshot = self.get_or_build(min_index).await.map_err(|error| error.to_string())?;
+        *snapshot.last_used.lock() = self.inner.io.env.clock.monotonic();
+        Ok(SnapshotOffer {
+            snapshot_id: snapshot.id,
+            index: snapshot.applied.index,
+            opaque: snapshot.applied.opaque.clone(),
+            files: snapshot.files.clone(),
             schema: self.inner.machine.schema.needed,
         })
     }
 
     /// Reads a chunk of an offered snapshot.
-    pub(super) async fn read(&self, read: &Read) -> Result<Bytes, String> {
-        let bulk = &self.inner.bulk;
-        let copy = self.inner.outgoing.lock().await.current.clone();
-        let copy = copy.filter(|copy| copy.id == read.copy).ok_or("the copy is gone")?;
-        *copy.used.lock() = bulk.env.clock.monotonic();
-        let file = copy.files.get(read.file as usize).ok_or("the copy has no such file")?;
-        let (offset, len) = (read.offset, (read.len as usize).min(PART));
-        let path = copy.copy.folder.join(&file.name);
-        let bytes =
-            bulk.run(move |disk| read_exactly(disk.open(&path, Open::Read)?.as_ref(), offset, len));
+    pub(super) async fn read_chunk(&self, read: &ReadRequest) -> Result<Bytes, String> {
+        let io = &self.inner.io;
+        let snapshot = self.inner.outgoing.lock().await.current.clone();
+        let snapshot = snapshot
+            .filter(|snapshot| snapshot.id == read.snapshot_id)
+            .ok_or("the copy is gone")?;
+        *snapshot.last_used.lock() = io.env.clock.monotonic();
+        let file = snapshot.files.get(read.file as usize).ok_or("the copy has no such file")?;
+        let (offset, len) = (read.offset, (read.len as usize).min(CHUNK_SIZE));
+        let path = snapshot.snapshot_dir.dir.join(&file.name);
+        let bytes = io.run(move |disk| {
+            read_exact_at(disk.open(&path, OpenMode::Read)?.as_ref(), offset, len)
+        });
         bytes.await.map(Bytes::from).map_err(|error| error.to_string())
     }
 
     /// Returns the cached snapshot if it reaches the start of the log and includes entry
     /// `min_index`. Otherwise builds a new one.
-    async fn outgoing(&self, at_least: u64) -> io::Result<Arc<Outgoing>> {
+    async fn get_or_build(&self, min_index: u64) -> io::Result<Arc<OutgoingSnapshot>> {
         let inner = &self.inner;
-        if inner.unsound.load(Ordering::SeqCst) || inner.machine.damage().is_some() {
+        if inner.disabled.load(Ordering::SeqCst) || inner.machine.damage().is_some() {
             return Err(io::Error::other("the database of this node is damaged"));
         }
         let mut slots = inner.outgoing.lock().await;
         let first = inner.engine.state(inner.group).first;
-        if let Some(copy) = &slots.current
-            && copy.applied.index + 1 >= first
-            && copy.applied.index >= at_least
+        if let Some(snapshot) = &slots.current
+            && snapshot.applied.index + 1 >= first
+            && snapshot.applied.index >= min_index
         {
-            return Ok(copy.clone());
+            return Ok(snapshot.clone());
         }
         slots.current = None;
-        inner.machine.keep(None)?;
-        let free = (0..SLOTS)
+        inner.machine.set_cached_snapshot(None)?;
+        let free = (0..OUTGOING_SLOTS)
             .find(|slot| slots.in_use.get(*slot).is_none_or(|used| used.strong_count() == 0));
         let slot = free.ok_or_else(|| io::Error::other("older copies are still being sent"))?;
-        let copy = Arc::new(self.build(slot).await?);
+        let snapshot = Arc::new(self.build(slot).await?);
         if let Some(used) = slots.in_use.get_mut(slot) {
-            *used = Arc::downgrade(&copy);
+            *used = Arc::downgrade(&snapshot);
         }
-        inner.machine.keep(Some(&copy.applied))?;
-        slots.current = Some(copy.clone());
-        Ok(copy)
+        inner.machine.set_cached_snapshot(Some(&snapshot.applied))?;
+        slots.current = Some(snapshot.clone());
+        Ok(snapshot)
     }
 
-    async fn build(&self, slot: usize) -> io::Result<Outgoing> {
-        let (inner, bulk) = (&self.inner, &self.inner.bulk);
-        let (copy, applied) = inner.machine.copy(&format!("out-{slot}")).await?;
-        let folder = copy.folder.clone();
+    async fn build(&self, slot: usize) -> io::Result<OutgoingSnapshot> {
+        let (inner, io) = (&self.inner, &self.inner.io);
+        let (snapshot, applied) = inner.machine.create_snapshot(&format!("out-{slot}")).await?;
+        let dir = snapshot.dir.clone();
         let list = move |disk: &dyn Disk| {
             let open = |path: PathBuf| {
                 let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-                let file = disk.open(&path, Open::Read)?;
+                let file = disk.open(&path, OpenMode::Read)?;
                 let size = file.len()?;
                 io::Result::Ok((name, size, file))
             };
-            disk.list(&folder)?.into_iter().map(open).collect::<io::Result<Vec<_>>>()
+            disk.list(&dir)?.into_iter().map(open).collect::<io::Result<Vec<_>>>()
         };
         let mut files = Vec::new();
-        for (name, size, file) in bulk.run(list).await? {
-            files.push(FileInfo { name, size, hash: bulk.hash(file, size).await? });
+        for (name, size, file) in io.run(list).await? {
+            files.push(SnapshotFile { name, size, hash: io.hash(file, size).await? });
         }
-        let used = parking_lot::Mutex::new(bulk.env.clock.monotonic());
-        let id = bulk.env.random.u128();
-        Ok(Outgoing { id, applied, files, copy, used })
+        let last_used = parking_lot::Mutex::new(io.env.clock.monotonic());
+        let id = io.env.random.u128();
+        Ok(OutgoingSnapshot { id, applied, files, snapshot_dir: snapshot, last_used })
     }
 }

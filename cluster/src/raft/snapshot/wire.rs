@@ -4,12 +4,12 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::FileInfo;
+use super::SnapshotFile;
 use crate::GroupId;
 
 const VERSION: u8 = 1;
 const BEGIN: u8 = 1;
-const PART: u8 = 2;
+const CHUNK: u8 = 2;
 const END: u8 = 3;
 // Earlier releases do not support the following kinds.
 const FETCH: u8 = 4;
@@ -17,16 +17,16 @@ const READ: u8 = 5;
 
 /// Starts or resumes a snapshot transfer.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Begin {
+pub(crate) struct BeginRequest {
     pub group: GroupId,
-    pub copy: u128,
+    pub snapshot_id: u128,
     /// The leader's term.
     pub term: u64,
     /// The last index applied in the snapshot.
     pub index: u64,
     /// As in [`crate::AppliedPosition`].
     pub opaque: Vec<u8>,
-    pub files: Vec<FileInfo>,
+    pub files: Vec<SnapshotFile>,
     /// See [`crate::SchemaVersion::needed`]. It is encoded after the other fields, so that earlier
     /// releases can ignore or omit it.
     #[serde(skip)]
@@ -36,16 +36,16 @@ pub(crate) struct Begin {
 /// The response to [`BeginRequest`]: no snapshot is needed, or the bytes already received of each
 /// file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Begun {
+pub(super) enum BeginResponse {
     NotNeeded,
-    Have(Vec<u64>),
+    Received(Vec<u64>),
 }
 
 /// The next chunk of a file.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub(crate) struct ChunkRequest {
     pub group: GroupId,
-    pub copy: u128,
+    pub snapshot_id: u128,
     pub file: u32,
     pub offset: u64,
     pub data: Bytes,
@@ -53,15 +53,15 @@ pub(crate) struct Part {
 
 /// Asks the receiver to install the snapshot after all chunks have been sent.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct End {
+pub(crate) struct EndRequest {
     pub group: GroupId,
-    pub copy: u128,
+    pub snapshot_id: u128,
     pub term: u64,
 }
 
 /// The vote of the member that installed the snapshot.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Ended {
+pub(super) struct EndResponse {
     pub term: u64,
     pub node: u64,
     pub committed: bool,
@@ -69,27 +69,27 @@ pub(super) struct Ended {
 
 /// Requests a snapshot for a member that has lost its state.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Fetch {
+pub(crate) struct FetchRequest {
     pub group: GroupId,
     /// The snapshot must include this entry.
-    pub at_least: u64,
+    pub min_index: u64,
 }
 
 /// The response to [`FetchRequest`]. The fields are as in [`BeginRequest`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Offer {
-    pub copy: u128,
+pub(super) struct SnapshotOffer {
+    pub snapshot_id: u128,
     pub index: u64,
     pub opaque: Vec<u8>,
-    pub files: Vec<FileInfo>,
+    pub files: Vec<SnapshotFile>,
     pub schema: u32,
 }
 
 /// Requests a range of a file of an offered snapshot. The response is the raw bytes.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Read {
+pub(crate) struct ReadRequest {
     pub group: GroupId,
-    pub copy: u128,
+    pub snapshot_id: u128,
     pub file: u32,
     pub offset: u64,
     pub len: u32,
@@ -97,34 +97,34 @@ pub(crate) struct Read {
 
 /// A snapshot request between members.
 #[derive(Debug)]
-pub(crate) enum Question {
-    Begin(Begin),
-    Part(Part),
-    End(End),
-    Fetch(Fetch),
-    Read(Read),
+pub(crate) enum SnapshotRequest {
+    Begin(BeginRequest),
+    Chunk(ChunkRequest),
+    End(EndRequest),
+    Fetch(FetchRequest),
+    Read(ReadRequest),
 }
 
-fn structured(kind: u8, value: &impl Serialize) -> Result<Bytes, String> {
+fn encode_postcard(kind: u8, value: &impl Serialize) -> Result<Bytes, String> {
     let out = postcard::to_extend(value, vec![VERSION, kind]).map_err(|error| error.to_string())?;
     Ok(out.into())
 }
 
-impl Question {
+impl SnapshotRequest {
     pub(super) fn encode(&self) -> Result<Bytes, String> {
         match self {
-            Self::Begin(begin) => structured(BEGIN, &(begin, begin.schema)),
-            Self::End(end) => structured(END, end),
-            Self::Fetch(fetch) => structured(FETCH, fetch),
-            Self::Read(read) => structured(READ, read),
-            Self::Part(part) => {
-                let mut out = BytesMut::with_capacity(40 + part.data.len());
-                out.put_slice(&[VERSION, PART]);
-                out.put_u64_le(part.group.0);
-                out.put_u128_le(part.copy);
-                out.put_u32_le(part.file);
-                out.put_u64_le(part.offset);
-                out.put_slice(&part.data);
+            Self::Begin(begin) => encode_postcard(BEGIN, &(begin, begin.schema)),
+            Self::End(end) => encode_postcard(END, end),
+            Self::Fetch(fetch) => encode_postcard(FETCH, fetch),
+            Self::Read(read) => encode_postcard(READ, read),
+            Self::Chunk(chunk) => {
+                let mut out = BytesMut::with_capacity(40 + chunk.data.len());
+                out.put_slice(&[VERSION, CHUNK]);
+                out.put_u64_le(chunk.group.0);
+                out.put_u128_le(chunk.snapshot_id);
+                out.put_u32_le(chunk.file);
+                out.put_u64_le(chunk.offset);
+                out.put_slice(&chunk.data);
                 Ok(out.freeze())
             }
         }
@@ -138,16 +138,16 @@ impl Question {
         }
         match bytes.try_get_u8().map_err(short)? {
             BEGIN => {
-                let (begin, rest) = postcard::take_from_bytes(&bytes).map_err(|_| DAMAGED)?;
+                let (begin, rest) = postcard::take_from_bytes(&bytes).map_err(|_| MALFORMED)?;
                 let schema = postcard::from_bytes(rest).unwrap_or_default();
-                Ok(Self::Begin(Begin { schema, ..begin }))
+                Ok(Self::Begin(BeginRequest { schema, ..begin }))
             }
             END => from_bytes(&bytes).map(Self::End),
             FETCH => from_bytes(&bytes).map(Self::Fetch),
             READ => from_bytes(&bytes).map(Self::Read),
-            PART => Ok(Self::Part(Part {
+            CHUNK => Ok(Self::Chunk(ChunkRequest {
                 group: GroupId(bytes.try_get_u64_le().map_err(short)?),
-                copy: bytes.try_get_u128_le().map_err(short)?,
+                snapshot_id: bytes.try_get_u128_le().map_err(short)?,
                 file: bytes.try_get_u32_le().map_err(short)?,
                 offset: bytes.try_get_u64_le().map_err(short)?,
                 data: bytes,
@@ -160,7 +160,7 @@ impl Question {
     pub(crate) fn group(&self) -> GroupId {
         match self {
             Self::Begin(begin) => begin.group,
-            Self::Part(part) => part.group,
+            Self::Chunk(chunk) => chunk.group,
             Self::End(end) => end.group,
             Self::Fetch(fetch) => fetch.group,
             Self::Read(read) => read.group,
@@ -168,10 +168,10 @@ impl Question {
     }
 }
 
-const DAMAGED: &str = "a question or answer about a copy is damaged";
+const MALFORMED: &str = "a question or answer about a copy is damaged";
 
 pub(super) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    postcard::from_bytes(bytes).map_err(|_| DAMAGED.into())
+    postcard::from_bytes(bytes).map_err(|_| MALFORMED.into())
 }
 
 pub(super) fn to_bytes(value: &impl Serialize) -> Result<Bytes, String> {
@@ -183,19 +183,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_schema_of_a_copy_is_told_and_programs_that_do_not_know_it_go_on() {
+    fn schema_field_is_compatible_with_earlier_releases() {
         let (opaque, files) = (vec![1, 2], Vec::new());
-        let begin =
-            Begin { group: GroupId(3), copy: 9, term: 2, index: 70, opaque, files, schema: 300 };
-        let bytes = Question::Begin(begin).encode().unwrap();
-        let Ok(Question::Begin(begun)) = Question::decode(bytes.clone()) else { panic!() };
-        assert_eq!((begun.index, begun.schema), (70, 300));
-        // This is what an earlier release decodes, and what it sends.
-        let old: Begin = from_bytes(&bytes[2..]).unwrap();
-        assert_eq!((old.index, old.schema), (70, 0));
-        let Ok(Question::Begin(begun)) = Question::decode(structured(BEGIN, &old).unwrap()) else {
+        let begin = BeginRequest {
+            group: GroupId(3),
+            snapshot_id: 9,
+            term: 2,
+            index: 70,
+            opaque,
+            files,
+            schema: 300,
+        };
+        let bytes = SnapshotRequest::Begin(begin).encode().unwrap();
+        let Ok(SnapshotRequest::Begin(decoded)) = SnapshotRequest::decode(bytes.clone()) else {
             panic!()
         };
-        assert_eq!((begun.index, begun.schema), (70, 0));
+        assert_eq!((decoded.index, decoded.schema), (70, 300));
+        // This is what an earlier release decodes, and what it sends.
+        let old: BeginRequest = from_bytes(&bytes[2..]).unwrap();
+        assert_eq!((old.index, old.schema), (70, 0));
+        let Ok(SnapshotRequest::Begin(decoded)) =
+            SnapshotRequest::decode(encode_postcard(BEGIN, &old).unwrap())
+        else {
+            panic!()
+        };
+        assert_eq!((decoded.index, decoded.schema), (70, 0));
     }
 }

@@ -22,7 +22,7 @@ fn history(rows: &[Row]) -> History<&'static str, u64> {
 }
 
 #[test]
-fn what_one_thing_after_the_other_can_show_is_accepted() {
+fn linearizable_histories_are_accepted() {
     let good: &[(&str, &[Row])] = &[
         ("nothing", &[]),
         ("never set", &[(1, 1, 2, 'r', 0)]),
@@ -50,7 +50,7 @@ fn what_one_thing_after_the_other_can_show_is_accepted() {
 }
 
 #[test]
-fn what_one_thing_after_the_other_cannot_show_is_found() {
+fn non_linearizable_histories_are_rejected() {
     let bad: &[(&str, &[Row])] = &[
         ("a stale read", &[(1, 1, 2, 'w', 1), (1, 3, 4, 'w', 2), (2, 5, 6, 'r', 1)]),
         ("a lost write", &[(1, 1, 2, 'w', 1), (2, 3, 4, 'r', 0)]),
@@ -84,13 +84,13 @@ fn what_one_thing_after_the_other_cannot_show_is_found() {
     ];
     for (name, rows) in bad {
         let found = history(rows).check();
-        assert!(matches!(found, Err(Anomaly::Impossible { .. })), "{name}: {found:?}");
+        assert!(matches!(found, Err(LinearizabilityError::Impossible { .. })), "{name}: {found:?}");
     }
 }
 
 /// Generates a history of several clients of a correct register. Each operation takes effect
 /// between its call and its return.
-fn real(seed: u64, operations: usize) -> Vec<Row> {
+fn linearizable_history(seed: u64, operations: usize) -> Vec<Row> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
     let mut instants: Vec<(u64, Row)> = Vec::new();
     let mut free = [0u64; 5];
@@ -116,31 +116,34 @@ fn real(seed: u64, operations: usize) -> Vec<Row> {
 }
 
 #[test]
-fn histories_of_a_real_register_are_accepted_and_a_changed_answer_is_found() {
+fn random_histories_pass_and_stale_read_is_detected() {
     let mut found = 0;
     for seed in 0..40 {
-        let mut rows = real(seed, 400);
+        let mut rows = linearizable_history(seed, 400);
         assert_eq!(history(&rows).check(), Ok(()), "seed {seed}");
         // Replace the result of a late read with a much older value.
         let last = rows.iter().rposition(|row| row.3 == 'r' && row.4 > 300);
         let Some(last) = last else { continue };
         rows[last].4 = rows.iter().find(|row| row.3 == 'w' && row.2 > 0).unwrap().4;
-        let verdict = history(&rows).check();
-        found += u32::from(matches!(verdict, Err(Anomaly::Impossible { .. })));
+        let result = history(&rows).check();
+        found += u32::from(matches!(result, Err(LinearizabilityError::Impossible { .. })));
     }
     assert!(found >= 38, "only {found} of 40 were found");
 }
 
 #[test]
-fn lost_doubled_and_invented_deliveries_are_told_apart() {
-    let mut deliveries = Deliveries::default();
+fn lost_duplicate_and_phantom_deliveries_are_distinguished() {
+    let mut deliveries = DeliveryTracker::default();
     for id in 1..=4 {
         deliveries.offer(id);
     }
     deliveries.acknowledge(1);
     deliveries.acknowledge(2);
-    assert!(deliveries.check([1, 2]).is_nothing(), "what had no answer may be missing");
-    assert!(deliveries.check([1, 2, 3]).is_nothing(), "or there");
-    let wrong = deliveries.check([1, 3, 3, 9]);
-    assert_eq!(wrong, Wrong { lost: vec![2], doubled: vec![3], phantoms: vec![9] });
+    assert!(deliveries.check([1, 2]).is_empty(), "what had no answer may be missing");
+    assert!(deliveries.check([1, 2, 3]).is_empty(), "or there");
+    let anomalies = deliveries.check([1, 3, 3, 9]);
+    assert_eq!(
+        anomalies,
+        DeliveryAnomalies { lost: vec![2], duplicated: vec![3], phantoms: vec![9] }
+    );
 }

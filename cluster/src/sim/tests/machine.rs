@@ -11,34 +11,34 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Applied, Command, CopyWork, MachineError, StateMachine,
-    env::{Disk, File, Open},
+    AppliedPosition, Command, MachineError, SnapshotJob, StateMachine,
+    env::{Disk, File, OpenMode},
     sim::SimDisk,
 };
 
 /// The state in a checkpoint, which the journal extends.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Content {
+pub(super) struct JournalContent {
     generation: u64,
-    pub applied: Option<Applied>,
+    pub applied: Option<AppliedPosition>,
     pub entries: Vec<(u64, Vec<u8>)>,
 }
 
 #[derive(Serialize, Deserialize)]
 struct Batch {
-    applied: Applied,
+    applied: AppliedPosition,
     entries: Vec<(u64, Vec<u8>)>,
 }
 
 pub(super) struct Journal {
     disk: SimDisk,
-    folder: PathBuf,
-    pub content: Content,
+    dir: PathBuf,
+    pub content: JournalContent,
     file: Arc<dyn File>,
     tail: u64,
 }
 
-fn seal<T: Serialize>(value: &T) -> Vec<u8> {
+fn encode_checked<T: Serialize>(value: &T) -> Vec<u8> {
     let body = postcard::to_allocvec(value).unwrap();
     let mut bytes = (body.len() as u32).to_le_bytes().to_vec();
     bytes.extend(crc32fast::hash(&body).to_le_bytes());
@@ -46,7 +46,7 @@ fn seal<T: Serialize>(value: &T) -> Vec<u8> {
     bytes
 }
 
-fn unseal<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Option<(T, usize)> {
+fn decode_checked<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Option<(T, usize)> {
     let len = u32::from_le_bytes(bytes.get(..4)?.try_into().ok()?) as usize;
     let crc = u32::from_le_bytes(bytes.get(4..8)?.try_into().ok()?);
     let body = bytes.get(8..8 + len)?;
@@ -63,38 +63,44 @@ fn read(file: &Arc<dyn File>) -> io::Result<Vec<u8>> {
 }
 
 impl Journal {
-    pub(super) fn open(disk: &SimDisk, folder: &Path) -> io::Result<Self> {
-        disk.create_dir_all(folder)?;
-        let mut content = match disk.open(&folder.join("state"), Open::Read) {
-            Ok(file) => unseal(&read(&file)?).map(|(content, _)| content).unwrap_or_default(),
-            Err(_) => Content::default(),
+    pub(super) fn open(disk: &SimDisk, dir: &Path) -> io::Result<Self> {
+        disk.create_dir_all(dir)?;
+        let mut content = match disk.open(&dir.join("state"), OpenMode::Read) {
+            Ok(file) => {
+                decode_checked(&read(&file)?).map(|(content, _)| content).unwrap_or_default()
+            }
+            Err(_) => JournalContent::default(),
         };
-        let file = disk.open(&journal(folder, content.generation), Open::Create)?;
+        let file = disk.open(&journal(dir, content.generation), OpenMode::Create)?;
         let bytes = read(&file)?;
         let mut tail = 0;
-        while let Some((batch, size)) = unseal::<Batch>(&bytes[tail..]) {
+        while let Some((batch, size)) = decode_checked::<Batch>(&bytes[tail..]) {
             content.applied = Some(batch.applied);
             content.entries.extend(batch.entries);
             tail += size;
         }
         file.set_len(tail as u64)?;
-        let (disk, folder) = (disk.clone(), folder.to_owned());
-        Ok(Self { disk, folder, content, file, tail: tail as u64 })
+        let (disk, dir) = (disk.clone(), dir.to_owned());
+        Ok(Self { disk, dir, content, file, tail: tail as u64 })
     }
 }
 
-fn journal(folder: &Path, generation: u64) -> PathBuf {
-    folder.join(format!("journal-{generation}"))
+fn journal(dir: &Path, generation: u64) -> PathBuf {
+    dir.join(format!("journal-{generation}"))
 }
 
 impl StateMachine for Journal {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         Ok(self.content.applied.clone())
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         let entries: Vec<_> = batch.iter().map(|c| (c.index, c.data.to_vec())).collect();
-        let bytes = seal(&Batch { applied: applied.clone(), entries: entries.clone() });
+        let bytes = encode_checked(&Batch { applied: applied.clone(), entries: entries.clone() });
         self.file.write_at(&bytes, self.tail)?;
         self.tail += bytes.len() as u64;
         self.content.applied = Some(applied.clone());
@@ -103,14 +109,15 @@ impl StateMachine for Journal {
     }
 
     fn checkpoint(&mut self) -> Result<(), MachineError> {
-        self.replace()?;
+        self.write_checkpoint()?;
         Ok(())
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
-        let (disk, into, content) = (self.disk.clone(), into.to_owned(), seal(&self.content));
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
+        let (disk, into, content) =
+            (self.disk.clone(), into.to_owned(), encode_checked(&self.content));
         Ok(Box::new(move || {
-            let file = disk.open(&into.join("state"), Open::Create)?;
+            let file = disk.open(&into.join("state"), OpenMode::Create)?;
             file.set_len(0)?;
             file.write_at(&content, 0)?;
             file.sync_data()?;
@@ -120,33 +127,33 @@ impl StateMachine for Journal {
     }
 
     fn install(&mut self, from: &Path) -> Result<(), MachineError> {
-        let bytes = read(&self.disk.open(&from.join("state"), Open::Read)?)?;
-        let Some((content, _)) = unseal::<Content>(&bytes) else {
+        let bytes = read(&self.disk.open(&from.join("state"), OpenMode::Read)?)?;
+        let Some((content, _)) = decode_checked::<JournalContent>(&bytes) else {
             return Err(MachineError::Corrupt("the copy cannot be read".into()));
         };
         let generation = self.content.generation;
-        self.content = Content { generation, ..content };
-        self.replace()?;
+        self.content = JournalContent { generation, ..content };
+        self.write_checkpoint()?;
         Ok(())
     }
 }
 
 impl Journal {
     /// Durably replaces the checkpoint with the current content.
-    fn replace(&mut self) -> io::Result<()> {
-        let old = journal(&self.folder, self.content.generation);
+    fn write_checkpoint(&mut self) -> io::Result<()> {
+        let old = journal(&self.dir, self.content.generation);
         self.content.generation += 1;
-        let new = self.folder.join("state.new");
-        let file = self.disk.open(&new, Open::Create)?;
+        let new = self.dir.join("state.new");
+        let file = self.disk.open(&new, OpenMode::Create)?;
         file.set_len(0)?;
-        file.write_at(&seal(&self.content), 0)?;
+        file.write_at(&encode_checked(&self.content), 0)?;
         file.sync_data()?;
-        let next = journal(&self.folder, self.content.generation);
-        self.file = self.disk.open(&next, Open::Create)?;
+        let next = journal(&self.dir, self.content.generation);
+        self.file = self.disk.open(&next, OpenMode::Create)?;
         self.file.set_len(0)?;
         self.tail = 0;
-        self.disk.rename(&new, &self.folder.join("state"))?;
-        self.disk.sync_dir(&self.folder)?;
+        self.disk.rename(&new, &self.dir.join("state"))?;
+        self.disk.sync_dir(&self.dir)?;
         self.disk.remove(&old)
     }
 }

@@ -13,26 +13,26 @@ use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-mod checks;
 mod clients;
 mod cluster;
+mod failover;
 mod faults;
-mod planted;
+mod injected_bugs;
+mod invariants;
 mod registers;
-mod succession;
 
 use clients::Clients;
-use cluster::{Cluster, ms};
-use faults::{Faults, Kind};
+use cluster::{SimCluster, ms};
+use faults::{FaultInjector, FaultKind};
 
-use crate::sim::{MINUTES, SEED, THREADS, seeds};
+use crate::sim::{MINUTES_VAR, SEED_VAR, THREADS_VAR, seeds};
 
 /// The simulated time within which the cluster must recover after the faults end.
-const RECOVERY: Duration = Duration::from_secs(60);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Report {
+struct RunReport {
     /// The violated invariants.
     violations: Vec<String>,
     /// The numbers of faults, messages and operations, by kind.
@@ -43,7 +43,7 @@ struct Report {
     node_time: u64,
 }
 
-impl Report {
+impl RunReport {
     fn add(&mut self, other: &Self) {
         for (what, count) in &other.counts {
             *self.counts.entry(what).or_default() += count;
@@ -54,61 +54,61 @@ impl Report {
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
-struct Plan {
+struct RunPlan {
     nodes: u64,
     clients: u64,
-    faulty: Duration,
+    fault_duration: Duration,
     /// Restricts the faults to these kinds and this range of intervals.
-    only: Option<(Vec<Kind>, (u64, u64))>,
+    only: Option<(Vec<FaultKind>, (u64, u64))>,
 }
 
-impl Plan {
-    fn of(random: &mut ChaCha12Rng) -> Self {
+impl RunPlan {
+    fn random(random: &mut ChaCha12Rng) -> Self {
         let nodes = [2, 3, 3, 3, 3, 4, 5, 5][random.random_range(0..8)];
         let clients = random.random_range(2..6);
-        Self { nodes, clients, faulty: ms(random.random_range(4000..16000)), only: None }
+        Self { nodes, clients, fault_duration: ms(random.random_range(4000..16000)), only: None }
     }
 }
 
-fn run(seed: u64) -> Report {
+fn run(seed: u64) -> RunReport {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
-    let plan = Plan::of(&mut random);
+    let plan = RunPlan::random(&mut random);
     run_plan(random.random(), &plan)
 }
 
-fn run_plan(seed: u64, plan: &Plan) -> Report {
-    let mut cluster = Cluster::new(seed, plan.nodes);
+fn run_plan(seed: u64, plan: &RunPlan) -> RunReport {
+    let mut cluster = SimCluster::new(seed, plan.nodes);
     let mut clients = Clients::new(plan.clients, &mut cluster);
     let mut faults = match &plan.only {
-        Some((kinds, every)) => Faults::of(&mut cluster, kinds, *every),
-        None => Faults::new(&mut cluster),
+        Some((kinds, every)) => FaultInjector::with_kinds(&mut cluster, kinds, *every),
+        None => FaultInjector::new(&mut cluster),
     };
-    while cluster.world.now() < plan.faulty && cluster.checks.violations().is_empty() {
+    while cluster.world.now() < plan.fault_duration && cluster.checks.violations().is_empty() {
         cluster.step();
         clients.step(&cluster, false);
         faults.step(&mut cluster);
     }
     faults.end(&mut cluster);
     recover(&mut cluster, &mut clients);
-    judge(&cluster, &clients)
+    evaluate(&cluster, &clients)
 }
 
 /// Runs until all clients have finished and all replicas agree.
-fn recover(cluster: &mut Cluster, clients: &mut Clients) {
-    let end = cluster.world.now() + RECOVERY;
+fn recover(cluster: &mut SimCluster, clients: &mut Clients) {
+    let end = cluster.world.now() + RECOVERY_TIMEOUT;
     let busy = cluster.world.now() + ms(2000);
     let mut differs = None;
     while cluster.checks.violations().is_empty() {
         let now = cluster.world.now();
         if now >= end {
             let what = differs.unwrap_or_else(|| "a client has no answer".into());
-            let text = format!("not well {RECOVERY:?} after the last fault: {what}");
-            return cluster.checks.violated(format!("{text}\n{}", cluster.describe()));
+            let text = format!("not well {RECOVERY_TIMEOUT:?} after the last fault: {what}");
+            return cluster.checks.report_violation(format!("{text}\n{}", cluster.describe()));
         }
         cluster.step();
         clients.step(cluster, now >= busy);
-        if now >= busy && clients.idle() && now.as_millis().is_multiple_of(50) {
-            differs = cluster.differs();
+        if now >= busy && clients.is_idle() && now.as_millis().is_multiple_of(50) {
+            differs = cluster.find_difference();
             if differs.is_none() {
                 return;
             }
@@ -116,42 +116,42 @@ fn recover(cluster: &mut Cluster, clients: &mut Clients) {
     }
 }
 
-fn judge(cluster: &Cluster, clients: &Clients) -> Report {
+fn evaluate(cluster: &SimCluster, clients: &Clients) -> RunReport {
     let mut violations = cluster.checks.violations();
     for node in cluster.nodes() {
         if let Some((_, running)) = cluster.running(node) {
-            cluster.checks.log(node, &running.group, u64::MAX);
+            cluster.checks.check_log_matching(node, &running.group, u64::MAX);
         }
     }
     if violations.is_empty() {
         violations = cluster.checks.violations();
         violations.extend(clients.history.check().err().map(|anomaly| anomaly.to_string()));
         for effects in cluster.effects() {
-            let wrong = clients.deliveries.check(effects);
-            if !wrong.is_nothing() {
-                violations.push(format!("writes: {wrong:?}"));
+            let anomalies = clients.deliveries.check(effects);
+            if !anomalies.is_empty() {
+                violations.push(format!("writes: {anomalies:?}"));
                 break;
             }
         }
     }
     let mut counts = cluster.counts.clone();
-    counts.extend(cluster.world.wires().counts());
+    counts.extend(cluster.world.fabric().counts());
     counts.extend(clients.done.iter().map(|(what, count)| (*what, *count)));
     let (elections, installed) = cluster.checks.counts();
     counts.extend([("leader elected", elections), ("copy of the state installed", installed)]);
     let node_time = cluster.world.now().as_millis() as u64 * cluster.nodes().len() as u64;
-    Report { violations, counts, trace: cluster.world.wires().trace(), node_time }
+    RunReport { violations, counts, trace: cluster.world.fabric().trace(), node_time }
 }
 
 /// The number of failing seeds after which a test stops.
-const ENOUGH: usize = 5;
+const MAX_FAILED_SEEDS: usize = 5;
 
 /// Runs the seeds on several threads and prints statistics. A failure includes the command that
 /// reproduces it.
-fn all_hold(seeds: impl Iterator<Item = u64> + Send, threads: usize) {
-    let (seeds, outcome) = (Mutex::new(seeds), Mutex::new((Report::default(), 0, Vec::new())));
+fn run_seeds(seeds: impl Iterator<Item = u64> + Send, threads: usize) {
+    let (seeds, outcome) = (Mutex::new(seeds), Mutex::new((RunReport::default(), 0, Vec::new())));
     let work = || {
-        while outcome.lock().2.len() < ENOUGH
+        while outcome.lock().2.len() < MAX_FAILED_SEEDS
             && let Some(seed) = { seeds.lock().next() }
         {
             let report = run(seed);
@@ -159,7 +159,7 @@ fn all_hold(seeds: impl Iterator<Item = u64> + Send, threads: usize) {
             if !report.violations.is_empty() {
                 let what = report.violations.join("\n");
                 let again =
-                    format!("{SEED}={seed} cargo nextest run -p posthouse-cluster fixed_seeds");
+                    format!("{SEED_VAR}={seed} cargo nextest run -p posthouse-cluster fixed_seeds");
                 violations.push(format!("{what}\nsee it again: {again}"));
             }
             sum.add(&report);
@@ -177,21 +177,21 @@ fn all_hold(seeds: impl Iterator<Item = u64> + Send, threads: usize) {
 
 #[test]
 fn fixed_seeds_of_faults_break_nothing() {
-    all_hold(seeds(12), 1);
+    run_seeds(seeds(12), 1);
 }
 
 /// Runs for [`MINUTES_VAR`] minutes, or a few seconds by default, on [`THREADS_VAR`] threads.
 #[test]
 fn new_seeds_of_faults_break_nothing() {
-    let minutes = std::env::var(MINUTES).ok().and_then(|value| value.parse::<f64>().ok());
+    let minutes = std::env::var(MINUTES_VAR).ok().and_then(|value| value.parse::<f64>().ok());
     let end = Instant::now() + Duration::from_secs_f64(minutes.map_or(5.0, |count| count * 60.0));
     let first = u64::from(rand::random::<u32>());
-    let threads = std::env::var(THREADS).ok().and_then(|value| value.parse().ok()).unwrap_or(1);
-    all_hold((first << 16..).take_while(|_| Instant::now() < end), threads);
+    let threads = std::env::var(THREADS_VAR).ok().and_then(|value| value.parse().ok()).unwrap_or(1);
+    run_seeds((first << 16..).take_while(|_| Instant::now() < end), threads);
 }
 
 #[test]
-fn the_same_seed_gives_the_same_run() {
+fn same_seed_gives_same_run() {
     for seed in 100..102 {
         assert_eq!(run(seed), run(seed), "seed {seed}");
     }

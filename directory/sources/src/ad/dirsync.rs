@@ -8,11 +8,11 @@ use ldap3::{
     controls::{Control, RawControl},
 };
 
-use super::{Entry, Reader, photos_filter};
+use super::{AdReader, LdapEntry, photos_filter};
 use crate::{
     SourceError,
-    link::Search,
-    reader::{Cursor, Entries, MAX_ENTRIES},
+    connection::SearchParams,
+    reader::{MAX_ENTRIES, MappedEntries, PhotoCursor},
 };
 
 /// LDAP_SERVER_DIRSYNC_OID.
@@ -23,86 +23,100 @@ const OBJECT_SECURITY: u32 = 1;
 /// The maximum size of one response, in bytes.
 const MAX_BYTES: u32 = 1 << 20;
 /// The maximum number of responses to one DirSync query.
-const MAX_ANSWERS: usize = 100_000;
+const MAX_RESPONSES: usize = 100_000;
 /// The maximum cookie size, in bytes. A cookie has about 30 bytes per domain controller.
 const MAX_COOKIE: usize = 64 << 10;
 /// Above this number of changed entries, changes are read by update sequence number instead,
 /// because one search by key covers only a few entries.
-const MAX_TOUCHED: usize = 1_000;
-const STEP: usize = 50;
+const MAX_CHANGED: usize = 1_000;
+const KEYS_PER_SEARCH: usize = 50;
 /// Matches the entries that can be mapped, including deleted ones.
-const ACCOUNTS: &str = "(|(objectClass=user)(objectClass=group)(objectClass=contact))";
+const ACCOUNTS_FILTER: &str = "(|(objectClass=user)(objectClass=group)(objectClass=contact))";
 /// Matches no entries. It is used to obtain a cookie only.
-const NOTHING: &str = "(!(objectClass=*))";
+const MATCH_NONE_FILTER: &str = "(!(objectClass=*))";
 
 /// The changes that DirSync reported.
 #[derive(Debug, Default)]
-pub(super) struct Delta {
+pub(super) struct DirSyncDelta {
     /// The objectGUIDs of the changed entries.
-    touched: Vec<[u8; 16]>,
+    changed: Vec<[u8; 16]>,
     /// The objectGUIDs of the deleted entries that the bind account may see.
     pub(super) deleted: Vec<Vec<u8>>,
     /// The cookie for the next query.
     pub(super) cookie: Vec<u8>,
 }
 
-impl Delta {
+impl DirSyncDelta {
     /// Returns whether so many entries changed that searching by key is the slower method.
-    pub(super) fn is_too_much(&self) -> bool {
-        self.touched.len() > MAX_TOUCHED
+    pub(super) fn is_too_large(&self) -> bool {
+        self.changed.len() > MAX_CHANGED
     }
 
     /// Returns the filter for one batch of changed entries, or `None` after the last batch.
-    fn filter(&self, step: usize, within: &str) -> Option<String> {
-        let keys = self.touched.chunks(STEP).nth(step)?;
-        Some(format!("(&{within}{})", one_of(keys.iter().map(<[u8; 16]>::as_slice))))
+    fn filter(&self, batch: usize, within: &str) -> Option<String> {
+        let keys = self.changed.chunks(KEYS_PER_SEARCH).nth(batch)?;
+        Some(format!("(&{within}{})", guid_filter(keys.iter().map(<[u8; 16]>::as_slice))))
     }
 }
 
-impl Reader {
+impl AdReader {
     /// Queries the changes since `cookie`. With an empty cookie, it only obtains the initial
     /// cookie.
-    pub(super) async fn delta(&mut self, cookie: &[u8]) -> Result<Delta, SourceError> {
+    pub(super) async fn query_dirsync(
+        &mut self,
+        cookie: &[u8],
+    ) -> Result<DirSyncDelta, SourceError> {
         let base = self.naming_context().to_owned();
         let (filter, attributes) = match cookie.is_empty() {
-            true => (NOTHING, &["objectGUID"][..]),
+            true => (MATCH_NONE_FILTER, &["objectGUID"][..]),
             // Request all attributes, because the user filter may test any of them.
-            false => (ACCOUNTS, &[][..]),
+            false => (ACCOUNTS_FILTER, &[][..]),
         };
-        let mut delta = Delta { cookie: cookie.to_vec(), ..Delta::default() };
-        for _ in 0..MAX_ANSWERS {
-            let search =
-                Search { base: &base, scope: Scope::Subtree, filter, attributes, controls: &[] };
-            let (touched, deleted) = (&mut delta.touched, &mut delta.deleted);
-            let mut visit = |entry: Entry| match (
+        let mut delta = DirSyncDelta { cookie: cookie.to_vec(), ..DirSyncDelta::default() };
+        for _ in 0..MAX_RESPONSES {
+            let search = SearchParams {
+                base: &base,
+                scope: Scope::Subtree,
+                filter,
+                attributes,
+                controls: &[],
+            };
+            let (changed, deleted) = (&mut delta.changed, &mut delta.deleted);
+            let mut visit = |entry: LdapEntry| match (
                 entry.guid(),
                 entry.text("isdeleted").eq_ignore_ascii_case("true"),
             ) {
                 (Some(key), true) => deleted.push(key.to_vec()),
-                (Some(key), false) => touched.push(key),
+                (Some(key), false) => changed.push(key),
                 (None, _) => {}
             };
-            let question = vec![request(&delta.cookie)];
-            let answer = self.link.answer(&search, question, &mut visit).await?;
-            let (more, next) = response(&answer)
-                .ok_or_else(|| self.link.garbled("its answer to DirSync has no cookie"))?;
+            let controls = vec![request_control(&delta.cookie)];
+            let response_controls =
+                self.connection.search_with_controls(&search, controls, &mut visit).await?;
+            let (more, next) = parse_response_control(&response_controls).ok_or_else(|| {
+                self.connection.invalid_response("its answer to DirSync has no cookie")
+            })?;
             delta.cookie = next;
             if !more {
                 return Ok(delta);
             }
-            if delta.touched.len() + delta.deleted.len() > MAX_ENTRIES {
+            if delta.changed.len() + delta.deleted.len() > MAX_ENTRIES {
                 return Err(SourceError::TooLarge(format!("{MAX_ENTRIES} changed entries")));
             }
         }
-        Err(self.link.garbled("its answers to DirSync do not end"))
+        Err(self.connection.invalid_response("its answers to DirSync do not end"))
     }
 
     /// Reads the changed entries that match the accounts filter.
-    pub(super) async fn touched(&mut self, delta: &Delta) -> Result<Entries, SourceError> {
-        let (mut entries, within, mut step) = (Entries::default(), self.filter().to_owned(), 0);
-        while let Some(filter) = delta.filter(step, &within) {
-            self.accounts_into(&filter, &mut entries).await?;
-            step += 1;
+    pub(super) async fn read_delta_accounts(
+        &mut self,
+        delta: &DirSyncDelta,
+    ) -> Result<MappedEntries, SourceError> {
+        let (mut entries, within, mut batch) =
+            (MappedEntries::default(), self.filter().to_owned(), 0);
+        while let Some(filter) = delta.filter(batch, &within) {
+            self.search_accounts_into(&filter, &mut entries).await?;
+            batch += 1;
         }
         Ok(entries)
     }
@@ -110,32 +124,40 @@ impl Reader {
 
 /// Returns the filter for the next batch of photos of changed entries, or `None` after the last
 /// batch. The cursor counts the batches.
-pub(super) fn photos_of(delta: &Delta, cursor: &Cursor, accounts: &str) -> Option<String> {
-    delta.filter(cursor.at, &photos_filter(accounts))
+pub(super) fn delta_photos_filter(
+    delta: &DirSyncDelta,
+    cursor: &PhotoCursor,
+    accounts: &str,
+) -> Option<String> {
+    delta.filter(cursor.search_index, &photos_filter(accounts))
 }
 
 /// Returns a filter that matches any of these objectGUIDs.
-pub(super) fn one_of<'a>(keys: impl Iterator<Item = &'a [u8]>) -> String {
-    let any: String = keys.map(|key| format!("(objectGUID={})", escaped(key))).collect();
+pub(super) fn guid_filter<'a>(keys: impl Iterator<Item = &'a [u8]>) -> String {
+    let any: String = keys.map(|key| format!("(objectGUID={})", escape_bytes(key))).collect();
     format!("(|{any})")
 }
 
-fn escaped(key: &[u8]) -> String {
+fn escape_bytes(key: &[u8]) -> String {
     key.iter().map(|byte| format!("\\{byte:02x}")).collect()
 }
 
 /// Builds the request control: SEQUENCE { Flags INTEGER, MaxBytes INTEGER, Cookie OCTET STRING }.
-fn request(cookie: &[u8]) -> RawControl {
+fn request_control(cookie: &[u8]) -> RawControl {
     let parts = [
-        element(0x02, &number(OBJECT_SECURITY)),
-        element(0x02, &number(MAX_BYTES)),
-        element(0x04, cookie),
+        encode_element(0x02, &encode_integer(OBJECT_SECURITY)),
+        encode_element(0x02, &encode_integer(MAX_BYTES)),
+        encode_element(0x04, cookie),
     ];
-    RawControl { ctype: DIRSYNC.into(), crit: true, val: Some(element(0x30, &parts.concat())) }
+    RawControl {
+        ctype: DIRSYNC.into(),
+        crit: true,
+        val: Some(encode_element(0x30, &parts.concat())),
+    }
 }
 
 /// Encodes the contents octets of an INTEGER.
-fn number(number: u32) -> Vec<u8> {
+fn encode_integer(number: u32) -> Vec<u8> {
     let bytes = u64::from(number).to_be_bytes();
     // The most significant bit is the sign.
     let skip =
@@ -144,7 +166,7 @@ fn number(number: u32) -> Vec<u8> {
 }
 
 /// Encodes tag, length and contents (X.690 §8.1).
-fn element(tag: u8, content: &[u8]) -> Vec<u8> {
+fn encode_element(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len().to_be_bytes();
     let length: Vec<u8> = length.into_iter().skip_while(|byte| *byte == 0).collect();
     let mut out = vec![tag];
@@ -162,7 +184,7 @@ fn element(tag: u8, content: &[u8]) -> Vec<u8> {
 
 /// Returns whether more results follow, and the next cookie. The control value is SEQUENCE {
 /// MoreResults INTEGER, unused INTEGER, CookieServer OCTET STRING }.
-fn response(controls: &[Control]) -> Option<(bool, Vec<u8>)> {
+fn parse_response_control(controls: &[Control]) -> Option<(bool, Vec<u8>)> {
     let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == DIRSYNC)?;
     let (_, tag) = ldap3::asn1::parse_tag(raw.val.as_deref()?).ok()?;
     let PL::C(parts) = tag.payload else { return None };
@@ -179,45 +201,48 @@ fn response(controls: &[Control]) -> Option<(bool, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    fn answered(value: &[u8]) -> Option<(bool, Vec<u8>)> {
+    fn parse_value(value: &[u8]) -> Option<(bool, Vec<u8>)> {
         let raw = RawControl { ctype: DIRSYNC.into(), crit: false, val: Some(value.to_vec()) };
-        response(&[Control(None, raw)])
+        parse_response_control(&[Control(None, raw)])
     }
 
     #[test]
-    fn a_question_is_written_as_the_controller_reads_it() {
-        let value = |cookie: &[u8]| request(cookie).val.unwrap();
+    fn request_control_is_encoded_as_ber() {
+        let value = |cookie: &[u8]| request_control(cookie).val.unwrap();
         assert_eq!(value(b""), [0x30, 10, 2, 1, 1, 2, 3, 0x10, 0, 0, 4, 0]);
-        assert_eq!(number(0x800), [8, 0]);
-        assert_eq!(number(0x80), [0, 0x80]);
+        assert_eq!(encode_integer(0x800), [8, 0]);
+        assert_eq!(encode_integer(0x80), [0, 0x80]);
         let long = value(&[7; 300]);
         assert_eq!(long[..4], [0x30, 0x82, 1, 56]);
         assert_eq!(long[12..16], [4, 0x82, 1, 44]);
-        assert_eq!(answered(&long), Some((true, vec![7; 300])), "the answer has the same form");
+        assert_eq!(parse_value(&long), Some((true, vec![7; 300])), "the answer has the same form");
     }
 
     #[test]
-    fn nonsense_instead_of_a_cookie_is_no_answer() {
-        assert_eq!(answered(&[0x30, 9, 2, 1, 0, 2, 1, 0, 4, 1, 9]), Some((false, vec![9])));
+    fn malformed_response_control_is_rejected() {
+        assert_eq!(parse_value(&[0x30, 9, 2, 1, 0, 2, 1, 0, 4, 1, 9]), Some((false, vec![9])));
         for value in [
             &[][..],
             &[0x30],
             &[0x30, 3, 2, 1, 0],
             &[0x30, 8, 2, 1, 0, 2, 1, 0, 4, 0],
             &[0x30, 9, 2, 1, 0, 2, 1, 0, 0x24, 1, 9],
-            &element(0x30, &[&[2, 1, 0, 2, 1, 0][..], &element(4, &[1; MAX_COOKIE + 1])].concat()),
+            &encode_element(
+                0x30,
+                &[&[2, 1, 0, 2, 1, 0][..], &encode_element(4, &[1; MAX_COOKIE + 1])].concat(),
+            ),
         ] {
-            assert_eq!(answered(value), None, "{:?}", value.get(..20));
+            assert_eq!(parse_value(value), None, "{:?}", value.get(..20));
         }
-        assert_eq!(response(&[]), None);
+        assert_eq!(parse_response_control(&[]), None);
     }
 
     #[test]
-    fn changed_entries_are_looked_for_in_steps() {
-        let touched = (0..=STEP as u8).map(|n| [n; 16]).collect();
-        let delta = Delta { touched, ..Delta::default() };
+    fn changed_entries_are_searched_in_batches() {
+        let changed = (0..=KEYS_PER_SEARCH as u8).map(|n| [n; 16]).collect();
+        let delta = DirSyncDelta { changed, ..DirSyncDelta::default() };
         let first = delta.filter(0, "(a=b)").unwrap();
-        assert_eq!(first.matches("(objectGUID=").count(), STEP);
+        assert_eq!(first.matches("(objectGUID=").count(), KEYS_PER_SEARCH);
         assert!(ldap3::parse_filter(&first).is_ok());
         assert_eq!(delta.filter(1, "(a=b)").unwrap().matches("\\32").count(), 16);
         assert_eq!(delta.filter(2, "(a=b)"), None);

@@ -4,30 +4,30 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-pub type Values = Vec<Vec<u8>>;
+pub type AttributeValues = Vec<Vec<u8>>;
 
 /// An LDAP entry. Attribute names are in lower case and have no options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct LdapEntry {
     /// The distinguished name, without the components of the extended form.
     pub dn: String,
     /// Values by attribute name.
-    pub attributes: BTreeMap<String, Values>,
+    pub attributes: BTreeMap<String, AttributeValues>,
     /// The start of the next range of `member` values, if they do not fit in one response
     /// (MS-ADTS §3.1.1.3.1.3.3).
-    pub more_members: Option<u32>,
+    pub next_member_range: Option<u32>,
 }
 
-impl Entry {
+impl LdapEntry {
     /// Builds an entry from a search result. The DN may be in extended form, and `member` may have
     /// a range option.
-    pub fn new(dn: &str, attributes: impl IntoIterator<Item = (String, Values)>) -> Self {
+    pub fn new(dn: &str, attributes: impl IntoIterator<Item = (String, AttributeValues)>) -> Self {
         let mut entry = Self { dn: split_extended_dn(dn).1.to_owned(), ..Self::default() };
         for (description, values) in attributes {
             let description = description.to_ascii_lowercase();
             let (name, option) = description.split_once(';').unwrap_or((&description, ""));
             if let Some(range) = option.strip_prefix("range=").filter(|_| name == "member") {
-                entry.more_members = range
+                entry.next_member_range = range
                     .split_once('-')
                     .and_then(|(_, last)| last.parse::<u32>().ok())
                     .and_then(|last| last.checked_add(1));
@@ -81,7 +81,7 @@ pub fn split_extended_dn(text: &str) -> (Option<[u8; 16]>, &str) {
 }
 
 /// Formats an objectGUID as administration tools display it.
-pub fn guid_text(key: &[u8]) -> String {
+pub fn format_guid(key: &[u8]) -> String {
     <[u8; 16]>::try_from(key).map_or_else(
         |_| key.iter().map(|byte| format!("{byte:02x}")).collect(),
         |bytes| Uuid::from_bytes_le(bytes).to_string(),

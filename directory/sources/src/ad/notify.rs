@@ -6,8 +6,8 @@ use posthouse_directory::SourceSpec;
 
 use crate::{
     SourceError, connect,
-    error::{guarded, short},
-    link::Link,
+    connection::LdapConnection,
+    error::{catch_panic, sanitize_message},
     locate::{self, Controller},
 };
 
@@ -16,12 +16,12 @@ const NOTIFICATION: &str = "1.2.840.113556.1.4.528";
 
 /// A stream of changed entries. It covers the whole domain, because domain controllers accept
 /// neither a narrower base nor a filter.
-pub(crate) struct Changes {
+pub(crate) struct ChangeListener {
     stream: SearchStream<'static, &'static str, Vec<&'static str>>,
     host: String,
 }
 
-impl Changes {
+impl ChangeListener {
     /// Subscribes on the first working domain controller, trying `preferred` (`host:port`) first.
     pub(crate) async fn listen(
         spec: &SourceSpec,
@@ -31,27 +31,27 @@ impl Changes {
         let config = connect::tls_config(spec)?;
         let mut controllers = locate::controllers(spec).await?;
         controllers.sort_by_key(|controller| controller.to_string() != preferred);
-        let mut first = None;
+        let mut first_error = None;
         for controller in controllers {
             let host = controller.host.clone();
             let opened = async {
                 let ldap = connect::connect(spec, &controller, &config, password).await?;
-                Self::start(Link::new(ldap, controller.clone())).await
+                Self::start(LdapConnection::new(ldap, controller.clone())).await
             };
-            match guarded(&host, opened).await {
+            match catch_panic(&host, opened).await {
                 Ok(changes) => return Ok(changes),
-                Err(error) if error.another_may_help() => _ = first.get_or_insert(error),
+                Err(error) if error.should_fail_over() => _ = first_error.get_or_insert(error),
                 Err(error) => return Err(error),
             }
         }
-        Err(first.unwrap_or_else(|| SourceError::NoControllers {
+        Err(first_error.unwrap_or_else(|| SourceError::NoControllers {
             domain: spec.directory_domain.clone(),
             cause: "none are listed".into(),
         }))
     }
 
-    async fn start(mut link: Link) -> Result<Self, SourceError> {
-        let root = link.one("", &["defaultNamingContext"]).await?.unwrap_or_default();
+    async fn start(mut link: LdapConnection) -> Result<Self, SourceError> {
+        let root = link.read_entry("", &["defaultNamingContext"]).await?.unwrap_or_default();
         let base = root.text("defaultnamingcontext").to_owned();
         let control = RawControl { ctype: NOTIFICATION.to_owned(), crit: true, val: None };
         let attributes = vec!["objectClass"];
@@ -80,14 +80,14 @@ impl Changes {
                     }
                     Ok(None) => {
                         let result = stream.finish().await;
-                        let (code, text) = (result.rc, short(&result.text));
+                        let (code, text) = (result.rc, sanitize_message(&result.text));
                         return Err(SourceError::Refused { host: host.clone(), code, text });
                     }
                     Err(error) => return Err(interrupted(host, error.to_string())),
                 }
             }
         };
-        guarded(host, waiting).await
+        catch_panic(host, waiting).await
     }
 }
 
@@ -100,7 +100,7 @@ fn may_be_mapped(entry: &SearchEntry) -> bool {
 }
 
 fn interrupted(host: &str, cause: String) -> SourceError {
-    SourceError::Interrupted { host: host.to_owned(), cause: short(&cause) }
+    SourceError::Interrupted { host: host.to_owned(), cause: sanitize_message(&cause) }
 }
 
 #[cfg(test)]
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn computers_and_containers_wake_nobody() {
+    fn computers_and_containers_do_not_trigger_a_sync() {
         for (classes, want) in [
             (&["top", "person", "user"][..], true),
             (&["top", "group"], true),

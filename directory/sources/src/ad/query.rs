@@ -38,7 +38,7 @@ pub(crate) const ATTRIBUTES: &[&str] = &[
 pub(crate) const PHOTO_ATTRIBUTES: &[&str] = &["objectGUID", "thumbnailPhoto", "jpegPhoto"];
 
 /// The number of members requested at a time, which is the server's limit (MaxValRange).
-pub(crate) const MEMBER_STEP: u32 = 1_500;
+pub(crate) const MEMBER_RANGE_SIZE: u32 = 1_500;
 
 /// Matches the sAMAccountType of ordinary users (SAM_NORMAL_USER_ACCOUNT, MS-SAMR §2.2.1.9), which
 /// excludes computers and trusts.
@@ -91,12 +91,12 @@ pub(crate) fn tombstones_filter(usn: u64) -> String {
 /// Returns the GUID-based DN of an entry, which stays valid when the entry moves
 /// (MS-ADTS §3.1.1.3.1.2.4).
 pub(crate) fn guid_dn(key: &[u8]) -> String {
-    format!("<GUID={}>", super::guid_text(key))
+    format!("<GUID={}>", super::format_guid(key))
 }
 
 /// LDAP_SERVER_EXTENDED_DN_OID, which requests DNs that include the GUID in string form
 /// (MS-ADTS §3.1.1.3.4.1.5).
-pub(crate) fn extended_dn() -> RawControl {
+pub(crate) fn extended_dn_control() -> RawControl {
     RawControl {
         ctype: "1.2.840.113556.1.4.529".into(),
         crit: true,
@@ -106,6 +106,6 @@ pub(crate) fn extended_dn() -> RawControl {
 }
 
 /// LDAP_SERVER_SHOW_DELETED_OID (MS-ADTS §3.1.1.3.4.1.14).
-pub(crate) fn show_deleted() -> RawControl {
+pub(crate) fn show_deleted_control() -> RawControl {
     RawControl { ctype: "1.2.840.113556.1.4.417".into(), crit: true, val: None }
 }

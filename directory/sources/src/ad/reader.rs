@@ -7,47 +7,49 @@ use ldap3::Scope;
 use posthouse_directory::{Person, SourceSpec};
 
 use super::{
-    self as ad, Entry,
-    dirsync::{self, Delta},
+    self as ad, LdapEntry,
+    dirsync::{self, DirSyncDelta},
 };
 use crate::{
     SourceError, Watermark,
-    link::{Link, Search},
-    mail_facts::EXCHANGE,
-    mapped::{MappedEntry, Skipped},
-    options::Options,
-    reader::{Cursor, Entries, Listed, MAX_ENTRIES, MAX_MEMBERS, Photos, Start},
-    watermark::scope_of,
+    connection::{LdapConnection, SearchParams},
+    mail_attributes::EXCHANGE_ATTRIBUTES,
+    mapped::{MappedEntry, MappingError},
+    options::EffectiveOptions,
+    reader::{
+        ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, PhotoCursor, Photos, SyncStart,
+    },
+    watermark::config_hash,
 };
 
-const PAGE: i32 = 500;
+const PAGE_SIZE: i32 = 500;
 /// The page size when only keys are requested, which is the server's limit (MaxPageSize).
-const KEYS_PAGE: i32 = 1_000;
-const PHOTO_PAGE: i32 = 50;
+const KEYS_PAGE_SIZE: i32 = 1_000;
+const PHOTO_PAGE_SIZE: i32 = 50;
 /// The maximum number of accounts named in one filter. If more accounts are new, all groups are
 /// read again instead of searching by member.
-const MAX_LOOKED_FOR: usize = 50;
+const MAX_FILTER_TERMS: usize = 50;
 
 /// A bound connection to a domain controller, with the state of the current sync.
-pub(crate) struct Reader {
-    pub(crate) link: Link,
-    facts: Facts,
-    options: Options,
+pub(crate) struct AdReader {
+    pub(crate) connection: LdapConnection,
+    server: ServerInfo,
+    options: EffectiveOptions,
     filter: String,
-    scope: u64,
+    config_hash: u64,
     /// The changes that DirSync reported for this sync, or `None` if update sequence numbers are
     /// used.
-    delta: Option<Delta>,
+    delta: Option<DirSyncDelta>,
     /// Whether the previous sync ended on this database and the database has not been rolled back
     /// since.
-    pub(crate) goes_on: bool,
+    pub(crate) same_database: bool,
     /// Whether the previous sync ended on another domain controller.
-    pub(crate) has_changed: bool,
+    pub(crate) server_changed: bool,
 }
 
 /// Information that a domain controller reports about itself.
 #[derive(Clone, Debug, Default)]
-struct Facts {
+struct ServerInfo {
     /// The search base.
     base: String,
     /// The NetBIOS name of the domain.
@@ -57,45 +59,45 @@ struct Facts {
     naming_context: String,
 }
 
-impl Reader {
+impl AdReader {
     /// Creates a reader and queries the domain controller's identity.
     pub(crate) async fn open(
-        link: Link,
+        connection: LdapConnection,
         spec: &SourceSpec,
-        options: &Options,
+        options: &EffectiveOptions,
     ) -> Result<Self, SourceError> {
         let filter = ad::accounts_filter(&spec.user_filter)?;
-        let scope = scope_of(spec, options);
+        let config_hash = config_hash(spec, options);
         let options = options.clone();
         let mut reader = Self {
-            link,
-            facts: Facts::default(),
+            connection,
+            server: ServerInfo::default(),
             options,
             filter,
-            scope,
+            config_hash,
             delta: None,
-            goes_on: false,
-            has_changed: false,
+            same_database: false,
+            server_changed: false,
         };
-        reader.facts = reader.ask_facts(spec).await?;
+        reader.server = reader.read_server_info(spec).await?;
         Ok(reader)
     }
 
     pub(crate) fn base(&self) -> &str {
-        &self.facts.base
+        &self.server.base
     }
 
     pub(crate) fn netbios(&self) -> &str {
-        &self.facts.netbios
+        &self.server.netbios
     }
 
     /// Returns the watermark to store once the whole sync has been written.
     pub(crate) fn watermark(&self) -> Option<Vec<u8>> {
-        self.facts.watermark.as_ref().map(Watermark::encode)
+        self.server.watermark.as_ref().map(Watermark::encode)
     }
 
     pub(super) fn naming_context(&self) -> &str {
-        &self.facts.naming_context
+        &self.server.naming_context
     }
 
     pub(super) fn filter(&self) -> &str {
@@ -104,30 +106,36 @@ impl Reader {
 
     /// Determines where the sync resumes from the stored watermark. It uses DirSync if the bind
     /// account may, and update sequence numbers otherwise.
-    pub(crate) async fn start(&mut self, stored: Option<&[u8]>) -> Result<Start, SourceError> {
+    pub(crate) async fn sync_start(
+        &mut self,
+        stored: Option<&[u8]>,
+    ) -> Result<SyncStart, SourceError> {
         let stored = stored.and_then(Watermark::decode);
-        let (by_number, put_back) = self.by_number(stored.as_ref());
-        self.goes_on = by_number != Start::Anew;
-        let now = self.facts.watermark.as_ref();
-        self.has_changed =
+        let (by_usn, rolled_back) = self.start_by_usn(stored.as_ref());
+        self.same_database = by_usn != SyncStart::Full;
+        let now = self.server.watermark.as_ref();
+        self.server_changed =
             stored.as_ref().zip(now).is_some_and(|(last, now)| last.invocation != now.invocation);
-        let Some(now) = self.facts.watermark.as_ref() else { return Ok(by_number) };
-        let fits = |stored: &&Watermark| stored.scope == now.scope && stored.family == now.family;
-        let known = stored.as_ref().filter(fits).map(|stored| stored.cookie.clone());
-        let cookie = known.unwrap_or_default();
-        if matches!(by_number, Start::Unchanged(_)) && !cookie.is_empty() {
-            self.go_on(cookie);
-            return Ok(by_number);
+        let Some(now) = self.server.watermark.as_ref() else { return Ok(by_usn) };
+        let is_compatible = |stored: &&Watermark| {
+            stored.config_hash == now.config_hash && stored.domain_guid == now.domain_guid
+        };
+        let stored_cookie =
+            stored.as_ref().filter(is_compatible).map(|stored| stored.cookie.clone());
+        let cookie = stored_cookie.unwrap_or_default();
+        if matches!(by_usn, SyncStart::Unchanged(_)) && !cookie.is_empty() {
+            self.set_cookie(cookie);
+            return Ok(by_usn);
         }
-        if !cookie.is_empty() && !put_back {
-            match self.delta(&cookie).await {
+        if !cookie.is_empty() && !rolled_back {
+            match self.query_dirsync(&cookie).await {
                 Ok(delta) => {
-                    self.go_on(delta.cookie.clone());
-                    if delta.is_too_much() {
-                        return Ok(by_number);
+                    self.set_cookie(delta.cookie.clone());
+                    if delta.is_too_large() {
+                        return Ok(by_usn);
                     }
                     self.delta = Some(delta);
-                    return Ok(Start::After(0));
+                    return Ok(SyncStart::After(0));
                 }
                 Err(SourceError::Refused { text, .. }) => {
                     tracing::info!(target: "operation", text, "a controller refuses the cookie of DirSync");
@@ -135,86 +143,87 @@ impl Reader {
                 Err(error) => return Err(error),
             }
         }
-        match self.delta(&[]).await {
+        match self.query_dirsync(&[]).await {
             Ok(begin) => {
-                self.go_on(begin.cookie);
+                self.set_cookie(begin.cookie);
                 // If the cookie was rejected although the account may use DirSync, the missed
                 // changes are unknown, so a full sync is needed.
-                Ok(if cookie.is_empty() { by_number } else { Start::Anew })
+                Ok(if cookie.is_empty() { by_usn } else { SyncStart::Full })
             }
-            Err(SourceError::Refused { .. } | SourceError::Garbled { .. }) => Ok(by_number),
+            Err(SourceError::Refused { .. } | SourceError::InvalidResponse { .. }) => Ok(by_usn),
             Err(error) => Err(error),
         }
     }
 
-    fn go_on(&mut self, cookie: Vec<u8>) {
-        if let Some(now) = &mut self.facts.watermark {
+    fn set_cookie(&mut self, cookie: Vec<u8>) {
+        if let Some(now) = &mut self.server.watermark {
             now.cookie = cookie;
         }
     }
 
     /// Returns the resume point by update sequence number, and whether the domain controller was
     /// rolled back.
-    fn by_number(&mut self, stored: Option<&Watermark>) -> (Start, bool) {
-        let (Some(stored), Some(now)) = (stored, self.facts.watermark.as_mut()) else {
-            return (Start::Anew, false);
+    fn start_by_usn(&mut self, stored: Option<&Watermark>) -> (SyncStart, bool) {
+        let (Some(stored), Some(now)) = (stored, self.server.watermark.as_mut()) else {
+            return (SyncStart::Full, false);
         };
-        now.remember(stored);
-        let usn = stored.at(&now.invocation);
+        now.inherit_positions(stored);
+        let usn = stored.usn_for(&now.invocation);
         // A stored USN above the server's current one indicates a USN rollback.
-        let put_back = usn.is_some_and(|usn| usn > now.usn);
-        let start = match usn.filter(|_| !put_back && stored.scope == now.scope) {
-            None => Start::Anew,
+        let rolled_back = usn.is_some_and(|usn| usn > now.usn);
+        let start = match usn.filter(|_| !rolled_back && stored.config_hash == now.config_hash) {
+            None => SyncStart::Full,
             Some(usn) if usn == now.usn && stored.invocation == now.invocation => {
-                Start::Unchanged(usn)
+                SyncStart::Unchanged(usn)
             }
-            Some(usn) => Start::After(usn),
+            Some(usn) => SyncStart::After(usn),
         };
-        (start, put_back)
+        (start, rolled_back)
     }
 
-    async fn ask_facts(&mut self, spec: &SourceSpec) -> Result<Facts, SourceError> {
+    async fn read_server_info(&mut self, spec: &SourceSpec) -> Result<ServerInfo, SourceError> {
         let wanted = [
             "defaultNamingContext",
             "configurationNamingContext",
             "dsServiceName",
             "highestCommittedUSN",
         ];
-        let root = self.link.one("", &wanted).await?.unwrap_or_default();
+        let root = self.connection.read_entry("", &wanted).await?.unwrap_or_default();
         let context = root.text("defaultnamingcontext").to_owned();
         let usn = root.number("highestcommittedusn").and_then(|n| u64::try_from(n).ok());
         let (false, Some(usn)) = (context.is_empty(), usn) else {
-            return Err(self
-                .link
-                .garbled("its rootDSE has no defaultNamingContext or highestCommittedUSN"));
+            return Err(self.connection.invalid_response(
+                "its rootDSE has no defaultNamingContext or highestCommittedUSN",
+            ));
         };
         // If the invocationId is not readable, the service name identifies the database instead. A
         // restore from backup then goes unnoticed.
         let service = root.text("dsservicename").to_owned();
-        let invocation = match self.link.one(&service, &["invocationId"]).await {
+        let invocation = match self.connection.read_entry(&service, &["invocationId"]).await {
             Ok(Some(entry)) => entry.bytes("invocationid").map(<[u8]>::to_vec),
             _ => None,
         };
         let invocation = invocation.unwrap_or_else(|| service.into_bytes());
         let partitions = format!("CN=Partitions,{}", root.text("configurationnamingcontext"));
-        let netbios = self.ask_netbios(&partitions, &context).await.unwrap_or_else(|| {
+        let netbios = self.read_netbios_name(&partitions, &context).await.unwrap_or_else(|| {
             spec.directory_domain.split('.').next().unwrap_or_default().to_uppercase()
         });
         let base = match spec.base.trim() {
             "" => context.clone(),
             base => base.to_owned(),
         };
-        let domain = self.link.one(&context, &["objectGUID"]).await?.unwrap_or_default();
-        let mut watermark = Watermark::new(invocation, usn, self.scope);
-        watermark.family = domain.guid().map(|key| key.to_vec()).unwrap_or_default();
-        Ok(Facts { base, netbios, watermark: Some(watermark), naming_context: context })
+        let domain =
+            self.connection.read_entry(&context, &["objectGUID"]).await?.unwrap_or_default();
+        let mut watermark = Watermark::new(invocation, usn, self.config_hash);
+        watermark.domain_guid = domain.guid().map(|key| key.to_vec()).unwrap_or_default();
+        Ok(ServerInfo { base, netbios, watermark: Some(watermark), naming_context: context })
     }
 
-    async fn ask_netbios(&mut self, partitions: &str, context: &str) -> Option<String> {
+    async fn read_netbios_name(&mut self, partitions: &str, context: &str) -> Option<String> {
         let filter = format!("(&(objectClass=crossRef)(nCName={}))", ldap3::ldap_escape(context));
         let attributes = &["nETBIOSName"];
         let mut name = None;
-        let search = Search {
+        let search = SearchParams {
             base: partitions,
             scope: Scope::OneLevel,
             filter: &filter,
@@ -222,72 +231,75 @@ impl Reader {
             controls: &[],
         };
         let found = self
-            .link
-            .search(search, PAGE, |entry| name = Some(entry.text("netbiosname").to_owned()))
+            .connection
+            .search(search, PAGE_SIZE, |entry| name = Some(entry.text("netbiosname").to_owned()))
             .await;
         found.ok()?;
         name.filter(|name| !name.is_empty())
     }
 
-    pub(crate) async fn all(&mut self) -> Result<Entries, SourceError> {
+    pub(crate) async fn read_all(&mut self) -> Result<MappedEntries, SourceError> {
         let filter = self.filter.clone();
-        self.accounts(&filter).await
+        self.search_accounts(&filter).await
     }
 
     /// Reads the accounts that changed after `usn`.
-    pub(crate) async fn changed(&mut self, usn: u64) -> Result<Entries, SourceError> {
+    pub(crate) async fn read_changed(&mut self, usn: u64) -> Result<MappedEntries, SourceError> {
         if let Some(delta) = self.delta.take() {
-            let entries = self.touched(&delta).await;
+            let entries = self.read_delta_accounts(&delta).await;
             self.delta = Some(delta);
             return entries;
         }
         let filter = ad::changed_since(&self.filter, usn);
-        self.accounts(&filter).await
+        self.search_accounts(&filter).await
     }
 
     /// Reads the groups that contain these new accounts. A group does not change when one of its
     /// members starts to be mapped.
-    pub(crate) async fn groups_of(&mut self, members: &[&str]) -> Result<Entries, SourceError> {
-        let filter = if members.len() > MAX_LOOKED_FOR {
+    pub(crate) async fn read_groups_of(
+        &mut self,
+        members: &[&str],
+    ) -> Result<MappedEntries, SourceError> {
+        let filter = if members.len() > MAX_FILTER_TERMS {
             "(&(objectCategory=group)(!(isCriticalSystemObject=TRUE)))".to_owned()
         } else {
             ad::groups_of_filter(members.iter().copied())
         };
-        self.accounts(&filter).await
+        self.search_accounts(&filter).await
     }
 
-    async fn accounts(&mut self, filter: &str) -> Result<Entries, SourceError> {
-        let mut entries = Entries::default();
-        self.accounts_into(filter, &mut entries).await?;
+    async fn search_accounts(&mut self, filter: &str) -> Result<MappedEntries, SourceError> {
+        let mut entries = MappedEntries::default();
+        self.search_accounts_into(filter, &mut entries).await?;
         Ok(entries)
     }
 
-    pub(super) async fn accounts_into(
+    pub(super) async fn search_accounts_into(
         &mut self,
         filter: &str,
-        entries: &mut Entries,
+        entries: &mut MappedEntries,
     ) -> Result<(), SourceError> {
-        let base = self.facts.base.clone();
+        let base = self.server.base.clone();
         // Groups whose members do not fit in one response are completed after the search.
         let mut unfinished = Vec::new();
         let mut too_many = false;
         let options = self.options.clone();
-        let (controls, attributes) = ([ad::extended_dn()], self.attributes());
+        let (controls, attributes) = ([ad::extended_dn_control()], self.requested_attributes());
         let attributes: Vec<_> = attributes.iter().map(String::as_str).collect();
-        let search = Search {
+        let search = SearchParams {
             base: &base,
             scope: Scope::Subtree,
             filter,
             attributes: &attributes,
             controls: &controls,
         };
-        self.link
-            .search(search, PAGE, |entry| {
+        self.connection
+            .search(search, PAGE_SIZE, |entry| {
                 too_many |= entries.mapped.len() + unfinished.len() >= MAX_ENTRIES;
-                match entry.more_members {
+                match entry.next_member_range {
                     _ if too_many => {}
                     Some(_) => unfinished.push(entry),
-                    None => entries.take(ad::map(&entry, &options)),
+                    None => entries.push(ad::map_entry(&entry, &options)),
                 }
             })
             .await?;
@@ -295,15 +307,15 @@ impl Reader {
             return Err(SourceError::TooLarge(format!("{MAX_ENTRIES} entries")));
         }
         for mut entry in unfinished {
-            self.complete(&mut entry).await?;
-            entries.take(ad::map(&entry, &self.options));
+            self.read_remaining_members(&mut entry).await?;
+            entries.push(ad::map_entry(&entry, &self.options));
         }
         Ok(())
     }
 
     /// Reads the remaining members of a large group by ranged retrieval.
-    async fn complete(&mut self, entry: &mut Entry) -> Result<(), SourceError> {
-        while let Some(start) = entry.more_members.take() {
+    async fn read_remaining_members(&mut self, entry: &mut LdapEntry) -> Result<(), SourceError> {
+        while let Some(start) = entry.next_member_range.take() {
             let have = entry.attributes.get("member").map_or(0, Vec::len);
             if have > MAX_MEMBERS {
                 return Err(SourceError::TooLarge(format!(
@@ -311,12 +323,12 @@ impl Reader {
                     entry.dn
                 )));
             }
-            let last = start.saturating_add(ad::MEMBER_STEP - 1);
+            let last = start.saturating_add(ad::MEMBER_RANGE_SIZE - 1);
             let attribute = format!("member;range={start}-{last}");
             let Some(key) = entry.guid() else { return Ok(()) };
-            let (base, controls) = (ad::guid_dn(&key), [ad::extended_dn()]);
+            let (base, controls) = (ad::guid_dn(&key), [ad::extended_dn_control()]);
             let attributes = [attribute.as_str()];
-            let search = Search {
+            let search = SearchParams {
                 base: &base,
                 scope: Scope::Base,
                 filter: "(objectClass=*)",
@@ -324,64 +336,72 @@ impl Reader {
                 controls: &controls,
             };
             let mut more = None;
-            self.link.search(search, 0, |found| more = Some(found)).await?;
+            self.connection.search(search, 0, |found| more = Some(found)).await?;
             let Some(mut more) = more else {
-                return Err(self.link.interrupted("a group went away while its members were read"));
+                return Err(self
+                    .connection
+                    .interrupted("a group went away while its members were read"));
             };
             let values = more.attributes.remove("member").unwrap_or_default();
-            if values.is_empty() && more.more_members.is_some() {
-                return Err(self.link.garbled("a range of members is empty"));
+            if values.is_empty() && more.next_member_range.is_some() {
+                return Err(self.connection.invalid_response("a range of members is empty"));
             }
             entry.attributes.entry("member".into()).or_default().extend(values);
-            entry.more_members = more.more_members;
+            entry.next_member_range = more.next_member_range;
         }
         Ok(())
     }
 
     /// Visits the key and DN of every account.
-    pub(crate) async fn list(
+    pub(crate) async fn list_keys(
         &mut self,
-        visit: &mut (dyn FnMut(Listed) + Send),
+        visit: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), SourceError> {
-        let (base, filter) = (self.facts.base.clone(), self.filter.clone());
-        self.find_keys(&base, &filter, visit).await
+        let (base, filter) = (self.server.base.clone(), self.filter.clone());
+        self.search_keys(&base, &filter, visit).await
     }
 
-    async fn find_keys(
+    async fn search_keys(
         &mut self,
         base: &str,
         filter: &str,
-        visit: &mut (dyn FnMut(Listed) + Send),
+        visit: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), SourceError> {
-        let (scope, attributes) = (Scope::Subtree, &["objectGUID"]);
-        let search = Search { base, scope, filter, attributes, controls: &[] };
-        let mut found = |entry: Entry| {
+        let (config_hash, attributes) = (Scope::Subtree, &["objectGUID"]);
+        let search = SearchParams { base, scope: config_hash, filter, attributes, controls: &[] };
+        let mut found = |entry: LdapEntry| {
             if let Some(guid) = entry.guid() {
-                visit(Listed { key: guid.to_vec(), dn: entry.dn });
+                visit(ListedEntry { key: guid.to_vec(), dn: entry.dn });
             }
         };
-        self.link.search(search, KEYS_PAGE, &mut found).await
+        self.connection.search(search, KEYS_PAGE_SIZE, &mut found).await
     }
 
     /// Reads those of the given accounts that exist and match the filter.
-    pub(crate) async fn some(&mut self, wanted: &[Listed]) -> Result<Entries, SourceError> {
-        let mut entries = Entries::default();
-        for some in wanted.chunks(MAX_LOOKED_FOR) {
-            let keys = dirsync::one_of(some.iter().map(|one| one.key.as_slice()));
+    pub(crate) async fn read_accounts(
+        &mut self,
+        wanted: &[ListedEntry],
+    ) -> Result<MappedEntries, SourceError> {
+        let mut entries = MappedEntries::default();
+        for chunk in wanted.chunks(MAX_FILTER_TERMS) {
+            let keys = dirsync::guid_filter(chunk.iter().map(|one| one.key.as_slice()));
             let filter = format!("(&{}{keys})", self.filter);
-            self.accounts_into(&filter, &mut entries).await?;
+            self.search_accounts_into(&filter, &mut entries).await?;
         }
         Ok(entries)
     }
 
-    pub(crate) async fn photos_of(&mut self, wanted: &[Listed]) -> Result<Photos, SourceError> {
+    pub(crate) async fn read_photos_of(
+        &mut self,
+        wanted: &[ListedEntry],
+    ) -> Result<Photos, SourceError> {
         let mut photos = Photos::new();
-        for some in wanted.chunks(MAX_LOOKED_FOR) {
-            let keys = dirsync::one_of(some.iter().map(|one| one.key.as_slice()));
+        for chunk in wanted.chunks(MAX_FILTER_TERMS) {
+            let keys = dirsync::guid_filter(chunk.iter().map(|one| one.key.as_slice()));
             let filter = ad::photos_filter(&keys);
             let mut cookie = Vec::new();
             loop {
-                cookie = self.page_of_photos(&filter, cookie, &mut photos).await?;
+                cookie = self.search_photo_page(&filter, cookie, &mut photos).await?;
                 if cookie.is_empty() {
                     break;
                 }
@@ -391,26 +411,29 @@ impl Reader {
     }
 
     /// Returns those of `keys` that exist in the domain.
-    pub(crate) async fn known(&mut self, keys: &[&[u8]]) -> Result<HashSet<Vec<u8>>, SourceError> {
-        let base = self.facts.naming_context.clone();
-        let mut known = HashSet::new();
-        for some in keys.chunks(MAX_LOOKED_FOR) {
-            let filter = dirsync::one_of(some.iter().copied());
-            let mut add = |found: Listed| _ = known.insert(found.key);
-            self.find_keys(&base, &filter, &mut add).await?;
+    pub(crate) async fn existing_keys(
+        &mut self,
+        keys: &[&[u8]],
+    ) -> Result<HashSet<Vec<u8>>, SourceError> {
+        let base = self.server.naming_context.clone();
+        let mut existing = HashSet::new();
+        for chunk in keys.chunks(MAX_FILTER_TERMS) {
+            let filter = dirsync::guid_filter(chunk.iter().copied());
+            let mut add = |found: ListedEntry| _ = existing.insert(found.key);
+            self.search_keys(&base, &filter, &mut add).await?;
         }
-        Ok(known)
+        Ok(existing)
     }
 
     /// Returns the keys of the entries deleted after `usn` that the bind account may see.
-    pub(crate) async fn deleted(&mut self, usn: u64) -> Result<Vec<Vec<u8>>, SourceError> {
+    pub(crate) async fn deleted_keys(&mut self, usn: u64) -> Result<Vec<Vec<u8>>, SourceError> {
         if let Some(delta) = &self.delta {
             return Ok(delta.deleted.clone());
         }
-        let base = format!("CN=Deleted Objects,{}", self.facts.naming_context);
-        let (filter, controls) = (ad::tombstones_filter(usn), [ad::show_deleted()]);
+        let base = format!("CN=Deleted Objects,{}", self.server.naming_context);
+        let (filter, controls) = (ad::tombstones_filter(usn), [ad::show_deleted_control()]);
         let attributes = &["objectGUID"];
-        let search = Search {
+        let search = SearchParams {
             base: &base,
             scope: Scope::OneLevel,
             filter: &filter,
@@ -419,8 +442,8 @@ impl Reader {
         };
         let mut keys = Vec::new();
         let found = self
-            .link
-            .search(search, PAGE, |entry| keys.extend(entry.guid().map(|guid| guid.to_vec())))
+            .connection
+            .search(search, PAGE_SIZE, |entry| keys.extend(entry.guid().map(|guid| guid.to_vec())))
             .await;
         match found {
             Ok(()) => Ok(keys),
@@ -436,15 +459,15 @@ impl Reader {
     pub(crate) async fn find(
         &mut self,
         name: &str,
-    ) -> Result<Option<(Entry, Result<MappedEntry, Skipped>)>, SourceError> {
+    ) -> Result<Option<(LdapEntry, Result<MappedEntry, MappingError>)>, SourceError> {
         let escaped = ldap3::ldap_escape(name);
         let names = ["sAMAccountName", "userPrincipalName", "mail", "cn", "distinguishedName"];
         let any: String = names.iter().map(|field| format!("({field}={escaped})")).collect();
         let filter = format!("(&(|{any}){})", self.filter);
         let (base, controls, attributes) =
-            (self.facts.base.clone(), [ad::extended_dn()], self.attributes());
+            (self.server.base.clone(), [ad::extended_dn_control()], self.requested_attributes());
         let attributes: Vec<_> = attributes.iter().map(String::as_str).collect();
-        let search = Search {
+        let search = SearchParams {
             base: &base,
             scope: Scope::Subtree,
             filter: &filter,
@@ -452,19 +475,19 @@ impl Reader {
             controls: &controls,
         };
         let mut found = None;
-        self.link.search(search, PAGE, |entry| _ = found.get_or_insert(entry)).await?;
+        self.connection.search(search, PAGE_SIZE, |entry| _ = found.get_or_insert(entry)).await?;
         let Some(mut entry) = found else { return Ok(None) };
-        self.complete(&mut entry).await?;
-        let mapped = ad::map(&entry, &self.options);
+        self.read_remaining_members(&mut entry).await?;
+        let mapped = ad::map_entry(&entry, &self.options);
         Ok(Some((entry, mapped)))
     }
 
     /// Returns the attributes to request for each account: the fixed ones and those in the mapping
     /// table.
-    fn attributes(&self) -> Vec<String> {
+    fn requested_attributes(&self) -> Vec<String> {
         let mut names: Vec<String> = ad::ATTRIBUTES.iter().map(|name| (*name).to_owned()).collect();
-        let exchange = EXCHANGE.iter().map(|name| (*name).to_owned());
-        for name in self.options.requested().into_iter().chain(exchange) {
+        let exchange = EXCHANGE_ATTRIBUTES.iter().map(|name| (*name).to_owned());
+        for name in self.options.requested_attributes().into_iter().chain(exchange) {
             if !names.iter().any(|known| known.eq_ignore_ascii_case(&name)) {
                 names.push(name);
             }
@@ -474,43 +497,45 @@ impl Reader {
 
     /// Reads the next page of photos of the accounts that changed after `usn`, or of all accounts
     /// if `usn` is `None`.
-    pub(crate) async fn photos(
+    pub(crate) async fn next_photo_page(
         &mut self,
         usn: Option<u64>,
-        cursor: &mut Cursor,
+        cursor: &mut PhotoCursor,
     ) -> Result<Photos, SourceError> {
         let filter = match (&self.delta, usn) {
             (_, None) => ad::photos_filter(&self.filter),
             (None, Some(usn)) => ad::changed_since(&ad::photos_filter(&self.filter), usn),
-            (Some(delta), Some(_)) => match dirsync::photos_of(delta, cursor, &self.filter) {
-                Some(filter) => filter,
-                None => {
-                    cursor.finished = true;
-                    return Ok(Photos::new());
+            (Some(delta), Some(_)) => {
+                match dirsync::delta_photos_filter(delta, cursor, &self.filter) {
+                    Some(filter) => filter,
+                    None => {
+                        cursor.finished = true;
+                        return Ok(Photos::new());
+                    }
                 }
-            },
+            }
         };
         let mut photos = Photos::new();
         let cookie = std::mem::take(&mut cursor.cookie);
-        let next = self.page_of_photos(&filter, cookie, &mut photos).await?;
+        let next = self.search_photo_page(&filter, cookie, &mut photos).await?;
         // With DirSync, another batch of keys may follow.
         cursor.finished = next.is_empty() && (self.delta.is_none() || usn.is_none());
-        cursor.at += usize::from(next.is_empty());
+        cursor.search_index += usize::from(next.is_empty());
         cursor.cookie = next;
         Ok(photos)
     }
 
-    async fn page_of_photos(
+    async fn search_photo_page(
         &mut self,
         filter: &str,
         cookie: Vec<u8>,
         photos: &mut Photos,
     ) -> Result<Vec<u8>, SourceError> {
-        let base = self.facts.base.clone();
+        let base = self.server.base.clone();
         let attributes = ad::PHOTO_ATTRIBUTES;
         let search =
-            Search { base: &base, scope: Scope::Subtree, filter, attributes, controls: &[] };
-        let mut visit = |entry: Entry| {
+            SearchParams { base: &base, scope: Scope::Subtree, filter, attributes, controls: &[] };
+        let mut visit = |entry: LdapEntry| {
             let fits = |photo: &&[u8]| !photo.is_empty() && photo.len() <= Person::MAX_PHOTO;
             let photo = ["thumbnailphoto", "jpegphoto"]
                 .into_iter()
@@ -519,6 +544,6 @@ impl Reader {
                 photos.push((key.to_vec(), photo.to_vec()));
             }
         };
-        self.link.page(&search, PHOTO_PAGE, cookie, &mut visit).await
+        self.connection.search_page(&search, PHOTO_PAGE_SIZE, cookie, &mut visit).await
     }
 }

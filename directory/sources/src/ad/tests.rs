@@ -1,24 +1,24 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::SourceKind;
 
-use super::{map as map_with, *};
+use super::{map_entry as map_with, *};
 use crate::{
-    mapped::{MappedEntry, MappedKind, Member, Skipped, Users},
-    options::{Options, SourceOptions},
+    mapped::{MappedEntry, MappedKind, MappedUser, MappingError, MemberRef},
+    options::{EffectiveOptions, SourceOptions},
 };
 
-fn map(entry: &Entry) -> Result<MappedEntry, Skipped> {
+fn map(entry: &LdapEntry) -> Result<MappedEntry, MappingError> {
     let options = SourceOptions::default();
-    map_with(entry, &Options::new(SourceKind::ActiveDirectory, options))
+    map_with(entry, &EffectiveOptions::new(SourceKind::ActiveDirectory, options))
 }
 
 const GUID: [u8; 16] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
 
-fn entry(dn: &str, attributes: &[(&str, &[&str])]) -> Entry {
+fn entry(dn: &str, attributes: &[(&str, &[&str])]) -> LdapEntry {
     let values = |values: &[&str]| values.iter().map(|v| v.as_bytes().to_vec()).collect();
     let guid = ("objectGUID".to_owned(), vec![GUID.to_vec()]);
     let named = attributes.iter().map(|(name, list)| ((*name).to_owned(), values(list)));
-    Entry::new(dn, std::iter::once(guid).chain(named))
+    LdapEntry::new(dn, std::iter::once(guid).chain(named))
 }
 
 fn user(attributes: &[(&str, &[&str])]) -> MappedEntry {
@@ -31,7 +31,7 @@ fn user(attributes: &[(&str, &[&str])]) -> MappedEntry {
     map(&entry("CN=Alice Adler,OU=People,DC=ad,DC=test", &all)).unwrap()
 }
 
-fn as_user(entry: &MappedEntry) -> &Users {
+fn as_user(entry: &MappedEntry) -> &MappedUser {
     match &entry.kind {
         MappedKind::User(user) => user,
         other => panic!("{other:?}"),
@@ -39,18 +39,18 @@ fn as_user(entry: &MappedEntry) -> &Users {
 }
 
 #[test]
-fn the_key_is_the_guid_and_names_are_lower_case() {
+fn key_is_the_guid_and_names_are_lower_case() {
     let mapped = user(&[("userPrincipalName", &["Alice@Corp.Example.Test"])]);
     assert_eq!(mapped.key, GUID);
     assert_eq!(mapped.dn, "CN=Alice Adler,OU=People,DC=ad,DC=test");
     assert_eq!(mapped.display_name, "Alice Adler", "cn stands in for displayName");
     assert_eq!(as_user(&mapped).account_name, "alice");
     assert_eq!(as_user(&mapped).principal_name, "alice@corp.example.test");
-    assert_eq!(guid_text(&mapped.key), "04030201-0605-0807-090a-0b0c0d0e0f10");
+    assert_eq!(format_guid(&mapped.key), "04030201-0605-0807-090a-0b0c0d0e0f10");
 }
 
 #[test]
-fn addresses_come_primary_first_and_each_once() {
+fn addresses_are_deduplicated_with_primary_first() {
     for (mail, proxies, want) in [
         ("", &[][..], &[][..]),
         ("A@x.test", &[], &["a@x.test"]),
@@ -75,7 +75,7 @@ fn proxy_addresses_keep_their_kind() {
 }
 
 #[test]
-fn disabled_and_expiring_accounts_are_told() {
+fn disabled_flag_and_expiry_are_mapped() {
     for (control, disabled) in
         [("512", false), ("514", true), ("66050", true), ("", false), ("x", false)]
     {
@@ -97,7 +97,7 @@ fn disabled_and_expiring_accounts_are_told() {
 }
 
 #[test]
-fn what_the_address_book_shows_is_mapped() {
+fn address_book_fields_are_mapped() {
     let mapped = user(&[
         ("givenName", &["Alice"]),
         ("sn", &["Adler"]),
@@ -124,7 +124,7 @@ fn what_the_address_book_shows_is_mapped() {
 }
 
 #[test]
-fn exchange_rooms_and_those_that_a_rule_names_are_resources() {
+fn exchange_rooms_and_rule_matches_are_resources() {
     use posthouse_directory::ResourceKind::{Equipment, Room};
     let rule = vec!["distinguishedName~,OU=Rooms,".to_owned()];
     let given = SourceOptions {
@@ -133,7 +133,7 @@ fn exchange_rooms_and_those_that_a_rule_names_are_resources() {
     };
     let kind = SourceKind::ActiveDirectory;
     let (exchange, by_rule) =
-        (Options::new(kind, SourceOptions::default()), Options::new(kind, given));
+        (EffectiveOptions::new(kind, SourceOptions::default()), EffectiveOptions::new(kind, given));
     let in_rooms = "<GUID=04030201-0605-0807-090a-0b0c0d0e0f10>;CN=Pine,OU=rooms,DC=ad,DC=test";
     for (options, attribute, value, want) in [
         (&exchange, "msExchResourceMetaData", "ResourceType:Room", Some(Room)),
@@ -173,7 +173,7 @@ fn exchange_rooms_and_those_that_a_rule_names_are_resources() {
 }
 
 #[test]
-fn members_are_known_by_guid() {
+fn members_are_identified_by_guid() {
     let named = "<GUID=04030201-0605-0807-090a-0b0c0d0e0f10>;<SID=S-1-5-21-1>;CN=A\\, B,DC=x";
     let group = entry(
         "<GUID=04030201-0605-0807-090a-0b0c0d0e0f10>;CN=staff,DC=x",
@@ -183,16 +183,16 @@ fn members_are_known_by_guid() {
             ("member;range=0-*", &[named, "CN=without guid,DC=x", named]),
         ],
     );
-    assert_eq!(group.more_members, None);
+    assert_eq!(group.next_member_range, None);
     assert_eq!(group.dn, "CN=staff,DC=x");
     let mapped = map(&group).unwrap();
     let want =
-        MappedKind::Group { name: "Staff".into(), members: vec![Member::Key(GUID.to_vec())] };
+        MappedKind::Group { name: "Staff".into(), members: vec![MemberRef::Key(GUID.to_vec())] };
     assert_eq!(mapped.kind, want);
 }
 
 #[test]
-fn a_range_says_where_it_goes_on() {
+fn member_range_gives_the_next_offset() {
     for (attribute, more) in [
         ("member", None),
         ("member;range=0-*", None),
@@ -201,12 +201,12 @@ fn a_range_says_where_it_goes_on() {
         ("member;range=0-4294967295", None),
         ("member;range=x", None),
     ] {
-        assert_eq!(entry("CN=g", &[(attribute, &["a"])]).more_members, more, "{attribute}");
+        assert_eq!(entry("CN=g", &[(attribute, &["a"])]).next_member_range, more, "{attribute}");
     }
 }
 
 #[test]
-fn extended_names_are_taken_apart() {
+fn extended_dns_are_split() {
     for (text, guid, plain) in [
         ("CN=a", false, "CN=a"),
         ("<SID=S-1>;CN=a", false, "CN=a"),
@@ -224,19 +224,19 @@ fn extended_names_are_taken_apart() {
 }
 
 #[test]
-fn what_cannot_be_known_again_is_skipped() {
-    let no_guid = Entry::new("CN=a", [("objectClass".into(), vec![b"user".to_vec()])]);
-    assert_eq!(map(&no_guid), Err(Skipped::NoKey("CN=a".into(), "objectGUID".into())));
-    let short = Entry::new("CN=a", [("objectGUID".into(), vec![vec![1, 2]])]);
-    assert_eq!(map(&short), Err(Skipped::NoKey("CN=a".into(), "objectGUID".into())));
+fn entries_without_key_name_or_known_class_are_skipped() {
+    let no_guid = LdapEntry::new("CN=a", [("objectClass".into(), vec![b"user".to_vec()])]);
+    assert_eq!(map(&no_guid), Err(MappingError::NoKey("CN=a".into(), "objectGUID".into())));
+    let short = LdapEntry::new("CN=a", [("objectGUID".into(), vec![vec![1, 2]])]);
+    assert_eq!(map(&short), Err(MappingError::NoKey("CN=a".into(), "objectGUID".into())));
     let nameless = entry("CN=a", &[("objectClass", &["user"])]);
-    assert_eq!(map(&nameless), Err(Skipped::NoName("CN=a".into(), "sAMAccountName".into())));
+    assert_eq!(map(&nameless), Err(MappingError::NoName("CN=a".into(), "sAMAccountName".into())));
     let other = entry("CN=a", &[("objectClass", &["printQueue"])]);
-    assert_eq!(map(&other), Err(Skipped::OtherKind("CN=a".into())));
+    assert_eq!(map(&other), Err(MappingError::UnsupportedClass("CN=a".into())));
 }
 
 #[test]
-fn an_administrators_filter_only_narrows_down() {
+fn user_filter_can_only_narrow_the_search() {
     for good in ["", " (mail=*) ", "(|(a=1)(b=2))", "(cn=a\\2ab)"] {
         let filter = accounts_filter(good).unwrap();
         assert!(ldap3::parse_filter(&filter).is_ok(), "{filter}");

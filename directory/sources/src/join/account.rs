@@ -7,30 +7,30 @@ use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{
-    Conflict, JoinError, Target,
+    JoinError, JoinTarget, SpnConflict,
     keys::AES_ONLY,
-    look::{MAX_SKEW, skew},
     names,
-    session::{Session, may_be_partial},
+    probe::{MAX_SKEW, skew},
+    session::{JoinSession, is_attribute_rejection},
 };
-use crate::elsewhere::domain_of;
+use crate::referrals::dn_to_domain;
 
 /// UF_WORKSTATION_TRUST_ACCOUNT (MS-SAMR §2.2.1.13).
 const WORKSTATION_TRUST: i64 = 0x1000;
 /// The other account types: UF_INTERDOMAIN_TRUST_ACCOUNT, UF_SERVER_TRUST_ACCOUNT,
 /// UF_NORMAL_ACCOUNT and UF_PARTIAL_SECRETS_ACCOUNT.
-const OTHER_KINDS: i64 = 0x0800 | 0x2000 | 0x0200 | 0x0400_0000;
+const OTHER_ACCOUNT_TYPES: i64 = 0x0800 | 0x2000 | 0x0200 | 0x0400_0000;
 /// UF_ACCOUNTDISABLE.
 const DISABLED: i64 = 0x2;
 /// GUID_COMPUTERS_CONTAINER_W (MS-ADTS §6.1.1.4), the default container for computer accounts.
-const COMPUTERS: &str = "AA312825768811D1ADED00C04FD8D5CD";
-const NAMES_AT_ONCE: usize = 40;
+const COMPUTERS_CONTAINER_GUID: &str = "AA312825768811D1ADED00C04FD8D5CD";
+const SPNS_PER_SEARCH: usize = 40;
 /// LDAP result code `entryAlreadyExists` (RFC 4511 appendix A.2).
 const ALREADY_EXISTS: u32 = 68;
 
 /// The desired state of the machine account.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct AccountSpec {
     /// The sAMAccountName; see [`super::computer_account_name`].
     pub account: String,
     /// The container, as a full DN or relative to the domain. An empty string selects the domain's
@@ -46,7 +46,7 @@ pub struct Wanted {
 
 /// The name and password of a directory user who is authorised for the operation.
 #[derive(Clone)]
-pub struct Administrator {
+pub struct DirectoryCredentials {
     /// `DirectoryCredentials`, `user@domain` or `DOMAIN\user`.
     pub user: String,
     /// The password, which is used once and zeroized.
@@ -55,7 +55,7 @@ pub struct Administrator {
 
 /// The machine account that a join created or took over.
 #[derive(Clone, Debug, Default)]
-pub struct Made {
+pub struct JoinResult {
     pub dn: String,
     /// The objectGUID.
     pub guid: Vec<u8>,
@@ -92,7 +92,7 @@ pub struct AccountState {
     /// The domain controller that was queried.
     pub controller: String,
     /// The required SPNs that other accounts hold.
-    pub conflicts: Vec<Conflict>,
+    pub conflicts: Vec<SpnConflict>,
 }
 
 /// Checks whether the account could be created, without changing anything.
@@ -100,13 +100,13 @@ pub struct AccountState {
 /// # Errors
 /// Returns any [`JoinError`] that can be detected in advance.
 pub async fn preflight(
-    target: &Target,
-    administrator: &Administrator,
-    wanted: &Wanted,
+    target: &JoinTarget,
+    administrator: &DirectoryCredentials,
+    spec: &AccountSpec,
     now: Timestamp,
 ) -> Result<(), JoinError> {
     let mut session = open(target, administrator).await?;
-    check(&mut session, wanted, now).await.map(drop)
+    check_preconditions(&mut session, spec, now).await.map(drop)
 }
 
 /// Creates or takes over the account and sets its password.
@@ -114,52 +114,55 @@ pub async fn preflight(
 /// # Errors
 /// After a [`JoinError`], the directory is either unchanged or has an account that can be taken
 /// over.
-pub async fn make(
-    target: &Target,
-    administrator: &Administrator,
-    wanted: &Wanted,
+pub async fn create_account(
+    target: &JoinTarget,
+    administrator: &DirectoryCredentials,
+    spec: &AccountSpec,
     password: &str,
     now: Timestamp,
-) -> Result<Made, JoinError> {
+) -> Result<JoinResult, JoinError> {
     let mut session = open(target, administrator).await?;
-    let place = check(&mut session, wanted, now).await?;
-    let mut made = Made {
-        domain: domain_of(&session.root.base).unwrap_or_else(|| target.domain.to_lowercase()),
-        netbios: netbios(&mut session).await.unwrap_or_default(),
+    let location = check_preconditions(&mut session, spec, now).await?;
+    let mut result = JoinResult {
+        domain: dn_to_domain(&session.root.base).unwrap_or_else(|| target.domain.to_lowercase()),
+        netbios: read_netbios_name(&mut session).await.unwrap_or_default(),
         controller: session.controller.address(),
-        ..Made::default()
+        ..JoinResult::default()
     };
-    if let Err(error) = fill(&mut session, place, wanted, password, &mut made).await {
-        if made.created
-            && let Err(problem) = remove(&session.target(), administrator, &wanted.account).await
+    if let Err(error) =
+        create_or_take_over(&mut session, location, spec, password, &mut result).await
+    {
+        if result.created
+            && let Err(problem) =
+                remove_account(&session.target(), administrator, &spec.account).await
         {
-            let account = &wanted.account;
+            let account = &spec.account;
             tracing::warn!(target: "warning", account, %problem, "the account of a failed join stays in the directory");
         }
         return Err(error);
     }
-    Ok(made)
+    Ok(result)
 }
 
-async fn fill(
-    session: &mut Session,
-    place: Place,
-    wanted: &Wanted,
+async fn create_or_take_over(
+    session: &mut JoinSession,
+    location: AccountLocation,
+    spec: &AccountSpec,
     password: &str,
-    made: &mut Made,
+    result: &mut JoinResult,
 ) -> Result<(), JoinError> {
-    match place {
-        Place::Present(dn) => {
-            made.dn = dn;
-            take_over(session, wanted, password, made).await?;
+    match location {
+        AccountLocation::Existing(dn) => {
+            result.dn = dn;
+            take_over(session, spec, password, result).await?;
         }
-        Place::New(dn) => {
-            made.dn = dn;
-            create(session, wanted, password, made).await?;
+        AccountLocation::New(dn) => {
+            result.dn = dn;
+            create(session, spec, password, result).await?;
         }
     }
-    let (state, guid) = read(session, &wanted.account).await?;
-    (made.dn, made.kvno, made.guid) = (state.dn, state.kvno, guid);
+    let (state, guid) = read_account(session, &spec.account).await?;
+    (result.dn, result.kvno, result.guid) = (state.dn, state.kvno, guid);
     Ok(())
 }
 
@@ -168,14 +171,14 @@ async fn fill(
 /// # Errors
 /// See [`JoinError`].
 pub async fn change_password(
-    target: &Target,
+    target: &JoinTarget,
     account: &str,
     old: &str,
     new: &str,
 ) -> Result<(), JoinError> {
     let mut session = open_as(target, account, old).await?;
-    let (state, _) = read(&mut session, account).await?;
-    let one = |password: &str| HashSet::from([quoted_password(password).to_vec()]);
+    let (state, _) = read_account(&mut session, account).await?;
+    let one = |password: &str| HashSet::from([encode_unicode_pwd(password).to_vec()]);
     let name = b"unicodePwd".to_vec();
     let changes = vec![Mod::Delete(name.clone(), one(old)), Mod::Add(name, one(new))];
     session.modify(&state.dn, changes, "change the machine account's password").await
@@ -185,17 +188,17 @@ pub async fn change_password(
 ///
 /// # Errors
 /// See [`JoinError`].
-pub async fn state(
-    target: &Target,
+pub async fn read_account_state(
+    target: &JoinTarget,
     account: &str,
     password: &str,
     principals: &[String],
     now: Timestamp,
 ) -> Result<AccountState, JoinError> {
     let mut session = open_as(target, account, password).await?;
-    let (mut state, _) = read(&mut session, account).await?;
+    let (mut state, _) = read_account(&mut session, account).await?;
     state.skew = skew(&session.root, now);
-    state.conflicts = owners(&mut session, principals, account).await?;
+    state.conflicts = find_spn_conflicts(&mut session, principals, account).await?;
     Ok(state)
 }
 
@@ -205,30 +208,31 @@ pub async fn state(
 /// # Errors
 /// See [`JoinError`].
 pub async fn set_hosts(
-    target: &Target,
-    by: &Administrator,
-    wanted: &Wanted,
+    target: &JoinTarget,
+    credentials: &DirectoryCredentials,
+    spec: &AccountSpec,
     former: &[String],
 ) -> Result<Vec<String>, JoinError> {
-    let mut session = open(target, by).await?;
-    let (state, _) = read(&mut session, &wanted.account).await?;
-    let principals = names::principals(&wanted.hosts, &wanted.services);
-    let conflicts = owners(&mut session, &principals, &wanted.account).await?;
+    let mut session = open(target, credentials).await?;
+    let (state, _) = read_account(&mut session, &spec.account).await?;
+    let principals = names::service_principals(&spec.hosts, &spec.services);
+    let conflicts = find_spn_conflicts(&mut session, &principals, &spec.account).await?;
     if !conflicts.is_empty() {
-        return Err(JoinError::DuplicateNames(conflicts));
+        return Err(JoinError::DuplicateSpns(conflicts));
     }
-    let gone: Vec<String> = former.iter().filter(|h| !wanted.hosts.contains(h)).cloned().collect();
-    let gone: Vec<String> = names::principals(&gone, &wanted.services)
+    let obsolete: Vec<String> =
+        former.iter().filter(|h| !spec.hosts.contains(h)).cloned().collect();
+    let obsolete: Vec<String> = names::service_principals(&obsolete, &spec.services)
         .into_iter()
-        .filter(|name| has(&state.principals, name))
+        .filter(|name| contains_spn(&state.principals, name))
         .collect();
-    for name in gone {
-        let change = Mod::Delete(b"servicePrincipalName".to_vec(), set([name.as_str()]));
+    for name in obsolete {
+        let change = Mod::Delete(b"servicePrincipalName".to_vec(), value_set([name.as_str()]));
         if let Err(error) = session.modify(&state.dn, vec![change], "remove names").await {
             tracing::warn!(target: "warning", name, %error, "a name of the machine account stays");
         }
     }
-    add_names(&mut session, &state, &principals).await
+    add_spns(&mut session, &state, &principals).await
 }
 
 /// Deletes the account, or disables it if deletion is not permitted. Returns `false` if it was only
@@ -236,17 +240,21 @@ pub async fn set_hosts(
 ///
 /// # Errors
 /// See [`JoinError`].
-pub async fn remove(target: &Target, by: &Administrator, account: &str) -> Result<bool, JoinError> {
-    let mut session = open(target, by).await?;
-    let (state, _) = match read(&mut session, account).await {
-        Err(JoinError::AccountGone(_)) => return Ok(true),
+pub async fn remove_account(
+    target: &JoinTarget,
+    credentials: &DirectoryCredentials,
+    account: &str,
+) -> Result<bool, JoinError> {
+    let mut session = open(target, credentials).await?;
+    let (state, _) = match read_account(&mut session, account).await {
+        Err(JoinError::AccountNotFound(_)) => return Ok(true),
         found => found?,
     };
     match session.delete(&state.dn, "remove the machine account").await {
         Ok(()) => Ok(true),
-        Err(error) if may_be_partial(&error) => {
+        Err(error) if is_attribute_rejection(&error) => {
             let value = (WORKSTATION_TRUST | DISABLED).to_string();
-            let change = Mod::Replace(b"userAccountControl".to_vec(), set([value.as_str()]));
+            let change = Mod::Replace(b"userAccountControl".to_vec(), value_set([value.as_str()]));
             session.modify(&state.dn, vec![change], "disable the machine account").await?;
             Ok(false)
         }
@@ -254,66 +262,77 @@ pub async fn remove(target: &Target, by: &Administrator, account: &str) -> Resul
     }
 }
 
-async fn open(target: &Target, administrator: &Administrator) -> Result<Session, JoinError> {
-    Session::open(target, &administrator.user, &administrator.password).await
+async fn open(
+    target: &JoinTarget,
+    administrator: &DirectoryCredentials,
+) -> Result<JoinSession, JoinError> {
+    JoinSession::open(target, &administrator.user, &administrator.password).await
 }
 
-async fn open_as(target: &Target, account: &str, password: &str) -> Result<Session, JoinError> {
-    Session::open(target, account, password).await
+async fn open_as(
+    target: &JoinTarget,
+    account: &str,
+    password: &str,
+) -> Result<JoinSession, JoinError> {
+    JoinSession::open(target, account, password).await
 }
 
 /// The DN of the existing account, or of the account to create.
-enum Place {
-    Present(String),
+enum AccountLocation {
+    Existing(String),
     New(String),
 }
 
 /// Runs all checks that are possible before the directory is changed.
-async fn check(session: &mut Session, wanted: &Wanted, now: Timestamp) -> Result<Place, JoinError> {
+async fn check_preconditions(
+    session: &mut JoinSession,
+    spec: &AccountSpec,
+    now: Timestamp,
+) -> Result<AccountLocation, JoinError> {
     if let Some(seconds) = skew(&session.root, now).filter(|skew| skew.abs() > MAX_SKEW) {
-        return Err(JoinError::Clock { host: session.controller.host.clone(), seconds });
+        return Err(JoinError::ClockSkew { host: session.controller.host.clone(), seconds });
     }
-    let principals = names::principals(&wanted.hosts, &wanted.services);
-    let conflicts = owners(session, &principals, &wanted.account).await?;
+    let principals = names::service_principals(&spec.hosts, &spec.services);
+    let conflicts = find_spn_conflicts(session, &principals, &spec.account).await?;
     if !conflicts.is_empty() {
-        return Err(JoinError::DuplicateNames(conflicts));
+        return Err(JoinError::DuplicateSpns(conflicts));
     }
     let attributes = ["objectGUID", "objectClass", "userAccountControl"];
-    let present = find(session, &wanted.account, &attributes).await?;
+    let present = find_account(session, &spec.account, &attributes).await?;
     match present {
-        Some(entry) if wanted.replace && !is_member(&entry) => {
-            Err(JoinError::NotComputer { account: wanted.account.clone(), dn: entry.dn })
+        Some(entry) if spec.replace && !is_member_computer(&entry) => {
+            Err(JoinError::NotComputer { account: spec.account.clone(), dn: entry.dn })
         }
-        Some(entry) if wanted.replace => Ok(Place::Present(entry.dn)),
+        Some(entry) if spec.replace => Ok(AccountLocation::Existing(entry.dn)),
         Some(entry) => {
-            Err(JoinError::AccountExists { account: wanted.account.clone(), dn: entry.dn })
+            Err(JoinError::AccountExists { account: spec.account.clone(), dn: entry.dn })
         }
         None => {
-            let place = place(session, &wanted.ou).await?;
-            let name = wanted.account.trim_end_matches('$');
-            Ok(Place::New(format!("CN={name},{place}")))
+            let container = resolve_container(session, &spec.ou).await?;
+            let name = spec.account.trim_end_matches('$');
+            Ok(AccountLocation::New(format!("CN={name},{container}")))
         }
     }
 }
 
 /// Returns whether the entry is an ordinary computer account. Resetting the password of a domain
 /// controller or a trust account would break the domain.
-fn is_member(entry: &crate::ad::Entry) -> bool {
+fn is_member_computer(entry: &crate::ad::LdapEntry) -> bool {
     let kind = entry.number("useraccountcontrol").unwrap_or_default();
     entry.texts("objectclass").any(|class| class.eq_ignore_ascii_case("computer"))
         && kind & WORKSTATION_TRUST != 0
-        && kind & OTHER_KINDS == 0
+        && kind & OTHER_ACCOUNT_TYPES == 0
 }
 
-async fn place(session: &mut Session, ou: &str) -> Result<String, JoinError> {
+async fn resolve_container(session: &mut JoinSession, ou: &str) -> Result<String, JoinError> {
     let base = session.root.base.clone();
     if ou.trim().is_empty() {
-        let known = format!("<WKGUID={COMPUTERS},{base}>");
-        let found = session.one(&known, &["distinguishedName"]).await?;
+        let known = format!("<WKGUID={COMPUTERS_CONTAINER_GUID},{base}>");
+        let found = session.read_entry(&known, &["distinguishedName"]).await?;
         return Ok(found.map_or_else(|| format!("CN=Computers,{base}"), |entry| entry.dn));
     }
-    let dn = names::container(ou, &base);
-    match session.one(&dn, &["distinguishedName"]).await {
+    let dn = names::container_dn(ou, &base);
+    match session.read_entry(&dn, &["distinguishedName"]).await {
         Ok(Some(_)) => Ok(dn),
         // An unparsable DN is reported as a missing container.
         Ok(None) | Err(JoinError::Source(_)) => Err(JoinError::NoSuchContainer(dn)),
@@ -322,129 +341,133 @@ async fn place(session: &mut Session, ou: &str) -> Result<String, JoinError> {
 }
 
 async fn create(
-    session: &mut Session,
-    wanted: &Wanted,
+    session: &mut JoinSession,
+    spec: &AccountSpec,
     password: &str,
-    made: &mut Made,
+    result: &mut JoinResult,
 ) -> Result<(), JoinError> {
-    let account = wanted.account.as_str();
+    let account = spec.account.as_str();
     let kind = WORKSTATION_TRUST.to_string();
-    let least = vec![
-        ("objectClass", set(["computer"])),
-        ("sAMAccountName", set([account])),
-        ("userAccountControl", set([kind.as_str()])),
-        ("unicodePwd", HashSet::from([quoted_password(password).to_vec()])),
+    let required = vec![
+        ("objectClass", value_set(["computer"])),
+        ("sAMAccountName", value_set([account])),
+        ("userAccountControl", value_set([kind.as_str()])),
+        ("unicodePwd", HashSet::from([encode_unicode_pwd(password).to_vec()])),
     ];
-    let whole: Vec<_> = least.iter().cloned().chain(details(wanted)).collect();
+    let all: Vec<_> = required.iter().cloned().chain(optional_attributes(spec)).collect();
     let bytes = |list: Vec<(&str, HashSet<Vec<u8>>)>| -> Vec<(Vec<u8>, HashSet<Vec<u8>>)> {
         list.into_iter().map(|(name, values)| (name.as_bytes().to_vec(), values)).collect()
     };
     let what = format!("make the computer account {account}");
-    match session.add(&made.dn, bytes(whole), &what).await {
+    match session.add(&result.dn, bytes(all), &what).await {
         Ok(()) => {
-            made.created = true;
+            result.created = true;
             return Ok(());
         }
         Err(JoinError::Refused { code: ALREADY_EXISTS, .. }) => {
-            let (account, dn) = (account.to_owned(), made.dn.clone());
+            let (account, dn) = (account.to_owned(), result.dn.clone());
             return Err(JoinError::AccountExists { account, dn });
         }
         // A user who may only create computer accounts is limited to the required attributes at
         // creation.
-        Err(error) if may_be_partial(&error) => {}
+        Err(error) if is_attribute_rejection(&error) => {}
         Err(error) => return Err(error),
     }
-    session.add(&made.dn, bytes(least), &what).await?;
-    made.created = true;
-    complete(session, wanted, password, made).await
+    session.add(&result.dn, bytes(required), &what).await?;
+    result.created = true;
+    set_optional_attributes(session, spec, password, result).await
 }
 
 /// Sets the optional attributes one at a time with the administrator's rights, falling back to the
 /// machine account's own rights.
-async fn complete(
-    session: &mut Session,
-    wanted: &Wanted,
+async fn set_optional_attributes(
+    session: &mut JoinSession,
+    spec: &AccountSpec,
     password: &str,
-    made: &mut Made,
+    result: &mut JoinResult,
 ) -> Result<(), JoinError> {
     let target = session.target();
-    let mut own = open_as(&target, &wanted.account, password).await?;
-    for (name, values) in details(wanted) {
+    let mut own = open_as(&target, &spec.account, password).await?;
+    for (name, values) in optional_attributes(spec) {
         if name == "servicePrincipalName" {
             continue;
         }
         let change = || vec![Mod::Replace(name.as_bytes().to_vec(), values.clone())];
         let what = format!("set {name}");
-        if session.modify(&made.dn, change(), &what).await.is_err()
-            && let Err(error) = own.modify(&made.dn, change(), &what).await
+        if session.modify(&result.dn, change(), &what).await.is_err()
+            && let Err(error) = own.modify(&result.dn, change(), &what).await
             && name != "description"
         {
-            made.warnings.push(error.to_string());
+            result.warnings.push(error.to_string());
         }
     }
-    let principals = names::principals(&wanted.hosts, &wanted.services);
-    let (state, _) = read(&mut own, &wanted.account).await?;
-    let missing = add_names(session, &state, &principals).await?;
-    made.missing = if missing.is_empty() {
+    let principals = names::service_principals(&spec.hosts, &spec.services);
+    let (state, _) = read_account(&mut own, &spec.account).await?;
+    let missing = add_spns(session, &state, &principals).await?;
+    result.missing = if missing.is_empty() {
         missing
     } else {
-        let (state, _) = read(&mut own, &wanted.account).await?;
-        add_names(&mut own, &state, &principals).await?
+        let (state, _) = read_account(&mut own, &spec.account).await?;
+        add_spns(&mut own, &state, &principals).await?
     };
     Ok(())
 }
 
 async fn take_over(
-    session: &mut Session,
-    wanted: &Wanted,
+    session: &mut JoinSession,
+    spec: &AccountSpec,
     password: &str,
-    made: &mut Made,
+    result: &mut JoinResult,
 ) -> Result<(), JoinError> {
-    let password_change =
-        Mod::Replace(b"unicodePwd".to_vec(), HashSet::from([quoted_password(password).to_vec()]));
-    let what = format!("set the password of {}", wanted.account);
-    session.modify(&made.dn, vec![password_change], &what).await?;
-    let enable =
-        Mod::Replace(b"userAccountControl".to_vec(), set([WORKSTATION_TRUST.to_string().as_str()]));
-    if let Err(error) = session.modify(&made.dn, vec![enable], "enable the account").await {
-        made.warnings.push(error.to_string());
+    let password_change = Mod::Replace(
+        b"unicodePwd".to_vec(),
+        HashSet::from([encode_unicode_pwd(password).to_vec()]),
+    );
+    let what = format!("set the password of {}", spec.account);
+    session.modify(&result.dn, vec![password_change], &what).await?;
+    let enable = Mod::Replace(
+        b"userAccountControl".to_vec(),
+        value_set([WORKSTATION_TRUST.to_string().as_str()]),
+    );
+    if let Err(error) = session.modify(&result.dn, vec![enable], "enable the account").await {
+        result.warnings.push(error.to_string());
     }
-    complete(session, wanted, password, made).await
+    set_optional_attributes(session, spec, password, result).await
 }
 
 /// Returns the attributes that are not required to create the account.
-fn details(wanted: &Wanted) -> Vec<(&'static str, HashSet<Vec<u8>>)> {
-    let principals = names::principals(&wanted.hosts, &wanted.services);
-    let host = wanted.hosts.first().map_or("", String::as_str);
+fn optional_attributes(spec: &AccountSpec) -> Vec<(&'static str, HashSet<Vec<u8>>)> {
+    let principals = names::service_principals(&spec.hosts, &spec.services);
+    let host = spec.hosts.first().map_or("", String::as_str);
     let etypes = AES_ONLY.to_string();
     vec![
-        ("dNSHostName", set([host])),
-        ("msDS-SupportedEncryptionTypes", set([etypes.as_str()])),
-        ("description", set(["Posthouse: mail for this domain"])),
-        ("servicePrincipalName", set(principals.iter().map(String::as_str))),
+        ("dNSHostName", value_set([host])),
+        ("msDS-SupportedEncryptionTypes", value_set([etypes.as_str()])),
+        ("description", value_set(["Posthouse: mail for this domain"])),
+        ("servicePrincipalName", value_set(principals.iter().map(String::as_str))),
     ]
 }
 
 /// Adds the missing SPNs one at a time. Returns those that could not be added because of
 /// insufficient rights.
-async fn add_names(
-    session: &mut Session,
+async fn add_spns(
+    session: &mut JoinSession,
     state: &AccountState,
     principals: &[String],
 ) -> Result<Vec<String>, JoinError> {
     let mut missing = Vec::new();
-    for name in principals.iter().filter(|name| !has(&state.principals, name)) {
-        let change = Mod::Add(b"servicePrincipalName".to_vec(), set([name.as_str()]));
+    for name in principals.iter().filter(|name| !contains_spn(&state.principals, name)) {
+        let change = Mod::Add(b"servicePrincipalName".to_vec(), value_set([name.as_str()]));
         match session.modify(&state.dn, vec![change], "add names").await {
             Ok(()) => {}
-            Err(error) if may_be_partial(&error) => missing.push(name.clone()),
+            Err(error) if is_attribute_rejection(&error) => missing.push(name.clone()),
             Err(error) => return Err(error),
         }
     }
     Ok(missing)
 }
 
-const STATE: &[&str] = &[
+const STATE_ATTRIBUTES: &[&str] = &[
     "objectGUID",
     "msDS-KeyVersionNumber",
     "servicePrincipalName",
@@ -453,18 +476,21 @@ const STATE: &[&str] = &[
     "pwdLastSet",
 ];
 
-async fn find(
-    session: &mut Session,
+async fn find_account(
+    session: &mut JoinSession,
     account: &str,
     attributes: &[&str],
-) -> Result<Option<crate::ad::Entry>, JoinError> {
+) -> Result<Option<crate::ad::LdapEntry>, JoinError> {
     let filter = format!("(sAMAccountName={})", ldap_escape(account));
-    Ok(session.find(&filter, attributes).await?.into_iter().next())
+    Ok(session.search_domain(&filter, attributes).await?.into_iter().next())
 }
 
-async fn read(session: &mut Session, account: &str) -> Result<(AccountState, Vec<u8>), JoinError> {
-    let entry = find(session, account, STATE).await?;
-    let entry = entry.ok_or_else(|| JoinError::AccountGone(account.to_owned()))?;
+async fn read_account(
+    session: &mut JoinSession,
+    account: &str,
+) -> Result<(AccountState, Vec<u8>), JoinError> {
+    let entry = find_account(session, account, STATE_ATTRIBUTES).await?;
+    let entry = entry.ok_or_else(|| JoinError::AccountNotFound(account.to_owned()))?;
     let number = |name: &str| entry.number(name);
     let state = AccountState {
         dn: entry.dn.clone(),
@@ -481,34 +507,36 @@ async fn read(session: &mut Session, account: &str) -> Result<(AccountState, Vec
 }
 
 /// Returns those of `principals` that other accounts hold.
-async fn owners(
-    session: &mut Session,
+async fn find_spn_conflicts(
+    session: &mut JoinSession,
     principals: &[String],
     own: &str,
-) -> Result<Vec<Conflict>, JoinError> {
+) -> Result<Vec<SpnConflict>, JoinError> {
     let mut found = Vec::new();
-    for some in principals.chunks(NAMES_AT_ONCE) {
+    for chunk in principals.chunks(SPNS_PER_SEARCH) {
         let any: String =
-            some.iter().map(|n| format!("(servicePrincipalName={})", ldap_escape(n))).collect();
+            chunk.iter().map(|n| format!("(servicePrincipalName={})", ldap_escape(n))).collect();
         let attributes = &["sAMAccountName", "servicePrincipalName"];
-        for entry in session.find(&format!("(|{any})"), attributes).await? {
+        for entry in session.search_domain(&format!("(|{any})"), attributes).await? {
             let account = entry.text("samaccountname");
             if account.eq_ignore_ascii_case(own) {
                 continue;
             }
             let theirs: Vec<String> =
                 entry.texts("serviceprincipalname").map(str::to_owned).collect();
-            found.extend(some.iter().filter(|name| has(&theirs, name)).map(|name| Conflict {
-                principal: name.clone(),
-                account: account.to_owned(),
-                dn: entry.dn.clone(),
+            found.extend(chunk.iter().filter(|name| contains_spn(&theirs, name)).map(|name| {
+                SpnConflict {
+                    principal: name.clone(),
+                    account: account.to_owned(),
+                    dn: entry.dn.clone(),
+                }
             }));
         }
     }
     Ok(found)
 }
 
-async fn netbios(session: &mut Session) -> Option<String> {
+async fn read_netbios_name(session: &mut JoinSession) -> Option<String> {
     let partitions = format!("CN=Partitions,{}", session.root.configuration);
     let filter =
         format!("(&(objectClass=crossRef)(nCName={}))", ldap_escape(session.root.base.as_str()));
@@ -517,16 +545,16 @@ async fn netbios(session: &mut Session) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
-fn has(names: &[String], name: &str) -> bool {
+fn contains_spn(names: &[String], name: &str) -> bool {
     names.iter().any(|present| present.eq_ignore_ascii_case(name))
 }
 
-fn set<'a>(values: impl IntoIterator<Item = &'a str>) -> HashSet<Vec<u8>> {
+fn value_set<'a>(values: impl IntoIterator<Item = &'a str>) -> HashSet<Vec<u8>> {
     values.into_iter().map(|value| value.as_bytes().to_vec()).collect()
 }
 
 /// Encodes a password as a unicodePwd value: quoted, in UTF-16 (MS-ADTS §3.1.1.3.1.5.1).
-pub fn quoted_password(password: &str) -> Zeroizing<Vec<u8>> {
+pub fn encode_unicode_pwd(password: &str) -> Zeroizing<Vec<u8>> {
     let units = format!("\"{password}\"");
     let units = Zeroizing::new(units);
     Zeroizing::new(units.encode_utf16().flat_map(u16::to_le_bytes).collect())
@@ -537,11 +565,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_account_of_a_member_computer_is_taken_over() {
+    fn only_member_computer_accounts_are_taken_over() {
         let entry = |class: &str, kind: i64| {
             let attribute = |name: &str, value: &str| (name.to_owned(), vec![value.into()]);
             let kind = kind.to_string();
-            crate::ad::Entry::new(
+            crate::ad::LdapEntry::new(
                 "CN=x",
                 [attribute("objectClass", class), attribute("userAccountControl", &kind)],
             )
@@ -555,12 +583,12 @@ mod tests {
             ("user", 0x1000, false),
             ("computer", 0, false),
         ] {
-            assert_eq!(is_member(&entry(class, kind)), good, "{class} {kind:#x}");
+            assert_eq!(is_member_computer(&entry(class, kind)), good, "{class} {kind:#x}");
         }
     }
 
     #[test]
-    fn a_password_is_written_in_quotes_as_utf_16() {
-        assert_eq!(*quoted_password("a"), [0x22, 0, 0x61, 0, 0x22, 0]);
+    fn unicode_pwd_is_quoted_utf16() {
+        assert_eq!(*encode_unicode_pwd("a"), [0x22, 0, 0x61, 0, 0x22, 0]);
     }
 }

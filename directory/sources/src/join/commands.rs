@@ -5,7 +5,7 @@ use super::{keys::user_salt, names};
 
 /// The commands for one kind of KDC.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Commands {
+pub struct KeytabCommands {
     /// Where the commands are run.
     pub title: &'static str,
     /// One command per element.
@@ -13,30 +13,30 @@ pub struct Commands {
 }
 
 /// The name of the keytab that the commands create.
-const FILE: &str = "posthouse.keytab";
+const KEYTAB_FILE: &str = "posthouse.keytab";
 
 /// Returns the commands that create keys for these services and export them to a keytab. On Windows
 /// and Samba, one user account holds all SPNs. On other KDCs, each service is a separate principal.
-pub fn commands(
+pub fn keytab_commands(
     domain: &str,
     computer: &str,
     hosts: &[String],
     services: &[&str],
-) -> Vec<Commands> {
+) -> Vec<KeytabCommands> {
     let realm = domain.to_uppercase();
     let user = computer.trim_end_matches('$').to_lowercase();
-    let principals = names::principals(hosts, services);
+    let principals = names::service_principals(hosts, services);
     vec![
-        Commands {
+        KeytabCommands {
             title: "Windows domain controller",
             lines: windows(domain, &realm, &user, &principals),
         },
-        Commands { title: "Samba domain controller", lines: samba(&user, &principals) },
-        Commands {
+        KeytabCommands { title: "Samba domain controller", lines: samba(&user, &principals) },
+        KeytabCommands {
             title: "Open Directory master, or any KDC of MIT Kerberos",
             lines: mit(&principals),
         },
-        Commands {
+        KeytabCommands {
             title: "Open Directory master since macOS 10.7, or any KDC of Heimdal",
             lines: heimdal(&principals),
         },
@@ -58,10 +58,10 @@ fn windows(domain: &str, realm: &str, user: &str, principals: &[String]) -> Vec<
     lines.extend(principals.iter().map(|name| format!("setspn -S {name} {user}")));
     let salt = user_salt(domain, user);
     lines.extend(principals.iter().enumerate().map(|(at, name)| {
-        let append = if at == 0 { String::new() } else { format!(" -in {FILE}") };
+        let append = if at == 0 { String::new() } else { format!(" -in {KEYTAB_FILE}") };
         format!(
             "ktpass -princ {name}@{realm} -mapuser {user} -mapop add -crypto AES256-SHA1 -ptype KRB5_NT_PRINCIPAL \
-             -pass $password -rawsalt \"{salt}\" -setupn -setpass{append} -out {FILE}"
+             -pass $password -rawsalt \"{salt}\" -setupn -setpass{append} -out {KEYTAB_FILE}"
         )
     }));
     lines
@@ -80,7 +80,7 @@ fn samba(user: &str, principals: &[String]) -> Vec<String> {
     lines.extend(
         principals
             .iter()
-            .map(|name| format!("samba-tool domain exportkeytab {FILE} --principal={name}")),
+            .map(|name| format!("samba-tool domain exportkeytab {KEYTAB_FILE} --principal={name}")),
     );
     lines
 }
@@ -89,7 +89,7 @@ fn samba(user: &str, principals: &[String]) -> Vec<String> {
 fn mit(principals: &[String]) -> Vec<String> {
     let run = |query: String| format!("kadmin.local -q '{query}'");
     let make = |name: &String| {
-        [run(format!("addprinc -randkey {name}")), run(format!("ktadd -k {FILE} {name}"))]
+        [run(format!("addprinc -randkey {name}")), run(format!("ktadd -k {KEYTAB_FILE} {name}"))]
     };
     principals.iter().flat_map(make).collect()
 }
@@ -98,7 +98,7 @@ fn heimdal(principals: &[String]) -> Vec<String> {
     let make = |name: &String| {
         [
             format!("kadmin -l add --random-key --use-defaults {name}"),
-            format!("kadmin -l ext_keytab --keytab={FILE} {name}"),
+            format!("kadmin -l ext_keytab --keytab={KEYTAB_FILE} {name}"),
         ]
     };
     principals.iter().flat_map(make).collect()
@@ -109,24 +109,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_name_every_service_once() {
+    fn commands_cover_every_spn_once() {
         let hosts = ["mail.test".to_owned(), "n2.test".to_owned()];
-        let all = commands("ad.test", "POSTHOUSE$", &hosts, &["imap", "HTTP"]);
-        for Commands { title, lines } in all {
+        let all = keytab_commands("ad.test", "POSTHOUSE$", &hosts, &["imap", "HTTP"]);
+        for KeytabCommands { title, lines } in all {
             let text = lines.join("\n");
             for name in ["imap/mail.test", "HTTP/mail.test", "imap/n2.test", "HTTP/n2.test"] {
-                let (keys, made): (Vec<_>, Vec<_>) =
-                    lines.iter().filter(|l| l.contains(name)).partition(|l| l.contains(FILE));
+                let (keys, made): (Vec<_>, Vec<_>) = lines
+                    .iter()
+                    .filter(|l| l.contains(name))
+                    .partition(|l| l.contains(KEYTAB_FILE));
                 assert_eq!((made.len(), keys.len()), (1, 1), "{title}: {name}\n{text}");
             }
-            assert!(text.contains(FILE) && !text.contains("POSTHOUSE$"), "{text}");
+            assert!(text.contains(KEYTAB_FILE) && !text.contains("POSTHOUSE$"), "{text}");
         }
     }
 
     #[test]
-    fn every_key_of_ktpass_has_the_salt_of_the_account() {
+    fn ktpass_commands_use_the_account_salt() {
         let hosts = ["mail.example.test".to_owned()];
-        let all = commands("ad.example.test", "POSTHOUSE", &hosts, &["imap", "smtp"]);
+        let all = keytab_commands("ad.example.test", "POSTHOUSE", &hosts, &["imap", "smtp"]);
         let made: Vec<_> = all[0].lines.iter().filter(|line| line.starts_with("ktpass")).collect();
         assert_eq!(made.len(), 2);
         for line in made {

@@ -16,8 +16,8 @@ pub enum JoinError {
     #[error("the directory does not let {user} sign on: {cause}")]
     AccountRefused { user: String, cause: String },
     /// The clock skew is so large that Kerberos would reject all requests.
-    #[error("the clock of this node is {} {} that of {host}", duration(.seconds.unsigned_abs()), if *.seconds > 0 { "ahead of" } else { "behind" })]
-    Clock {
+    #[error("the clock of this node is {} {} that of {host}", format_duration(.seconds.unsigned_abs()), if *.seconds > 0 { "ahead of" } else { "behind" })]
+    ClockSkew {
         host: String,
         /// This node's clock minus the domain controller's.
         seconds: i64,
@@ -43,13 +43,13 @@ pub enum JoinError {
         dn: String,
     },
     /// Other accounts hold SPNs that the cluster needs.
-    #[error("{}", conflicts(.0))]
-    DuplicateNames(Vec<Conflict>),
+    #[error("{}", format_conflicts(.0))]
+    DuplicateSpns(Vec<SpnConflict>),
     /// The administrator lacks a permission.
-    #[error("{user} may not {what}: {text}")]
-    NoRight {
+    #[error("{user} may not {operation}: {text}")]
+    AccessDenied {
         user: String,
-        what: String,
+        operation: String,
         /// The server's diagnostic message.
         text: String,
     },
@@ -57,22 +57,22 @@ pub enum JoinError {
     #[error(
         "{0} has made as many computer accounts as the domain allows (ms-DS-MachineAccountQuota)"
     )]
-    Quota(String),
+    QuotaExceeded(String),
     #[error("the machine account {0} is no longer in the directory")]
-    AccountGone(String),
+    AccountNotFound(String),
     /// The services already have keys in the realm, and replacing them was not requested.
     #[error("there are keys already for {}", .0.join(", "))]
     KeysExist(Vec<String>),
     /// The user account has no SPNs, so no client can request a ticket for it.
     #[error("{0} has no service principal names")]
-    NoServices(String),
+    NoSpns(String),
     /// The KDC created no keys.
     #[error("no keys were made: {0}")]
     NoKeys(String),
     /// The domain controller returned an error result.
-    #[error("the controller refuses to {what}: {text} (result {code})")]
+    #[error("the controller refuses to {operation}: {text} (result {code})")]
     Refused {
-        what: String,
+        operation: String,
         /// The LDAP result code (RFC 4511 §4.1.9).
         code: u32,
         /// The diagnostic message.
@@ -82,7 +82,7 @@ pub enum JoinError {
 
 /// An SPN that another account holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Conflict {
+pub struct SpnConflict {
     /// The SPN, such as `imap/mail.example.test`.
     pub principal: String,
     /// The sAMAccountName of the other account.
@@ -91,7 +91,7 @@ pub struct Conflict {
     pub dn: String,
 }
 
-fn conflicts(all: &[Conflict]) -> String {
+fn format_conflicts(all: &[SpnConflict]) -> String {
     let Some(first) = all.first() else { return "service principal names are taken".to_owned() };
     let names: Vec<&str> = all
         .iter()
@@ -109,7 +109,7 @@ fn conflicts(all: &[Conflict]) -> String {
     )
 }
 
-fn duration(seconds: u64) -> String {
+fn format_duration(seconds: u64) -> String {
     match (seconds / 3_600, seconds / 60 % 60) {
         (0, 0) => format!("{seconds} seconds"),
         (0, minutes) => format!("{minutes} min {} s", seconds % 60),
@@ -122,7 +122,9 @@ impl JoinError {
     pub const fn field(&self) -> Option<&'static str> {
         match self {
             Self::WrongPassword(_) => Some("password"),
-            Self::AccountRefused { .. } | Self::NoRight { .. } | Self::Quota(_) => Some("user"),
+            Self::AccountRefused { .. } | Self::AccessDenied { .. } | Self::QuotaExceeded(_) => {
+                Some("user")
+            }
             Self::BadName(_) | Self::AccountExists { .. } | Self::NotComputer { .. } => {
                 Some("computer")
             }
@@ -141,7 +143,7 @@ impl JoinError {
             Self::AccountRefused { .. } => {
                 "Mend the account in the directory, or use another one.".to_owned()
             }
-            Self::Clock { .. } => {
+            Self::ClockSkew { .. } => {
                 "Let both be set by the same time servers (NTP); Kerberos refuses differences above 5 minutes.".to_owned()
             }
             Self::BadName(_) => {
@@ -154,7 +156,7 @@ impl JoinError {
                 "If it is this cluster's own from an earlier try, take it over (--replace; it gets a new password); else choose another name (--computer).".to_owned()
             }
             Self::NotComputer { .. } => "Choose another name (--computer).".to_owned(),
-            Self::DuplicateNames(all) => {
+            Self::DuplicateSpns(all) => {
                 let mut commands: Vec<String> = all
                     .iter()
                     .map(|c| format!("setspn -D {} {}", c.principal, c.account))
@@ -162,17 +164,17 @@ impl JoinError {
                 commands.dedup();
                 format!("If that account is no longer needed for this, take the names from it: {}", commands.join("; "))
             }
-            Self::NoRight { .. } => {
+            Self::AccessDenied { .. } => {
                 "Use an account that may create computers in this container, or have the domain's administrator run what `posthouse directory commands` prints.".to_owned()
             }
-            Self::Quota(_) => {
+            Self::QuotaExceeded(_) => {
                 "Use an administrator, or have the computer account made beforehand and take it over (--replace).".to_owned()
             }
-            Self::AccountGone(_) => "Join the directory again.".to_owned(),
+            Self::AccountNotFound(_) => "Join the directory again.".to_owned(),
             Self::KeysExist(_) => {
                 "Another server may use them, such as an earlier mail server. If none does, have them replaced (--replace).".to_owned()
             }
-            Self::NoServices(_) => {
+            Self::NoSpns(_) => {
                 "Have them set on a controller, as `posthouse directory commands` prints it (setspn -S …).".to_owned()
             }
             Self::NoKeys(_) => {
@@ -193,13 +195,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duplicate_name_names_the_other_account_and_the_command() {
-        let conflict = |service: &str| Conflict {
+    fn duplicate_spn_error_names_the_owner_and_the_fix() {
+        let conflict = |service: &str| SpnConflict {
             principal: format!("{service}/mail.test"),
             account: "old-mail".into(),
             dn: "CN=old-mail,DC=test".into(),
         };
-        let error = JoinError::DuplicateNames(vec![conflict("imap"), conflict("smtp")]);
+        let error = JoinError::DuplicateSpns(vec![conflict("imap"), conflict("smtp")]);
         let text = error.explain();
         for part in
             ["old-mail has", "imap/mail.test, smtp/mail.test", "setspn -D imap/mail.test old-mail"]
@@ -209,8 +211,8 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_told_in_words() {
-        let clock = |seconds| JoinError::Clock { host: "dc1".into(), seconds }.to_string();
+    fn clock_skew_is_formatted_as_a_duration() {
+        let clock = |seconds| JoinError::ClockSkew { host: "dc1".into(), seconds }.to_string();
         assert_eq!(clock(601), "the clock of this node is 10 min 1 s ahead of that of dc1");
         assert_eq!(clock(-7_200), "the clock of this node is 2 h 0 min behind that of dc1");
     }

@@ -13,20 +13,20 @@ use std::{
 use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 use zeroize::Zeroizing;
 
-use super::{Administrator, JoinError, Target, realms};
+use super::{DirectoryCredentials, JoinError, JoinTarget, realms_section};
 use crate::locate;
 
 const PROGRAM: &str = "kadmin";
-const PATIENCE: Duration = Duration::from_secs(60);
+const KADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The names of the files in the temporary directory.
-const CONFIG: &str = "krb5.conf";
-const KEYTAB: &str = "new.keytab";
+const CONFIG_FILE: &str = "krb5.conf";
+const KEYTAB_FILE: &str = "new.keytab";
 
 /// Newly created keys. They have replaced any previous keys on the KDC.
-pub struct MadeKeys {
+pub struct CreatedKeys {
     pub keytab: Zeroizing<Vec<u8>>,
     /// The error that prevented the remaining keys from being created.
-    pub broken_off: Option<JoinError>,
+    pub partial_error: Option<JoinError>,
 }
 
 /// Creates new keys for these principals, such as `imap/mail.example.test`. A principal that
@@ -36,47 +36,50 @@ pub struct MadeKeys {
 /// # Errors
 /// Returns [`JoinError::KeysExist`], [`JoinError::WrongPassword`], [`JoinError::NoKeys`] with the
 /// KDC's message, or an error if no server is found. In these cases no key was created.
-pub async fn make_keys(
-    target: &Target,
+pub async fn create_keys(
+    target: &JoinTarget,
     realm: &str,
-    by: &Administrator,
+    credentials: &DirectoryCredentials,
     principals: &[String],
     replace: bool,
-    folder: &Path,
-) -> Result<MadeKeys, JoinError> {
-    let controllers = locate::controllers(&target.spec("")).await?;
+    directory: &Path,
+) -> Result<CreatedKeys, JoinError> {
+    let controllers = locate::controllers(&target.to_source_spec("")).await?;
     let hosts: Vec<String> = controllers.into_iter().map(|one| one.host).collect();
-    let run = Run::prepare(folder, realm, &hosts).map_err(|e| JoinError::NoKeys(e.to_string()))?;
-    run.make(realm, by, principals, replace).await
+    let run = KadminRun::prepare(directory, realm, &hosts)
+        .map_err(|e| JoinError::NoKeys(e.to_string()))?;
+    run.create_keys(realm, credentials, principals, replace).await
 }
 
-impl Run {
-    async fn make(
+impl KadminRun {
+    async fn create_keys(
         &self,
         realm: &str,
-        by: &Administrator,
+        credentials: &DirectoryCredentials,
         principals: &[String],
         replace: bool,
-    ) -> Result<MadeKeys, JoinError> {
+    ) -> Result<CreatedKeys, JoinError> {
         if !replace {
             let queries = principals.iter().map(|name| format!("list_principals {name}\n"));
-            let listed = self.kadmin(by, queries.collect()).await?;
-            let there = |name: &&String| {
+            let listed = self.kadmin(credentials, queries.collect()).await?;
+            let existing = |name: &&String| {
                 let whole = format!("{name}@{realm}");
                 listed.lines().any(|line| line.trim_start_matches("kadmin:").trim() == whole)
             };
-            let there: Vec<String> = principals.iter().filter(there).cloned().collect();
-            if !there.is_empty() {
-                return Err(JoinError::KeysExist(there));
+            let existing: Vec<String> = principals.iter().filter(existing).cloned().collect();
+            if !existing.is_empty() {
+                return Err(JoinError::KeysExist(existing));
             }
         }
-        let make =
-            |name: &String| format!("addprinc -randkey {name}\nktadd -q -k {KEYTAB} {name}\n");
-        let made = self.kadmin(by, principals.iter().map(make).collect()).await;
+        let create_query =
+            |name: &String| format!("addprinc -randkey {name}\nktadd -q -k {KEYTAB_FILE} {name}\n");
+        let result = self.kadmin(credentials, principals.iter().map(create_query).collect()).await;
         // Keys created before a failure have already replaced the previous keys, so they must be
         // returned.
-        match (tokio::fs::read(self.folder.join(KEYTAB)).await, made.err()) {
-            (Ok(keytab), broken_off) => Ok(MadeKeys { keytab: Zeroizing::new(keytab), broken_off }),
+        match (tokio::fs::read(self.directory.join(KEYTAB_FILE)).await, result.err()) {
+            (Ok(keytab), partial_error) => {
+                Ok(CreatedKeys { keytab: Zeroizing::new(keytab), partial_error })
+            }
             (Err(_), Some(error)) => Err(error),
             (Err(_), None) => Err(JoinError::NoKeys("kadmin wrote no keytab".to_owned())),
         }
@@ -85,40 +88,44 @@ impl Run {
 
 /// A private temporary directory with a krb5.conf for this realm only. The system's configuration
 /// may name another realm, or none.
-struct Run {
-    folder: PathBuf,
+struct KadminRun {
+    directory: PathBuf,
     program: PathBuf,
 }
 
-impl Drop for Run {
+impl Drop for KadminRun {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.folder);
+        let _ = std::fs::remove_dir_all(&self.directory);
     }
 }
 
-impl Run {
-    fn prepare(folder: &Path, realm: &str, hosts: &[String]) -> std::io::Result<Self> {
-        let folder = folder.join(format!("kadmin-{:016x}", rand::random::<u64>()));
-        let run = Self { folder, program: PROGRAM.into() };
-        DirBuilder::new().mode(0o700).create(&run.folder)?;
-        std::fs::write(run.folder.join(CONFIG), config(realm, hosts))?;
+impl KadminRun {
+    fn prepare(directory: &Path, realm: &str, hosts: &[String]) -> std::io::Result<Self> {
+        let directory = directory.join(format!("kadmin-{:016x}", rand::random::<u64>()));
+        let run = Self { directory, program: PROGRAM.into() };
+        DirBuilder::new().mode(0o700).create(&run.directory)?;
+        std::fs::write(run.directory.join(CONFIG_FILE), config(realm, hosts))?;
         Ok(run)
     }
 
     /// Runs `kadmin` and returns its output. The password and the queries are passed on stdin,
     /// where other processes cannot see them.
-    async fn kadmin(&self, by: &Administrator, queries: String) -> Result<String, JoinError> {
-        if by.password.contains(['\n', '\r']) {
-            return Err(JoinError::WrongPassword(by.user.clone()));
+    async fn kadmin(
+        &self,
+        credentials: &DirectoryCredentials,
+        queries: String,
+    ) -> Result<String, JoinError> {
+        if credentials.password.contains(['\n', '\r']) {
+            return Err(JoinError::WrongPassword(credentials.user.clone()));
         }
         let failed = |text: String| JoinError::NoKeys(text);
         let mut command = Command::new(&self.program);
-        command.args(["-p", &by.user]).current_dir(&self.folder).kill_on_drop(true);
-        command.env("KRB5_CONFIG", self.folder.join(CONFIG)).env("LC_ALL", "C");
+        command.args(["-p", &credentials.user]).current_dir(&self.directory).kill_on_drop(true);
+        command.env("KRB5_CONFIG", self.directory.join(CONFIG_FILE)).env("LC_ALL", "C");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let spawned = command.spawn();
         let mut child = spawned.map_err(|e| failed(format!("{PROGRAM} does not start: {e}")))?;
-        let input = Zeroizing::new(format!("{}\n{queries}", *by.password));
+        let input = Zeroizing::new(format!("{}\n{queries}", *credentials.password));
         let stdin = child.stdin.take();
         // Write concurrently with reading, because `kadmin` produces output before it has read all
         // input.
@@ -129,13 +136,13 @@ impl Run {
             }
         };
         let run = async { tokio::join!(feed, child.wait_with_output()).1 };
-        let output = timeout(PATIENCE, run).await;
+        let output = timeout(KADMIN_TIMEOUT, run).await;
         let output = output.map_err(|_| failed("the KDC does not answer".to_owned()))?;
         let output = output.map_err(|e| failed(e.to_string()))?;
-        let complaint = String::from_utf8_lossy(&output.stderr);
-        match refusal(&complaint, output.status.success()) {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        match fatal_error(&stderr, output.status.success()) {
             Some(text) if text.contains("Incorrect password") || text.contains("not found in") => {
-                Err(JoinError::WrongPassword(by.user.clone()))
+                Err(JoinError::WrongPassword(credentials.user.clone()))
             }
             Some(text) => Err(failed(text)),
             None => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
@@ -144,7 +151,7 @@ impl Run {
 }
 
 fn config(realm: &str, hosts: &[String]) -> String {
-    let realms = realms([(realm, hosts)]);
+    let realms = realms_section([(realm, hosts)]);
     format!(
         "[libdefaults]\ndefault_realm = {realm}\ndns_lookup_kdc = false\ndns_canonicalize_hostname = false\nrdns = false\n{realms}"
     )
@@ -153,9 +160,9 @@ fn config(realm: &str, hosts: &[String]) -> String {
 /// Returns the stderr line that explains a failure. `kadmin` exits successfully even if it lacks a
 /// privilege, and it also prints harmless warnings, for example that a principal already exists or
 /// has no policy.
-fn refusal(complaint: &str, ended_well: bool) -> Option<String> {
-    let mut lines = complaint.lines().filter(|line| !line.trim().is_empty());
-    let line = match ended_well {
+fn fatal_error(stderr: &str, success: bool) -> Option<String> {
+    let mut lines = stderr.lines().filter(|line| !line.trim().is_empty());
+    let line = match success {
         true => lines.find(|line| line.contains("Operation requires")),
         false => lines.next_back().or(Some("kadmin failed without a word")),
     };
@@ -168,10 +175,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_keeps_keys_from_being_made_is_a_refusal() {
-        let may_not =
+    fn only_fatal_kadmin_messages_are_errors() {
+        let denied =
             "add_principal: Operation requires ``add'' privilege while creating \"imap/a@R\".\n";
-        for (complaint, ended_well, refused) in [
+        for (stderr, success, refused) in [
             ("", true, None),
             ("No policy specified for imap/a@R; assigning \"default\"\n", true, None),
             (
@@ -179,7 +186,7 @@ mod tests {
                 true,
                 None,
             ),
-            (may_not, true, Some(may_not.trim_end().trim_end_matches('.'))),
+            (denied, true, Some(denied.trim_end().trim_end_matches('.'))),
             (
                 "kadmin: Incorrect password while initializing kadmin interface\n",
                 false,
@@ -187,28 +194,31 @@ mod tests {
             ),
             ("", false, Some("kadmin failed without a word")),
         ] {
-            assert_eq!(refusal(complaint, ended_well).as_deref(), refused, "{complaint}");
+            assert_eq!(fatal_error(stderr, success).as_deref(), refused, "{stderr}");
         }
     }
 
     #[tokio::test]
-    async fn keys_that_were_made_before_it_broke_off_are_not_lost() {
+    async fn keys_created_before_a_failure_are_returned() {
         use std::os::unix::fs::PermissionsExt;
-        let folder = std::env::temp_dir().join(format!("kadmin-test-{:x}", rand::random::<u64>()));
-        std::fs::create_dir(&folder).unwrap();
-        let program = folder.join("kadmin");
+        let directory =
+            std::env::temp_dir().join(format!("kadmin-test-{:x}", rand::random::<u64>()));
+        std::fs::create_dir(&directory).unwrap();
+        let program = directory.join("kadmin");
         for (script, made) in [("printf keys >new.keytab; ", true), ("", false)] {
             let text = format!(
                 "#!/bin/sh\ncat >/dev/null\n{script}echo 'kadmin: The KDC is gone' >&2\nexit 1\n"
             );
             std::fs::write(&program, text).unwrap();
             std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o700)).unwrap();
-            let mut run = Run::prepare(&folder, "OD.TEST", &[]).unwrap();
+            let mut run = KadminRun::prepare(&directory, "OD.TEST", &[]).unwrap();
             run.program.clone_from(&program);
-            let by = Administrator { user: "a".into(), password: Zeroizing::new("b".into()) };
-            let outcome = run.make("OD.TEST", &by, &["imap/a".to_owned()], true).await;
+            let credentials =
+                DirectoryCredentials { user: "a".into(), password: Zeroizing::new("b".into()) };
+            let outcome =
+                run.create_keys("OD.TEST", &credentials, &["imap/a".to_owned()], true).await;
             match outcome {
-                Ok(MadeKeys { keytab, broken_off: Some(error) }) if made => {
+                Ok(CreatedKeys { keytab, partial_error: Some(error) }) if made => {
                     assert_eq!(*keytab, b"keys");
                     assert!(error.to_string().contains("KDC is gone"), "{error}");
                 }
@@ -218,6 +228,6 @@ mod tests {
                 _ => panic!("made: {made}"),
             }
         }
-        std::fs::remove_dir_all(&folder).unwrap();
+        std::fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
-use super::keys::Key;
+use super::keys::KerberosKey;
 
 /// File format version 2, big-endian.
 const VERSION_2: [u8; 2] = [5, 2];
@@ -17,7 +17,7 @@ pub struct KeytabWriter {
 
 impl KeytabWriter {
     /// The length of the file header. The entries that follow it can be appended to another keytab.
-    pub const HEAD: usize = VERSION_2.len();
+    pub const HEADER_LEN: usize = VERSION_2.len();
 
     /// Creates an empty keytab for principals of `realm`.
     pub fn new(realm: &str) -> Self {
@@ -25,13 +25,13 @@ impl KeytabWriter {
     }
 
     /// Copies the entries of other realms from another keytab.
-    pub fn keep_other_realms(&mut self, file: &[u8]) {
-        self.keep_others(file, |_| true);
+    pub fn copy_other_realms(&mut self, file: &[u8]) {
+        self.copy_except(file, |_| true);
     }
 
     /// Copies the entries of another keytab, except those of this realm for whose name (such as
     /// `imap/mail.example.test`) `replaced` returns true.
-    pub fn keep_others(&mut self, file: &[u8], replaced: impl Fn(&str) -> bool) {
+    pub fn copy_except(&mut self, file: &[u8], replaced: impl Fn(&str) -> bool) {
         let Some(mut rest) = file.strip_prefix(&VERSION_2) else { return };
         while let Some((size, after)) = rest.split_first_chunk::<4>() {
             let length = i32::from_be_bytes(*size);
@@ -40,7 +40,7 @@ impl KeytabWriter {
                 return;
             };
             rest = after;
-            let other = principal_of(record).is_some_and(|(name, realm)| {
+            let other = parse_principal(record).is_some_and(|(name, realm)| {
                 !realm.eq_ignore_ascii_case(&self.realm) || !replaced(&name)
             });
             if length > 0 && other {
@@ -52,19 +52,19 @@ impl KeytabWriter {
 
     /// Adds a key for a principal, which is given without its realm, such as
     /// `imap/mail.example.test`.
-    pub fn add(&mut self, principal: &str, kvno: u32, made: Timestamp, key: &Key) {
+    pub fn add(&mut self, principal: &str, kvno: u32, created: Timestamp, key: &KerberosKey) {
         let mut record = Zeroizing::new(Vec::with_capacity(128));
         let parts: Vec<&str> = principal.split('/').collect();
         record.extend_from_slice(&(parts.len() as u16).to_be_bytes());
         for text in std::iter::once(self.realm.as_str()).chain(parts) {
-            data(&mut record, text.as_bytes());
+            write_counted(&mut record, text.as_bytes());
         }
         record.extend_from_slice(&NT_PRINCIPAL.to_be_bytes());
-        record.extend_from_slice(&((made.0 / 1_000) as u32).to_be_bytes());
+        record.extend_from_slice(&((created.0 / 1_000) as u32).to_be_bytes());
         // A key version above 255 is stored only in the 32-bit field.
         record.push(u8::try_from(kvno).unwrap_or_default());
         record.extend_from_slice(&key.etype.to_be_bytes());
-        data(&mut record, &key.bytes);
+        write_counted(&mut record, &key.bytes);
         record.extend_from_slice(&kvno.to_be_bytes());
         self.bytes.extend_from_slice(&(record.len() as i32).to_be_bytes());
         self.bytes.extend_from_slice(&record);
@@ -76,13 +76,13 @@ impl KeytabWriter {
     }
 }
 
-fn data(record: &mut Vec<u8>, bytes: &[u8]) {
+fn write_counted(record: &mut Vec<u8>, bytes: &[u8]) {
     record.extend_from_slice(&(bytes.len() as u16).to_be_bytes());
     record.extend_from_slice(bytes);
 }
 
 /// Returns the principal name and the realm of a keytab entry.
-fn principal_of(record: &[u8]) -> Option<(String, String)> {
+fn parse_principal(record: &[u8]) -> Option<(String, String)> {
     let (components, mut rest) = record.split_first_chunk::<2>()?;
     let mut next = || {
         let (length, after) = rest.split_first_chunk::<2>()?;
@@ -97,32 +97,32 @@ fn principal_of(record: &[u8]) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::keys::keys_of, *};
+    use super::{super::keys::derive_keys, *};
 
     #[test]
-    fn entries_of_other_realms_stay_and_those_of_this_one_are_replaced() {
+    fn only_entries_of_this_realm_are_replaced() {
         let write = |realm: &str, principal: &str, kvno| {
             let mut writer = KeytabWriter::new(realm);
-            writer.add(principal, kvno, Timestamp(0), &keys_of("p", "s")[0]);
+            writer.add(principal, kvno, Timestamp(0), &derive_keys("p", "s")[0]);
             writer.finish().to_vec()
         };
         let [ours, other] = [write("AD.TEST", "imap/a", 1), write("OD.TEST", "imap/b", 2)];
         let both = [ours.clone(), other[2..].to_vec()].concat();
         let mut writer = KeytabWriter::new("ad.test");
-        writer.keep_other_realms(&both);
+        writer.copy_other_realms(&both);
         assert_eq!(*writer.finish(), other);
         let mut writer = KeytabWriter::new("ad.test");
-        writer.keep_others(&both, |name| name == "imap/other");
+        writer.copy_except(&both, |name| name == "imap/other");
         assert_eq!(*writer.finish(), both, "no such name was replaced");
         for cut in 0..both.len() {
-            KeytabWriter::new("X").keep_other_realms(&both[..cut]);
+            KeytabWriter::new("X").copy_other_realms(&both[..cut]);
         }
     }
 
     #[test]
-    fn a_long_key_version_stands_in_the_long_field() {
+    fn large_kvno_is_written_to_the_32_bit_field() {
         let mut writer = KeytabWriter::new("R");
-        writer.add("imap/a", 300, Timestamp(0), &keys_of("p", "s")[0]);
+        writer.add("imap/a", 300, Timestamp(0), &derive_keys("p", "s")[0]);
         let bytes = writer.finish();
         assert_eq!(bytes[bytes.len() - 4..], 300u32.to_be_bytes());
     }

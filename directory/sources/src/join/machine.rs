@@ -5,7 +5,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::{KeytabWriter, keys_of, machine_salt, principals};
+use super::{KeytabWriter, derive_keys, machine_salt, service_principals};
 
 /// The number of random characters in a machine password. With an alphabet of 64, this gives 384
 /// bits.
@@ -95,33 +95,33 @@ impl Machine {
     pub fn keytab(
         &self,
         services: &[&str],
-        present: &[u8],
-        open: impl Fn(&MachineKey) -> Option<Zeroizing<String>>,
+        existing: &[u8],
+        unseal: impl Fn(&MachineKey) -> Option<Zeroizing<String>>,
     ) -> Option<Zeroizing<Vec<u8>>> {
         let salt = machine_salt(&self.domain, &self.account);
         let mut writer = KeytabWriter::new(&self.realm());
         let is_missing =
             |name: &String| self.missing.iter().any(|missing| missing.eq_ignore_ascii_case(name));
         let (missing, present_names): (Vec<_>, Vec<_>) =
-            principals(&self.hosts, services).into_iter().partition(is_missing);
+            service_principals(&self.hosts, services).into_iter().partition(is_missing);
         let names: Vec<&String> =
             present_names.iter().chain([&self.account]).chain(&missing).collect();
         for key in self.keys() {
-            let keys = keys_of(&open(key)?, &salt);
+            let keys = derive_keys(&unseal(key)?, &salt);
             for name in &names {
                 for one in &keys {
                     writer.add(name, key.kvno, Timestamp(key.made), one);
                 }
             }
         }
-        writer.keep_other_realms(present);
+        writer.copy_other_realms(existing);
         Some(writer.finish())
     }
 }
 
 /// Generates a random password for a machine account. It contains all character classes, for
 /// domains that enforce password complexity.
-pub fn machine_password() -> Zeroizing<String> {
+pub fn generate_machine_password() -> Zeroizing<String> {
     use rand::Rng;
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let mut random = rand::rng();
@@ -138,14 +138,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_of_a_later_version_can_be_read() {
+    fn unknown_document_fields_are_ignored() {
         let text = r#"{"account": "P$", "domain": "ad.test", "something new": 1}"#;
         let machine: Machine = serde_json::from_str(text).unwrap();
         assert_eq!((machine.bind_name(), machine.realm()), ("P$@ad.test".into(), "AD.TEST".into()));
     }
 
     #[test]
-    fn the_keytab_has_former_and_coming_keys() {
+    fn keytab_contains_previous_and_pending_keys() {
         let key = |kvno| MachineKey { kvno, ..MachineKey::default() };
         let machine = Machine {
             account: "P$".into(),
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_the_directory_lacks_come_last() {
+    fn unregistered_spns_come_last_in_the_keytab() {
         let mut machine = Machine {
             account: "P$".into(),
             domain: "ad.test".into(),
@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn passwords_are_long_and_differ() {
-        let [a, b] = [machine_password(), machine_password()];
+        let [a, b] = [generate_machine_password(), generate_machine_password()];
         assert!(a.len() > 64 && a != b && a.is_ascii());
     }
 }

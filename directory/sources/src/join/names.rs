@@ -3,12 +3,12 @@
 use super::JoinError;
 
 /// The maximum length of a computer's NetBIOS name.
-const MAX_COMPUTER: usize = 15;
+const MAX_COMPUTER_NAME: usize = 15;
 /// The maximum number of host names of one machine account.
 pub const MAX_HOSTS: usize = 64;
 
 /// Returns the SPN of every service on every host, such as `imap/mail.example.test`.
-pub fn principals(hosts: &[String], services: &[&str]) -> Vec<String> {
+pub fn service_principals(hosts: &[String], services: &[&str]) -> Vec<String> {
     hosts.iter().flat_map(|host| services.iter().map(move |s| format!("{s}/{host}"))).collect()
 }
 
@@ -16,11 +16,11 @@ pub fn principals(hosts: &[String], services: &[&str]) -> Vec<String> {
 ///
 /// # Errors
 /// Returns [`JoinError::BadName`] if the name is invalid.
-pub fn account_of(computer: &str) -> Result<String, JoinError> {
+pub fn computer_account_name(computer: &str) -> Result<String, JoinError> {
     let name = computer.trim().trim_end_matches('$').to_uppercase();
     let good = |c: char| c.is_ascii_alphanumeric() || c == '-';
     let all_digits = name.chars().all(|c| c.is_ascii_digit());
-    if name.is_empty() || name.len() > MAX_COMPUTER || !name.chars().all(good) || all_digits {
+    if name.is_empty() || name.len() > MAX_COMPUTER_NAME || !name.chars().all(good) || all_digits {
         return Err(JoinError::BadName(computer.to_owned()));
     }
     Ok(format!("{name}$"))
@@ -33,7 +33,7 @@ pub(super) fn bind_name(user: &str, domain: &str) -> String {
 }
 
 /// Returns the full DN of a container that is given either in full or relative to the domain.
-pub(super) fn container(ou: &str, base: &str) -> String {
+pub(super) fn container_dn(ou: &str, base: &str) -> String {
     let ou = ou.trim().trim_end_matches(',');
     if ou.to_lowercase().ends_with(&base.to_lowercase()) {
         ou.to_owned()
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_completed_and_bad_ones_refused() {
+    fn names_are_qualified_and_invalid_ones_rejected() {
         for (given, want) in [
             ("posthouse", Some("POSTHOUSE$")),
             ("POSTHOUSE$", Some("POSTHOUSE$")),
@@ -58,7 +58,7 @@ mod tests {
             ("a,b", None),
             ("sixteen-letters-", None),
         ] {
-            assert_eq!(account_of(given).ok().as_deref(), want, "{given}");
+            assert_eq!(computer_account_name(given).ok().as_deref(), want, "{given}");
         }
         for (given, want) in [
             ("Administrator", "Administrator@ad.test"),
@@ -69,7 +69,7 @@ mod tests {
             assert_eq!(bind_name(given, "ad.test"), want);
         }
         let base = "DC=ad,DC=test";
-        assert_eq!(container("OU=Servers", base), "OU=Servers,DC=ad,DC=test");
-        assert_eq!(container("OU=Servers,dc=AD,dc=test", base), "OU=Servers,dc=AD,dc=test");
+        assert_eq!(container_dn("OU=Servers", base), "OU=Servers,DC=ad,DC=test");
+        assert_eq!(container_dn("OU=Servers,dc=AD,dc=test", base), "OU=Servers,dc=AD,dc=test");
     }
 }

@@ -6,12 +6,12 @@ use crate::locate::Controller;
 
 /// Returns the `[realms]` section of a krb5.conf, which lists each realm's hosts as KDC, kpasswd
 /// server and admin server.
-pub fn realms<'a>(all: impl IntoIterator<Item = (&'a str, &'a [String])>) -> String {
+pub fn realms_section<'a>(all: impl IntoIterator<Item = (&'a str, &'a [String])>) -> String {
     let mut text = "[realms]\n".to_owned();
-    for (realm, hosts) in all.into_iter().filter(|(realm, _)| is_host(realm)) {
+    for (realm, hosts) in all.into_iter().filter(|(realm, _)| is_safe_name(realm)) {
         text += &format!("{realm} = {{\n");
         for role in ["kdc", "kpasswd_server", "admin_server"] {
-            for host in hosts.iter().filter(|host| is_host(host)) {
+            for host in hosts.iter().filter(|host| is_safe_name(host)) {
                 let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
                 text += &format!("{role} = {host}\n");
             }
@@ -22,17 +22,21 @@ pub fn realms<'a>(all: impl IntoIterator<Item = (&'a str, &'a [String])>) -> Str
 }
 
 /// Returns whether a name can be written to krb5.conf without injecting other content.
-fn is_host(text: &str) -> bool {
+fn is_safe_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:".contains(c))
 }
 
 /// Returns the host names of a source's configured servers, without ports.
-pub fn listed_hosts(spec: &SourceSpec) -> Vec<String> {
-    spec.controllers.iter().filter(|one| !one.trim().is_empty()).map(|one| host_of(one)).collect()
+pub fn configured_hosts(spec: &SourceSpec) -> Vec<String> {
+    spec.controllers
+        .iter()
+        .filter(|one| !one.trim().is_empty())
+        .map(|one| controller_host(one))
+        .collect()
 }
 
 /// Returns the host part of `host:port` or `host`.
-pub fn host_of(controller: &str) -> String {
+pub fn controller_host(controller: &str) -> String {
     Controller::parse(controller, SourceTls::Ldaps).host
 }
 
@@ -41,9 +45,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_configuration_names_all_servers_of_a_realm_and_nothing_else() {
+    fn realms_section_lists_only_valid_hosts() {
         let hosts = ["od1.od.test", "2001:db8::1", "x\nkdc = evil.test", ""].map(str::to_owned);
-        let text = realms([("OD.TEST", &hosts[..])]);
+        let text = realms_section([("OD.TEST", &hosts[..])]);
         for line in ["OD.TEST = {", "kdc = od1.od.test", "admin_server = od1.od.test"] {
             assert!(text.lines().any(|one| one == line), "{line} in {text}");
         }

@@ -3,33 +3,33 @@
 use std::{collections::HashSet, time::Duration};
 
 use ldap3::{Ldap, Mod, Scope, SearchEntry};
-use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls, fresh_id};
+use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id};
 
 use super::{JoinError, names};
 use crate::{
     SourceError,
-    ad::Entry,
+    ad::LdapEntry,
     connect::{self, code},
-    error::{guarded, short},
+    error::{catch_panic, sanitize_message},
     locate::{self, Controller},
     options,
 };
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum number of entries in one search result.
 const MAX_ENTRIES: usize = 1_000;
 
 /// LDAP result codes (RFC 4511 appendix A.2).
 const CONSTRAINT_VIOLATION: u32 = 19;
 const INSUFFICIENT_RIGHTS: u32 = 50;
-const UNWILLING: u32 = 53;
+const UNWILLING_TO_PERFORM: u32 = 53;
 
 /// ERROR_DS_MACHINE_ACCOUNT_QUOTA_EXCEEDED (MS-ERREF §2.2), as it appears in a diagnostic message.
-const QUOTA: &str = "0000216D";
+const QUOTA_EXCEEDED: &str = "0000216D";
 
 /// The connection settings for a domain.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct JoinTarget {
     /// The DNS name of the domain.
     pub domain: String,
     /// The domain controllers as `host` or `host:port`. If the list is empty, they are located
@@ -41,8 +41,8 @@ pub struct Target {
     pub ca: String,
 }
 
-impl Target {
-    pub fn of(spec: &SourceSpec) -> Self {
+impl JoinTarget {
+    pub fn from_source(spec: &SourceSpec) -> Self {
         Self {
             domain: spec.directory_domain.clone(),
             controllers: spec.controllers.clone(),
@@ -52,12 +52,12 @@ impl Target {
     }
 
     /// Converts the target to the `SourceSpec` that the connection code expects.
-    pub(crate) fn spec(&self, bind_name: &str) -> SourceSpec {
+    pub(crate) fn to_source_spec(&self, bind_name: &str) -> SourceSpec {
         SourceSpec {
-            id: SourceId(fresh_id()),
+            id: SourceId(new_id()),
             name: self.domain.clone(),
             kind: SourceKind::ActiveDirectory,
-            domain: DomainId(fresh_id()),
+            domain: DomainId(new_id()),
             directory_domain: self.domain.to_lowercase(),
             controllers: self.controllers.clone(),
             tls: self.tls,
@@ -76,7 +76,7 @@ impl Target {
 
 /// The values read from a domain controller's root DSE.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Root {
+pub(crate) struct RootDse {
     /// The default naming context.
     pub(crate) base: String,
     /// The configuration naming context.
@@ -85,43 +85,43 @@ pub(crate) struct Root {
     pub(crate) time: Option<i64>,
 }
 
-impl Root {
-    fn of(entry: &Entry) -> Self {
+impl RootDse {
+    fn from_entry(entry: &LdapEntry) -> Self {
         Self {
             base: entry.text("defaultnamingcontext").to_owned(),
             configuration: entry.text("configurationnamingcontext").to_owned(),
-            time: generalized_time(entry.text("currenttime")),
+            time: parse_time_seconds(entry.text("currenttime")),
         }
     }
 }
 
 /// A bound connection to a domain controller.
-pub(crate) struct Session {
+pub(crate) struct JoinSession {
     ldap: Ldap,
     pub(crate) controller: Controller,
-    target: Target,
+    target: JoinTarget,
     pub(crate) user: String,
-    pub(crate) root: Root,
+    pub(crate) root: RootDse,
 }
 
-impl Session {
+impl JoinSession {
     /// Binds to the first working domain controller.
     pub(crate) async fn open(
-        target: &Target,
+        target: &JoinTarget,
         user: &str,
         password: &str,
     ) -> Result<Self, JoinError> {
-        let spec = target.spec(&names::bind_name(user, &target.domain));
+        let spec = target.to_source_spec(&names::bind_name(user, &target.domain));
         let config = connect::tls_config(&spec)?;
-        let mut first = None;
+        let mut first_error = None;
         for controller in locate::controllers(&spec).await? {
             let connected = connect::connect(&spec, &controller, &config, password);
-            match guarded(&controller.host, connected).await {
+            match catch_panic(&controller.host, connected).await {
                 Ok(ldap) => {
-                    let root = Root::default();
+                    let root = RootDse::default();
                     let (user, target) = (user.to_owned(), target.clone());
                     let mut session = Self { ldap, controller, target, user, root };
-                    session.root = session.ask_root().await?;
+                    session.root = session.read_root_dse().await?;
                     return Ok(session);
                 }
                 Err(SourceError::WrongPassword) => {
@@ -131,34 +131,34 @@ impl Session {
                     return Err(JoinError::AccountRefused { user: user.to_owned(), cause });
                 }
                 Err(error) => {
-                    first.get_or_insert(error);
+                    first_error.get_or_insert(error);
                 }
             }
         }
-        Err(first.map_or_else(|| none(target), JoinError::from))
+        Err(first_error.map_or_else(|| no_controllers_error(target), JoinError::from))
     }
 
     /// Returns the target restricted to this domain controller, because changes made here have not
     /// yet replicated to the others.
-    pub(crate) fn target(&self) -> Target {
-        Target { controllers: vec![self.controller.address()], ..self.target.clone() }
+    pub(crate) fn target(&self) -> JoinTarget {
+        JoinTarget { controllers: vec![self.controller.address()], ..self.target.clone() }
     }
 
-    async fn ask_root(&mut self) -> Result<Root, JoinError> {
-        let entry = self.one("", ROOT).await?.unwrap_or_default();
-        let root = Root::of(&entry);
+    async fn read_root_dse(&mut self) -> Result<RootDse, JoinError> {
+        let entry = self.read_entry("", ROOT_DSE_ATTRIBUTES).await?.unwrap_or_default();
+        let root = RootDse::from_entry(&entry);
         if root.base.is_empty() || root.configuration.is_empty() {
-            return Err(garbled(&self.controller));
+            return Err(invalid_root_dse_error(&self.controller));
         }
         Ok(root)
     }
 
     /// Reads the entry with this DN, if it exists.
-    pub(crate) async fn one(
+    pub(crate) async fn read_entry(
         &mut self,
         base: &str,
         attributes: &[&str],
-    ) -> Result<Option<Entry>, JoinError> {
+    ) -> Result<Option<LdapEntry>, JoinError> {
         let found = self.search(base, Scope::Base, "(objectClass=*)", attributes).await;
         match found {
             Ok(entries) => Ok(entries.into_iter().next()),
@@ -168,11 +168,11 @@ impl Session {
     }
 
     /// Searches the whole domain.
-    pub(crate) async fn find(
+    pub(crate) async fn search_domain(
         &mut self,
         filter: &str,
         attributes: &[&str],
-    ) -> Result<Vec<Entry>, JoinError> {
+    ) -> Result<Vec<LdapEntry>, JoinError> {
         let base = self.root.base.clone();
         self.search(&base, Scope::Subtree, filter, attributes).await
     }
@@ -183,84 +183,91 @@ impl Session {
         scope: Scope,
         filter: &str,
         attributes: &[&str],
-    ) -> Result<Vec<Entry>, JoinError> {
+    ) -> Result<Vec<LdapEntry>, JoinError> {
         let (mut ldap, host) = (self.ldap.clone(), self.controller.host.clone());
-        let reading = search(&mut ldap, &host, base, scope, filter, attributes);
-        Ok(guarded(&host, reading).await?)
+        let operation = search(&mut ldap, &host, base, scope, filter, attributes);
+        Ok(catch_panic(&host, operation).await?)
     }
 
     pub(crate) async fn add(
         &mut self,
         dn: &str,
         attributes: Vec<(Vec<u8>, HashSet<Vec<u8>>)>,
-        what: &str,
+        operation: &str,
     ) -> Result<(), JoinError> {
-        let answer = self.ldap.with_timeout(ANSWER_TIMEOUT).add(dn, attributes).await;
-        self.outcome(answer, what)
+        let response = self.ldap.with_timeout(RESPONSE_TIMEOUT).add(dn, attributes).await;
+        self.check_result(response, operation)
     }
 
     pub(crate) async fn modify(
         &mut self,
         dn: &str,
         changes: Vec<Mod<Vec<u8>>>,
-        what: &str,
+        operation: &str,
     ) -> Result<(), JoinError> {
-        let answer = self.ldap.with_timeout(ANSWER_TIMEOUT).modify(dn, changes).await;
-        self.outcome(answer, what)
+        let response = self.ldap.with_timeout(RESPONSE_TIMEOUT).modify(dn, changes).await;
+        self.check_result(response, operation)
     }
 
-    pub(crate) async fn delete(&mut self, dn: &str, what: &str) -> Result<(), JoinError> {
-        let answer = self.ldap.with_timeout(ANSWER_TIMEOUT).delete(dn).await;
-        self.outcome(answer, what)
+    pub(crate) async fn delete(&mut self, dn: &str, operation: &str) -> Result<(), JoinError> {
+        let response = self.ldap.with_timeout(RESPONSE_TIMEOUT).delete(dn).await;
+        self.check_result(response, operation)
     }
 
-    fn outcome(
+    fn check_result(
         &self,
-        answer: Result<ldap3::LdapResult, ldap3::LdapError>,
-        what: &str,
+        response: Result<ldap3::LdapResult, ldap3::LdapError>,
+        operation: &str,
     ) -> Result<(), JoinError> {
-        let answer = answer.map_err(|e| interrupted(&self.controller.host, &e.to_string()))?;
-        let (what, text) = (what.to_owned(), short(&answer.text));
-        match answer.rc {
+        let response = response.map_err(|e| interrupted(&self.controller.host, &e.to_string()))?;
+        let (operation, text) = (operation.to_owned(), sanitize_message(&response.text));
+        match response.rc {
             code::SUCCESS => Ok(()),
-            _ if answer.text.contains(QUOTA) => Err(JoinError::Quota(self.user.clone())),
-            INSUFFICIENT_RIGHTS => Err(JoinError::NoRight { user: self.user.clone(), what, text }),
-            code => Err(JoinError::Refused { what, code, text }),
+            _ if response.text.contains(QUOTA_EXCEEDED) => {
+                Err(JoinError::QuotaExceeded(self.user.clone()))
+            }
+            INSUFFICIENT_RIGHTS => {
+                Err(JoinError::AccessDenied { user: self.user.clone(), operation, text })
+            }
+            code => Err(JoinError::Refused { operation, code, text }),
         }
     }
 }
 
 /// Returns whether an error may concern individual attributes, so that a request with fewer
 /// attributes may succeed.
-pub(crate) fn may_be_partial(error: &JoinError) -> bool {
+pub(crate) fn is_attribute_rejection(error: &JoinError) -> bool {
     matches!(
         error,
-        JoinError::NoRight { .. }
-            | JoinError::Refused { code: CONSTRAINT_VIOLATION | UNWILLING, .. }
+        JoinError::AccessDenied { .. }
+            | JoinError::Refused { code: CONSTRAINT_VIOLATION | UNWILLING_TO_PERFORM, .. }
     )
 }
 
 /// Reads a domain controller's root DSE without binding.
-pub(crate) async fn root_of(
+pub(crate) async fn read_root_dse_anonymously(
     spec: &SourceSpec,
     controller: &Controller,
-) -> Result<Root, SourceError> {
+) -> Result<RootDse, SourceError> {
     let config = connect::tls_config(spec)?;
-    let asking = async {
-        let mut ldap = connect::protected(spec, controller, &config).await?;
+    let query = async {
+        let mut ldap = connect::connect_tls(spec, controller, &config).await?;
         let host = &controller.host;
-        let found = search(&mut ldap, host, "", Scope::Base, "(objectClass=*)", ROOT).await?;
-        let root = found.first().map(Root::of).unwrap_or_default();
+        let found =
+            search(&mut ldap, host, "", Scope::Base, "(objectClass=*)", ROOT_DSE_ATTRIBUTES)
+                .await?;
+        let root = found.first().map(RootDse::from_entry).unwrap_or_default();
         if root.base.is_empty() {
             let cause = "its rootDSE has no defaultNamingContext".to_owned();
-            return Err(SourceError::Garbled { host: controller.to_string(), cause });
+            return Err(SourceError::InvalidResponse { host: controller.to_string(), cause });
         }
         Ok(root)
     };
-    guarded(&controller.host, asking).await
+    catch_panic(&controller.host, query).await
 }
 
-const ROOT: &[&str] = &["defaultNamingContext", "configurationNamingContext", "currentTime"];
+const ROOT_DSE_ATTRIBUTES: &[&str] =
+    &["defaultNamingContext", "configurationNamingContext", "currentTime"];
 
 async fn search(
     ldap: &mut Ldap,
@@ -269,14 +276,14 @@ async fn search(
     scope: Scope,
     filter: &str,
     attributes: &[&str],
-) -> Result<Vec<Entry>, SourceError> {
+) -> Result<Vec<LdapEntry>, SourceError> {
     let interrupted = |e: ldap3::LdapError| SourceError::Interrupted {
         host: host.to_owned(),
-        cause: short(&e.to_string()),
+        cause: sanitize_message(&e.to_string()),
     };
     let attributes: Vec<&str> = attributes.to_vec();
     let started =
-        ldap.with_timeout(ANSWER_TIMEOUT).streaming_search(base, scope, filter, attributes);
+        ldap.with_timeout(RESPONSE_TIMEOUT).streaming_search(base, scope, filter, attributes);
     let mut stream = started.await.map_err(interrupted)?;
     let mut entries = Vec::new();
     while let Some(found) = stream.next().await.map_err(interrupted)? {
@@ -288,7 +295,7 @@ async fn search(
         let texts = found.attrs.into_iter().map(|(name, values)| {
             (name, values.into_iter().map(String::into_bytes).collect::<Vec<_>>())
         });
-        entries.push(Entry::new(&found.dn, texts.chain(found.bin_attrs)));
+        entries.push(LdapEntry::new(&found.dn, texts.chain(found.bin_attrs)));
         if entries.len() > MAX_ENTRIES {
             return Err(SourceError::TooLarge(format!("{MAX_ENTRIES} entries of one search")));
         }
@@ -299,33 +306,33 @@ async fn search(
         code::NO_SUCH_OBJECT => Err(SourceError::NoSuchBase(base.to_owned())),
         code::REFERRAL => {
             let (host, base) = (host.to_owned(), base.to_owned());
-            Err(SourceError::Referred { host, base, to: short(&result.refs.join(", ")) })
+            Err(SourceError::Referral { host, base, to: sanitize_message(&result.refs.join(", ")) })
         }
         code => {
-            let (host, text) = (host.to_owned(), short(&result.text));
+            let (host, text) = (host.to_owned(), sanitize_message(&result.text));
             Err(SourceError::Refused { host, code, text })
         }
     }
 }
 
-fn none(target: &Target) -> JoinError {
+fn no_controllers_error(target: &JoinTarget) -> JoinError {
     let cause = "none are listed".to_owned();
     SourceError::NoControllers { domain: target.domain.clone(), cause }.into()
 }
 
-fn garbled(controller: &Controller) -> JoinError {
+fn invalid_root_dse_error(controller: &Controller) -> JoinError {
     let cause = "its rootDSE has no naming contexts".to_owned();
-    SourceError::Garbled { host: controller.to_string(), cause }.into()
+    SourceError::InvalidResponse { host: controller.to_string(), cause }.into()
 }
 
 fn interrupted(host: &str, cause: &str) -> JoinError {
-    SourceError::Interrupted { host: host.to_owned(), cause: short(cause) }.into()
+    SourceError::Interrupted { host: host.to_owned(), cause: sanitize_message(cause) }.into()
 }
 
 /// Parses a GeneralizedTime (RFC 4517 §3.3.13), such as `20261124161137.0Z`, into seconds since the
 /// Unix epoch.
-pub(crate) fn generalized_time(text: &str) -> Option<i64> {
-    i64::try_from(options::generalized_time(text)? / 1_000).ok()
+pub(crate) fn parse_time_seconds(text: &str) -> Option<i64> {
+    i64::try_from(options::parse_generalized_time(text)? / 1_000).ok()
 }
 
 #[cfg(test)]
@@ -333,7 +340,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_of_a_controller_is_read() {
+    fn server_time_is_parsed() {
         for (text, want) in [
             ("19700101000000.0Z", Some(0)),
             ("20000229120000.0Z", Some(951_825_600)),
@@ -344,7 +351,7 @@ mod tests {
             ("2026", None),
             ("", None),
         ] {
-            assert_eq!(generalized_time(text), want, "{text}");
+            assert_eq!(parse_time_seconds(text), want, "{text}");
         }
     }
 }

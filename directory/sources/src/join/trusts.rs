@@ -2,8 +2,8 @@
 
 use ldap3::Scope;
 
-use super::{JoinError, Target, session::Session};
-use crate::{ad::Entry, error::short};
+use super::{JoinError, JoinTarget, session::JoinSession};
+use crate::{ad::LdapEntry, error::sanitize_message};
 
 /// Bits of trustAttributes (MS-ADTS §6.1.6.7.9).
 const FOREST: i64 = 0x08;
@@ -18,20 +18,24 @@ const REALM: i64 = 3;
 ///
 /// # Errors
 /// See [`JoinError`].
-pub async fn trusts(target: &Target, user: &str, password: &str) -> Result<Vec<String>, JoinError> {
-    let mut session = Session::open(target, user, password).await?;
-    let place = format!("CN=System,{}", session.root.base);
+pub async fn list_trusts(
+    target: &JoinTarget,
+    user: &str,
+    password: &str,
+) -> Result<Vec<String>, JoinError> {
+    let mut session = JoinSession::open(target, user, password).await?;
+    let base = format!("CN=System,{}", session.root.base);
     let attributes = ["trustPartner", "trustDirection", "trustAttributes", "trustType"];
     let filter = "(objectClass=trustedDomain)";
-    let found = session.search(&place, Scope::OneLevel, filter, &attributes).await?;
-    let mut lines: Vec<String> = found.iter().filter_map(line).collect();
+    let found = session.search(&base, Scope::OneLevel, filter, &attributes).await?;
+    let mut lines: Vec<String> = found.iter().filter_map(describe_trust).collect();
     lines.sort();
     Ok(lines)
 }
 
-fn line(entry: &Entry) -> Option<String> {
+fn describe_trust(entry: &LdapEntry) -> Option<String> {
     let number = |name| entry.number(name).unwrap_or_default();
-    let name = short(entry.text("trustpartner"));
+    let name = sanitize_message(entry.text("trustpartner"));
     let (attributes, direction) = (number("trustattributes"), number("trustdirection"));
     let kind = match number("trusttype") {
         REALM => "a Kerberos realm",
@@ -39,14 +43,14 @@ fn line(entry: &Entry) -> Option<String> {
         _ if attributes & FOREST != 0 => "another forest",
         _ => "an external domain",
     };
-    let way = match (direction & OUTBOUND != 0, direction & INBOUND != 0) {
+    let direction_text = match (direction & OUTBOUND != 0, direction & INBOUND != 0) {
         (true, true) => "both trust each other",
         (true, false) => "it is trusted, and does not trust this one",
         (false, true) => "it trusts this one, and is not trusted",
         // The trust is disabled.
         (false, false) => return None,
     };
-    (!name.is_empty()).then(|| format!("{name}: {kind}, {way}"))
+    (!name.is_empty()).then(|| format!("{name}: {kind}, {direction_text}"))
 }
 
 #[cfg(test)]
@@ -54,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trust_is_told_in_one_line() {
+    fn trust_is_described_in_one_line() {
         let trust = |direction: &str, attributes: &str, kind: &str| {
             let values = [
                 ("trustPartner", "b.test"),
@@ -63,7 +67,8 @@ mod tests {
                 ("trustType", kind),
             ];
             let values = values.map(|(name, value)| (name.to_owned(), vec![value.into()]));
-            line(&Entry::new("CN=b.test,CN=System,DC=a,DC=test", values)).unwrap_or_default()
+            describe_trust(&LdapEntry::new("CN=b.test,CN=System,DC=a,DC=test", values))
+                .unwrap_or_default()
         };
         for (direction, attributes, kind, want) in [
             ("3", "32", "2", "b.test: a domain of the same forest, both trust each other"),

@@ -6,7 +6,8 @@ use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{
-    Administrator, JoinError, KeytabWriter, Target, keys::user_salt, keys_of, session::Session,
+    DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, derive_keys, keys::user_salt,
+    session::JoinSession,
 };
 
 /// A user account, as read with its own credentials.
@@ -28,17 +29,20 @@ pub struct UserAccount {
 ///
 /// # Errors
 /// See [`JoinError`].
-pub async fn user_account(target: &Target, user: &Administrator) -> Result<UserAccount, JoinError> {
-    let mut session = Session::open(target, &user.user, &user.password).await?;
+pub async fn read_user_account(
+    target: &JoinTarget,
+    user: &DirectoryCredentials,
+) -> Result<UserAccount, JoinError> {
+    let mut session = JoinSession::open(target, &user.user, &user.password).await?;
     let attributes =
         ["sAMAccountName", "userPrincipalName", "msDS-KeyVersionNumber", "servicePrincipalName"];
     let name = user.user.trim();
     let found = match name.contains('=') {
         true => session.search(name, Scope::Base, "(objectClass=*)", &attributes).await?,
-        false => session.find(&filter(name, &target.domain), &attributes).await?,
+        false => session.search_domain(&login_filter(name, &target.domain), &attributes).await?,
     };
     let entry = found.into_iter().next();
-    let entry = entry.ok_or_else(|| JoinError::AccountGone(name.to_owned()))?;
+    let entry = entry.ok_or_else(|| JoinError::AccountNotFound(name.to_owned()))?;
     let kvno = entry.number("msds-keyversionnumber").and_then(|n| u32::try_from(n).ok());
     Ok(UserAccount {
         account: entry.text("samaccountname").to_owned(),
@@ -50,12 +54,12 @@ pub async fn user_account(target: &Target, user: &Administrator) -> Result<UserA
 }
 
 /// Returns a filter that finds an account by its login name.
-fn filter(name: &str, domain: &str) -> String {
+fn login_filter(name: &str, domain: &str) -> String {
     let plain = name.rsplit_once('\\').map_or(name, |(_, name)| name);
     let account = plain.split_once('@').map_or(plain, |(name, _)| name);
-    let whole = if plain.contains('@') { plain.to_owned() } else { format!("{plain}@{domain}") };
-    let (account, whole) = (ldap_escape(account), ldap_escape(whole.as_str()));
-    format!("(|(userPrincipalName={whole})(sAMAccountName={account}))")
+    let upn = if plain.contains('@') { plain.to_owned() } else { format!("{plain}@{domain}") };
+    let (account, upn) = (ldap_escape(account), ldap_escape(upn.as_str()));
+    format!("(|(userPrincipalName={upn})(sAMAccountName={account}))")
 }
 
 impl UserAccount {
@@ -67,7 +71,7 @@ impl UserAccount {
     /// Returns one keytab for each possible salt. The salt contains the name that the account had
     /// when its password was set, taken from one of two attributes, and only a ticket shows which
     /// keytab is correct.
-    pub fn keytabs(&self, password: &str, now: Timestamp) -> Vec<Zeroizing<Vec<u8>>> {
+    pub fn candidate_keytabs(&self, password: &str, now: Timestamp) -> Vec<Zeroizing<Vec<u8>>> {
         let realm = self.domain.to_uppercase();
         let by_principal = self.principal_name.split('@').next().unwrap_or_default();
         let mut names = vec![by_principal, self.account.as_str()];
@@ -75,7 +79,7 @@ impl UserAccount {
         names.dedup();
         let keytab = |name: &str| {
             let mut writer = KeytabWriter::new(&realm);
-            for key in keys_of(password, &user_salt(&realm, name)) {
+            for key in derive_keys(password, &user_salt(&realm, name)) {
                 for service in &self.services {
                     writer.add(service, self.kvno, now, &key);
                 }
@@ -91,19 +95,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_account_is_found_by_each_form_of_its_name() {
+    fn account_is_found_by_each_login_name_form() {
         for (name, want) in [
             ("posthouse", "(|(userPrincipalName=posthouse@ad.test)(sAMAccountName=posthouse))"),
             ("AD\\posthouse", "(|(userPrincipalName=posthouse@ad.test)(sAMAccountName=posthouse))"),
             ("p@other.test", "(|(userPrincipalName=p@other.test)(sAMAccountName=p))"),
             ("a)b", "(|(userPrincipalName=a\\29b@ad.test)(sAMAccountName=a\\29b))"),
         ] {
-            assert_eq!(filter(name, "ad.test"), want);
+            assert_eq!(login_filter(name, "ad.test"), want);
         }
     }
 
     #[test]
-    fn there_is_a_keytab_for_each_name_that_may_be_in_the_salt() {
+    fn each_possible_salt_gets_a_keytab() {
         let account = |principal_name: &str| UserAccount {
             account: "posthouse".into(),
             principal_name: principal_name.into(),
@@ -112,7 +116,7 @@ mod tests {
             domain: "ad.test".into(),
         };
         for (principal_name, count) in [("", 1), ("posthouse@ad.test", 1), ("other@ad.test", 2)] {
-            assert_eq!(account(principal_name).keytabs("p", Timestamp(0)).len(), count);
+            assert_eq!(account(principal_name).candidate_keytabs("p", Timestamp(0)).len(), count);
         }
         assert_eq!(account("").principal(), "posthouse@AD.TEST");
     }

@@ -5,17 +5,17 @@
 /// site.
 const NT_VERSION: u32 = 0x02 | 0x04 | 0x10;
 /// The length of the fixed fields after the names: NtVersion, LmNtToken and Lm20Token.
-const TAIL: usize = 8;
+const TRAILER_LEN: usize = 8;
 /// The length of the fixed fields before the names: Opcode, Sbz, Flags and DomainGuid.
-const HEAD: usize = 24;
+const HEADER_LEN: usize = 24;
 /// LOGON_SAM_LOGON_RESPONSE_EX, LOGON_SAM_PAUSE_RESPONSE_EX and LOGON_SAM_USER_UNKNOWN_EX (MS-ADTS §6.3.1.3).
-const ANSWERS: std::ops::RangeInclusive<u16> = 23..=25;
+const RESPONSE_OPCODES: std::ops::RangeInclusive<u16> = 23..=25;
 /// The maximum length of a DNS name, in bytes (RFC 1035 §2.3.4).
-const MAX_NAME: usize = 255;
+const MAX_NAME_LEN: usize = 255;
 
 /// A domain controller's response to the ping (MS-ADTS §6.3.1.9).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pong {
+pub(crate) struct PingResponse {
     /// The DNS name of the domain.
     pub(crate) domain: String,
     /// The DNS name of the domain controller.
@@ -23,19 +23,22 @@ pub(crate) struct Pong {
     /// The site of the domain controller.
     pub(crate) site: String,
     /// The site of the client. It is empty if no site contains the client's address.
-    pub(crate) own_site: String,
+    pub(crate) client_site: String,
     /// The site closest to the client's site. It is empty if unknown.
-    pub(crate) next_site: String,
+    pub(crate) next_closest_site: String,
 }
 
 /// Encodes the ping request for a domain.
-pub(crate) fn question(domain: &str) -> Vec<u8> {
+pub(crate) fn encode_request(domain: &str) -> Vec<u8> {
     let equals = |name: &str, value: &[u8]| {
-        element(0xa3, &[element(0x04, &[name.as_bytes()]), element(0x04, &[value])])
+        encode_element(
+            0xa3,
+            &[encode_element(0x04, &[name.as_bytes()]), encode_element(0x04, &[value])],
+        )
     };
     let version = NT_VERSION.to_le_bytes();
     let filter =
-        element(0xa0, &[equals("DnsDomain", domain.as_bytes()), equals("NtVer", &version)]);
+        encode_element(0xa0, &[equals("DnsDomain", domain.as_bytes()), equals("NtVer", &version)]);
     let search: [&[u8]; 8] = [
         &[0x04, 0],    // baseObject: the root DSE
         &[0x0a, 1, 0], // scope: baseObject
@@ -44,13 +47,13 @@ pub(crate) fn question(domain: &str) -> Vec<u8> {
         &[0x02, 1, 0], // timeLimit: none
         &[0x01, 1, 0], // typesOnly: false
         &filter,
-        &element(0x30, &[element(0x04, &[b"Netlogon"])]),
+        &encode_element(0x30, &[encode_element(0x04, &[b"Netlogon"])]),
     ];
-    element(0x30, &[&[0x02, 1, 1][..], &element(0x63, &search)])
+    encode_element(0x30, &[&[0x02, 1, 1][..], &encode_element(0x63, &search)])
 }
 
 /// Encodes a BER element (RFC 4511 §5.1).
-fn element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
+fn encode_element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.as_ref().len()).sum();
     let mut out = vec![tag];
     match u8::try_from(length) {
@@ -62,21 +65,21 @@ fn element(tag: u8, parts: &[impl AsRef<[u8]>]) -> Vec<u8> {
 }
 
 /// Parses a datagram. Returns `None` if it is not a ping response.
-pub(crate) fn answer(datagram: &[u8]) -> Option<Pong> {
-    let (message, _) = part(datagram, 0x30)?;
-    let (_, rest) = part(message, 0x02)?;
-    let (entry, _) = part(rest, 0x64)?;
-    let (_, rest) = part(entry, 0x04)?;
-    let (attributes, _) = part(rest, 0x30)?;
-    let (attribute, _) = part(attributes, 0x30)?;
-    let (_, rest) = part(attribute, 0x04)?;
-    let (values, _) = part(rest, 0x31)?;
-    let (value, _) = part(values, 0x04)?;
-    pong(value)
+pub(crate) fn parse_response(datagram: &[u8]) -> Option<PingResponse> {
+    let (message, _) = take_element(datagram, 0x30)?;
+    let (_, rest) = take_element(message, 0x02)?;
+    let (entry, _) = take_element(rest, 0x64)?;
+    let (_, rest) = take_element(entry, 0x04)?;
+    let (attributes, _) = take_element(rest, 0x30)?;
+    let (attribute, _) = take_element(attributes, 0x30)?;
+    let (_, rest) = take_element(attribute, 0x04)?;
+    let (values, _) = take_element(rest, 0x31)?;
+    let (value, _) = take_element(values, 0x04)?;
+    parse_netlogon(value)
 }
 
 /// Returns the contents of an element with this tag, and the remaining bytes.
-fn part(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
+fn take_element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     let (&[found, length], rest) = bytes.split_first_chunk::<2>()?;
     let (length, rest) = match length {
         short @ 0..=0x7f => (usize::from(short), rest),
@@ -89,51 +92,57 @@ fn part(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     (found == tag).then(|| rest.split_at_checked(length))?
 }
 
-fn pong(value: &[u8]) -> Option<Pong> {
+fn parse_netlogon(value: &[u8]) -> Option<PingResponse> {
     let opcode = u16::from_le_bytes(*value.first_chunk::<2>()?);
-    let names = value.get(..value.len().checked_sub(TAIL)?)?;
-    let mut at = HEAD;
-    let mut next = || name(names, &mut at);
+    let names = value.get(..value.len().checked_sub(TRAILER_LEN)?)?;
+    let mut at = HEADER_LEN;
+    let mut next = || parse_name(names, &mut at);
     let (_forest, domain, host) = (next()?, next()?, next()?);
     let (_netbios_domain, _computer, _user) = (next()?, next()?, next()?);
-    let (site, own_site) = (next()?, next()?);
+    let (site, client_site) = (next()?, next()?);
     // Older domain controllers omit this field.
-    let next_site = next().unwrap_or_default();
-    ANSWERS.contains(&opcode).then_some(Pong { domain, host, site, own_site, next_site })
+    let next_closest_site = next().unwrap_or_default();
+    RESPONSE_OPCODES.contains(&opcode).then_some(PingResponse {
+        domain,
+        host,
+        site,
+        client_site,
+        next_closest_site,
+    })
 }
 
 /// Parses a DNS name that may use message compression (RFC 1035 §4.1.4).
-fn name(bytes: &[u8], at: &mut usize) -> Option<String> {
+fn parse_name(bytes: &[u8], at: &mut usize) -> Option<String> {
     let mut name = String::new();
     // Each pointer must point before the previous starting position, which rules out loops.
-    let (mut here, mut bound, mut end) = (*at, *at, None);
+    let (mut position, mut bound, mut end) = (*at, *at, None);
     loop {
-        let length = *bytes.get(here)?;
+        let length = *bytes.get(position)?;
         match length {
             0 => break,
             1..=0x3f => {
-                let label = bytes.get(here + 1..here + 1 + usize::from(length))?;
+                let label = bytes.get(position + 1..position + 1 + usize::from(length))?;
                 if !name.is_empty() {
                     name.push('.');
                 }
                 name.push_str(std::str::from_utf8(label).ok()?);
-                if name.len() > MAX_NAME {
+                if name.len() > MAX_NAME_LEN {
                     return None;
                 }
-                here += 1 + usize::from(length);
+                position += 1 + usize::from(length);
             }
             0xc0.. => {
-                let to = usize::from(length & 0x3f) << 8 | usize::from(*bytes.get(here + 1)?);
-                end.get_or_insert(here + 2);
+                let to = usize::from(length & 0x3f) << 8 | usize::from(*bytes.get(position + 1)?);
+                end.get_or_insert(position + 2);
                 if to >= bound {
                     return None;
                 }
-                (here, bound) = (to, to);
+                (position, bound) = (to, to);
             }
             _ => return None,
         }
     }
-    *at = end.unwrap_or(here + 1);
+    *at = end.unwrap_or(position + 1);
     Some(name)
 }
 

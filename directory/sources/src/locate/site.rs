@@ -17,76 +17,78 @@ use tokio::{
 };
 
 use super::{
-    Controller, addresses,
-    ping::{self, Pong},
+    Controller,
+    ping::{self, PingResponse},
+    resolve,
 };
 
 /// The UDP port of the LDAP ping.
 const PORT: u16 = 389;
-const AT_ONCE: usize = 6;
+const MAX_CONCURRENT_PINGS: usize = 6;
 /// The timeout for the first response. It is short, because the site only improves the order of the
 /// servers.
-const PATIENCE: Duration = Duration::from_millis(600);
-const AGAIN: Duration = Duration::from_millis(250);
-const KNOWN_FOR: Duration = Duration::from_hours(1);
+const PING_TIMEOUT: Duration = Duration::from_millis(600);
+const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(250);
+const CACHE_TTL: Duration = Duration::from_hours(1);
 /// How long no ping is sent after all servers failed to respond.
-const UNKNOWN_FOR: Duration = Duration::from_mins(10);
-const MAX_ANSWER: usize = 4_096;
+const NEGATIVE_CACHE_TTL: Duration = Duration::from_mins(10);
+const MAX_DATAGRAM_BYTES: usize = 4_096;
 /// The maximum length of a site name, which is a DNS label (RFC 1035 §2.3.4).
-const MAX_SITE: usize = 63;
+const MAX_SITE_NAME_LEN: usize = 63;
 
 /// The most recent result by domain, with its time.
-type Known = HashMap<String, (Instant, Vec<String>)>;
+type SiteCache = HashMap<String, (Instant, Vec<String>)>;
 
-static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
+static CACHE: LazyLock<Mutex<SiteCache>> = LazyLock::new(Mutex::default);
 
 /// Returns this node's site, followed by the next closest site. The list is empty if no domain
 /// controller reports them.
 pub(super) async fn sites(spec: &SourceSpec, hosts: &[String]) -> Vec<String> {
     let domain = spec.directory_domain.to_lowercase();
-    if let Some((at, sites)) = KNOWN.lock().get(&domain) {
-        let good_for = if sites.is_empty() { UNKNOWN_FOR } else { KNOWN_FOR };
-        if at.elapsed() < good_for {
+    if let Some((at, sites)) = CACHE.lock().get(&domain) {
+        let ttl = if sites.is_empty() { NEGATIVE_CACHE_TTL } else { CACHE_TTL };
+        if at.elapsed() < ttl {
             return sites.clone();
         }
     }
-    let heard = timeout(PATIENCE, ask(&domain, hosts)).await.ok().flatten();
-    let sites = heard.map(sites_of).unwrap_or_default();
-    KNOWN.lock().insert(domain, (Instant::now(), sites.clone()));
+    let response = timeout(PING_TIMEOUT, ping_first(&domain, hosts)).await.ok().flatten();
+    let sites = response.map(valid_site_names).unwrap_or_default();
+    CACHE.lock().insert(domain, (Instant::now(), sites.clone()));
     sites
 }
 
 /// Returns the site names that are safe to use in a DNS query. The datagram is untrusted.
-fn sites_of(pong: Pong) -> Vec<String> {
-    let good = |name: &String| {
-        (1..=MAX_SITE).contains(&name.len())
+fn valid_site_names(response: PingResponse) -> Vec<String> {
+    let is_valid = |name: &String| {
+        (1..=MAX_SITE_NAME_LEN).contains(&name.len())
             && name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c))
     };
-    let mut sites: Vec<_> = [pong.own_site, pong.next_site].into_iter().filter(good).collect();
+    let mut sites: Vec<_> =
+        [response.client_site, response.next_closest_site].into_iter().filter(is_valid).collect();
     sites.dedup();
     sites
 }
 
 /// Pings the hosts concurrently and returns the first response for this domain.
-async fn ask(domain: &str, hosts: &[String]) -> Option<Pong> {
-    let mut asked = JoinSet::new();
-    for host in hosts.iter().take(AT_ONCE).cloned() {
+async fn ping_first(domain: &str, hosts: &[String]) -> Option<PingResponse> {
+    let mut pings = JoinSet::new();
+    for host in hosts.iter().take(MAX_CONCURRENT_PINGS).cloned() {
         let domain = domain.to_owned();
-        asked.spawn(async move {
+        pings.spawn(async move {
             let controller = Controller { host, port: PORT };
-            let address = *addresses(&controller).await.ok()?.first()?;
-            ask_one(&domain, address).await
+            let address = *resolve(&controller).await.ok()?.first()?;
+            ping_one(&domain, address).await
         });
     }
-    while let Some(answer) = asked.join_next().await {
-        if let Ok(Some(pong)) = answer {
-            return Some(pong);
+    while let Some(result) = pings.join_next().await {
+        if let Ok(Some(response)) = result {
+            return Some(response);
         }
     }
     None
 }
 
-async fn ask_one(domain: &str, address: SocketAddr) -> Option<Pong> {
+async fn ping_one(domain: &str, address: SocketAddr) -> Option<PingResponse> {
     let any: SocketAddr = match address {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -94,13 +96,15 @@ async fn ask_one(domain: &str, address: SocketAddr) -> Option<Pong> {
     let socket = UdpSocket::bind(any).await.ok()?;
     // A connected socket ignores datagrams from other addresses.
     socket.connect(address).await.ok()?;
-    let question = ping::question(domain);
-    let mut datagram = vec![0; MAX_ANSWER];
+    let request = ping::encode_request(domain);
+    let mut datagram = vec![0; MAX_DATAGRAM_BYTES];
     loop {
-        socket.send(&question).await.ok()?;
-        let Ok(received) = timeout(AGAIN, socket.recv(&mut datagram)).await else { continue };
-        let pong = ping::answer(datagram.get(..received.ok()?)?)?;
-        return pong.domain.eq_ignore_ascii_case(domain).then_some(pong);
+        socket.send(&request).await.ok()?;
+        let Ok(received) = timeout(RETRANSMIT_INTERVAL, socket.recv(&mut datagram)).await else {
+            continue;
+        };
+        let response = ping::parse_response(datagram.get(..received.ok()?)?)?;
+        return response.domain.eq_ignore_ascii_case(domain).then_some(response);
     }
 }
 
@@ -109,9 +113,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_names_that_fit_into_a_query_are_taken() {
+    fn only_valid_dns_labels_are_accepted_as_sites() {
         let sites = |own: &str, next: &str| {
-            sites_of(Pong { own_site: own.into(), next_site: next.into(), ..Pong::default() })
+            valid_site_names(PingResponse {
+                client_site: own.into(),
+                next_closest_site: next.into(),
+                ..PingResponse::default()
+            })
         };
         assert_eq!(sites("Berlin", "Potsdam-1"), ["Berlin", "Potsdam-1"]);
         assert_eq!(sites("Berlin", "Berlin"), ["Berlin"]);
@@ -122,19 +130,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_answer_for_the_domain_counts_and_silence_is_borne() {
+    async fn lost_ping_is_retransmitted() {
         let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let address = server.local_addr().unwrap();
-        let answers = tokio::spawn(async move {
+        let responder = tokio::spawn(async move {
             let mut bytes = [0; 512];
             // Drop the first request.
             let _ = server.recv_from(&mut bytes).await.unwrap();
             let (length, from) = server.recv_from(&mut bytes).await.unwrap();
-            assert_eq!(bytes[..length], ping::question("ad.example.test"));
-            server.send_to(ping::tests::ANSWER, from).await.unwrap();
+            assert_eq!(bytes[..length], ping::encode_request("ad.example.test"));
+            server.send_to(ping::tests::SAMBA_RESPONSE, from).await.unwrap();
         });
-        let pong = ask_one("ad.example.test", address).await.unwrap();
-        assert_eq!(pong.own_site, "Default-First-Site-Name");
-        answers.await.unwrap();
+        let response = ping_one("ad.example.test", address).await.unwrap();
+        assert_eq!(response.client_site, "Default-First-Site-Name");
+        responder.await.unwrap();
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Record {
+pub(super) struct SrvRecord {
     priority: u16,
     weight: u16,
     host: String,
@@ -19,25 +19,28 @@ pub(super) fn resolver() -> Result<TokioResolver, String> {
 }
 
 /// Returns the targets of the SRV records for `name`, in the order in which they are tried.
-pub(super) async fn hosts(name: &str) -> Result<Vec<String>, String> {
-    let answer = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))
+pub(super) async fn lookup_hosts(name: &str) -> Result<Vec<String>, String> {
+    let response = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))
         .await
         .map_err(|_| "DNS did not answer in time".to_owned())?
         .map_err(|e| e.to_string())?;
-    let records = answer.answers().iter().filter_map(|record| match &record.data {
-        RData::SRV(srv) => Some(Record {
+    let records = response.answers().iter().filter_map(|record| match &record.data {
+        RData::SRV(srv) => Some(SrvRecord {
             priority: srv.priority,
             weight: srv.weight,
             host: srv.target.to_utf8().trim_end_matches('.').to_owned(),
         }),
         _ => None,
     });
-    Ok(in_order(records.collect(), |most| rand::random_range(0..=most)))
+    Ok(order_by_priority_and_weight(records.collect(), |max| rand::random_range(0..=max)))
 }
 
 /// Orders records by ascending priority, and by weighted random selection within a priority.
 /// `random` returns a number from 0 up to and including its argument.
-fn in_order(mut records: Vec<Record>, mut random: impl FnMut(u32) -> u32) -> Vec<String> {
+fn order_by_priority_and_weight(
+    mut records: Vec<SrvRecord>,
+    mut random: impl FnMut(u32) -> u32,
+) -> Vec<String> {
     records.sort();
     let mut hosts = Vec::with_capacity(records.len());
     while let Some(first) = records.first() {
@@ -61,8 +64,8 @@ mod tests {
 
     use super::*;
 
-    fn record(priority: u16, weight: u16, host: &str) -> Record {
-        Record { priority, weight, host: host.into() }
+    fn record(priority: u16, weight: u16, host: &str) -> SrvRecord {
+        SrvRecord { priority, weight, host: host.into() }
     }
 
     #[test]
@@ -76,12 +79,13 @@ mod tests {
         let mut random = StdRng::seed_from_u64(2782);
         let mut first = [0; 3];
         for _ in 0..4_000 {
-            let order = in_order(records.clone(), |most| random.random_range(0..=most));
+            let order =
+                order_by_priority_and_weight(records.clone(), |max| random.random_range(0..=max));
             assert_eq!((order.len(), order[3].as_str()), (4, "last"));
             first[["large", "small", "spare"].iter().position(|one| *one == order[0]).unwrap()] +=
                 1;
         }
         assert!((2_800..3_200).contains(&first[0]) && first[1] > 800 && first[2] < 50, "{first:?}");
-        assert!(in_order(Vec::new(), |_| 0).is_empty());
+        assert!(order_by_priority_and_weight(Vec::new(), |_| 0).is_empty());
     }
 }

@@ -49,22 +49,22 @@ impl Field {
     }
 
     /// Returns the cluster level from which the field can be stored.
-    pub(crate) const fn level(self) -> u32 {
+    pub(crate) const fn min_level(self) -> u32 {
         match self {
             Self::Fax | Self::HomePhone | Self::Resource => 6,
-            Self::Hidden | Self::Shared | Self::Delegates => MAIL_FACTS,
+            Self::Hidden | Self::Shared | Self::Delegates => MIN_LEVEL_MAIL_ATTRIBUTES,
             _ => 1,
         }
     }
 }
 
 /// The cluster level from which mail attributes can be stored.
-pub(crate) const MAIL_FACTS: u32 = 8;
+pub(crate) const MIN_LEVEL_MAIL_ATTRIBUTES: u32 = 8;
 
 /// A class of entries that has its own search filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs)]
-pub enum Class {
+pub enum EntryClass {
     Users,
     Resources,
     Groups,
@@ -95,7 +95,7 @@ impl FieldRow {
 
     /// Returns whether the administrator may override the field. The core fields of Active
     /// Directory are fixed.
-    pub const fn editable(&self, kind: SourceKind) -> bool {
+    pub const fn is_editable(&self, kind: SourceKind) -> bool {
         match kind {
             SourceKind::ActiveDirectory => !self.active_directory.is_empty(),
             SourceKind::OpenDirectory | SourceKind::Ldap => true,
@@ -106,7 +106,7 @@ impl FieldRow {
 /// A row of the class table.
 #[derive(Clone, Copy, Debug)]
 pub struct ClassRow {
-    pub class: Class,
+    pub class: EntryClass,
     /// The class's name in the options, the API and the web UI.
     pub name: &'static str,
     open_directory: &'static str,
@@ -115,7 +115,7 @@ pub struct ClassRow {
 
 impl ClassRow {
     /// Returns the default filter for a kind of directory, or an empty string if it has none.
-    pub const fn default(&self, kind: SourceKind) -> &'static str {
+    pub const fn default_filter(&self, kind: SourceKind) -> &'static str {
         match kind {
             SourceKind::ActiveDirectory => "",
             SourceKind::OpenDirectory => self.open_directory,
@@ -222,40 +222,40 @@ fields! {
 /// All entry classes and their default filters. An entry belongs to the first class that matches.
 pub const CLASSES: &[ClassRow] = &[
     ClassRow {
-        class: Class::Users,
+        class: EntryClass::Users,
         name: "users",
         open_directory: "(&(objectClass=posixAccount)(|(objectClass=apple-user)(objectClass=inetOrgPerson))(!(uid=*$))(!(uid=root)))",
         ldap: "(&(|(objectClass=inetOrgPerson)(objectClass=posixAccount))(uid=*)(!(uid=root)))",
     },
     ClassRow {
-        class: Class::Resources,
+        class: EntryClass::Resources,
         name: "resources",
         open_directory: "(objectClass=apple-resource)",
         ldap: "",
     },
     ClassRow {
-        class: Class::Groups,
+        class: EntryClass::Groups,
         name: "groups",
         open_directory: "(|(objectClass=posixGroup)(objectClass=apple-group))",
         ldap: "(|(objectClass=posixGroup)(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=groupOfMembers))",
     },
     ClassRow {
-        class: Class::Contacts,
+        class: EntryClass::Contacts,
         name: "contacts",
         open_directory: "(&(objectClass=inetOrgPerson)(!(uid=*)))",
         ldap: "(&(objectClass=inetOrgPerson)(!(uid=*)))",
     },
 ];
 
-pub(super) fn row(name: &str) -> Option<&'static FieldRow> {
+pub(super) fn find_field(name: &str) -> Option<&'static FieldRow> {
     FIELDS.iter().find(|row| row.name == name)
 }
 
-pub(super) fn name_of(field: Field) -> &'static str {
+pub(super) fn field_name(field: Field) -> &'static str {
     FIELDS.iter().find(|row| row.field == field).map_or("", |row| row.name)
 }
 
-pub(super) fn class(name: &str) -> Option<&'static ClassRow> {
+pub(super) fn find_class(name: &str) -> Option<&'static ClassRow> {
     CLASSES.iter().find(|row| row.name == name)
 }
 
@@ -271,7 +271,7 @@ pub fn mapping_markdown(kind: SourceKind) -> String {
     if kind != SourceKind::ActiveDirectory {
         out += "\n| class | filter |\n| --- | --- |\n";
         for row in CLASSES {
-            let filter = match row.default(kind) {
+            let filter = match row.default_filter(kind) {
                 "" => "none".to_owned(),
                 filter => code(filter),
             };

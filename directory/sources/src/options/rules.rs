@@ -2,11 +2,11 @@
 
 use posthouse_cluster::Timestamp;
 
-use crate::ad::Entry;
+use crate::ad::LdapEntry;
 
 /// The seconds from 1601 (FILETIME, MS-DTYP §2.3.3) to the Unix epoch.
 const EPOCH_1601: i64 = 11_644_473_600;
-const DAY: i64 = 86_400_000;
+const DAY_MS: i64 = 86_400_000;
 
 /// A condition on an entry, used by fields such as [`super::Field::Disabled`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,11 +14,11 @@ pub(crate) enum EntryRule<'a> {
     /// The attribute has a value.
     Present(&'a str),
     /// A value equals this text, ignoring case.
-    Is(&'a str, &'a str),
+    Equals(&'a str, &'a str),
     /// A value contains this text, ignoring case.
-    Holds(&'a str, &'a str),
+    Contains(&'a str, &'a str),
     /// The numeric value has any of these bits set.
-    Bits(&'a str, i64),
+    AnyBit(&'a str, i64),
 }
 
 impl<'a> EntryRule<'a> {
@@ -26,78 +26,78 @@ impl<'a> EntryRule<'a> {
         let at = text.find(['=', '~', '&'])?;
         let (name, rest) = text.split_at_checked(at)?;
         let value = rest.get(1..)?;
-        if !super::is_attribute(name) || value.is_empty() || value.len() > 256 {
+        if !super::is_attribute_name(name) || value.is_empty() || value.len() > 256 {
             return None;
         }
         Some(match rest.as_bytes().first()? {
             b'=' if value == "*" => Self::Present(name),
-            b'=' => Self::Is(name, value),
-            b'~' => Self::Holds(name, value),
-            _ => Self::Bits(name, value.parse().ok().filter(|bits| *bits > 0)?),
+            b'=' => Self::Equals(name, value),
+            b'~' => Self::Contains(name, value),
+            _ => Self::AnyBit(name, value.parse().ok().filter(|bits| *bits > 0)?),
         })
     }
 
     pub(crate) fn attribute(&self) -> &'a str {
         match self {
             Self::Present(name)
-            | Self::Is(name, _)
-            | Self::Holds(name, _)
-            | Self::Bits(name, _) => name,
+            | Self::Equals(name, _)
+            | Self::Contains(name, _)
+            | Self::AnyBit(name, _) => name,
         }
     }
 
-    pub(crate) fn holds(&self, entry: &Entry) -> bool {
+    pub(crate) fn matches(&self, entry: &LdapEntry) -> bool {
         let name = self.attribute().to_ascii_lowercase();
         match self {
             Self::Present(_) => entry.bytes(&name).is_some(),
-            Self::Is(_, wanted) => {
-                entry.texts(&name).any(|text| text.trim().eq_ignore_ascii_case(wanted))
+            Self::Equals(_, expected) => {
+                entry.texts(&name).any(|text| text.trim().eq_ignore_ascii_case(expected))
             }
-            Self::Holds(_, wanted) => {
-                let wanted = wanted.to_ascii_lowercase();
-                entry.texts(&name).any(|text| text.to_ascii_lowercase().contains(&wanted))
+            Self::Contains(_, expected) => {
+                let expected = expected.to_ascii_lowercase();
+                entry.texts(&name).any(|text| text.to_ascii_lowercase().contains(&expected))
             }
-            Self::Bits(_, bits) => entry.number(&name).is_some_and(|number| number & bits != 0),
+            Self::AnyBit(_, bits) => entry.number(&name).is_some_and(|number| number & bits != 0),
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TimeForm {
+pub(crate) enum TimeFormat {
     /// Intervals of 100 nanoseconds since 1601. Both 0 and the maximum value mean never.
     FileTime,
     /// Days since the Unix epoch (RFC 2307 shadowExpire). A negative value means never.
     Days,
     /// GeneralizedTime (RFC 4517 §3.3.13).
-    Time,
+    Generalized,
 }
 
 /// Parses `attribute:format`. Without a format, the attribute is a GeneralizedTime.
-pub(crate) fn split_form(text: &str) -> Option<(&str, TimeForm)> {
+pub(crate) fn split_time_format(text: &str) -> Option<(&str, TimeFormat)> {
     match text.split_once(':') {
-        None => Some((text, TimeForm::Time)),
-        Some((name, "filetime")) => Some((name, TimeForm::FileTime)),
-        Some((name, "days")) => Some((name, TimeForm::Days)),
-        Some((name, "time")) => Some((name, TimeForm::Time)),
+        None => Some((text, TimeFormat::Generalized)),
+        Some((name, "filetime")) => Some((name, TimeFormat::FileTime)),
+        Some((name, "days")) => Some((name, TimeFormat::Days)),
+        Some((name, "time")) => Some((name, TimeFormat::Generalized)),
         Some(_) => None,
     }
 }
 
 /// Returns the earliest expiry time among the listed attributes, or `None` if the account never
 /// expires.
-pub(crate) fn expiry(entry: &Entry, rules: &[&str]) -> Option<Timestamp> {
+pub(crate) fn expiry(entry: &LdapEntry, rules: &[&str]) -> Option<Timestamp> {
     rules
         .iter()
-        .filter_map(|rule| split_form(rule))
-        .filter_map(|(name, form)| {
+        .filter_map(|rule| split_time_format(rule))
+        .filter_map(|(name, format)| {
             let name = name.to_ascii_lowercase();
-            match form {
-                TimeForm::FileTime => file_time(entry.number(&name)?),
-                TimeForm::Days => {
+            match format {
+                TimeFormat::FileTime => filetime_to_millis(entry.number(&name)?),
+                TimeFormat::Days => {
                     let days = entry.number(&name).filter(|days| *days >= 0)?;
-                    u64::try_from(days.checked_mul(DAY)?).ok()
+                    u64::try_from(days.checked_mul(DAY_MS)?).ok()
                 }
-                TimeForm::Time => generalized_time(entry.text(&name)),
+                TimeFormat::Generalized => parse_generalized_time(entry.text(&name)),
             }
         })
         .min()
@@ -105,7 +105,7 @@ pub(crate) fn expiry(entry: &Entry, rules: &[&str]) -> Option<Timestamp> {
 }
 
 /// Converts an accountExpires value. Both 0 and the maximum value mean never.
-fn file_time(value: i64) -> Option<u64> {
+fn filetime_to_millis(value: i64) -> Option<u64> {
     if value == 0 || value == i64::MAX {
         return None;
     }
@@ -115,7 +115,7 @@ fn file_time(value: i64) -> Option<u64> {
 
 /// Parses a GeneralizedTime in UTC, such as `20261124160000Z` or `20261124160000.123456Z`, into
 /// milliseconds since the Unix epoch.
-pub(crate) fn generalized_time(text: &str) -> Option<u64> {
+pub(crate) fn parse_generalized_time(text: &str) -> Option<u64> {
     let digits = text.trim().strip_suffix('Z')?.split(['.', ',']).next()?;
     if digits.len() != 14 || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;
@@ -136,7 +136,7 @@ pub(crate) fn generalized_time(text: &str) -> Option<u64> {
 }
 
 /// Formats milliseconds since the Unix epoch as a GeneralizedTime in whole seconds.
-pub(crate) fn to_generalized_time(milliseconds: u64) -> String {
+pub(crate) fn format_generalized_time(milliseconds: u64) -> String {
     let seconds = i64::try_from(milliseconds / 1_000).unwrap_or_default();
     let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     let days = days + 719_468;

@@ -1,10 +1,10 @@
 use posthouse_cluster::Timestamp;
 
 use super::{
-    rules::{generalized_time, to_generalized_time},
+    rules::{format_generalized_time, parse_generalized_time},
     *,
 };
-use crate::ad::Entry;
+use crate::ad::LdapEntry;
 
 const KINDS: [SourceKind; 3] =
     [SourceKind::ActiveDirectory, SourceKind::OpenDirectory, SourceKind::Ldap];
@@ -18,26 +18,26 @@ fn with(field: &str, attributes: &[&str]) -> SourceOptions {
 }
 
 #[test]
-fn the_defaults_of_every_kind_pass_the_check() {
+fn defaults_of_every_kind_are_valid() {
     for kind in KINDS {
-        SourceOptions::default().check(kind).unwrap();
+        SourceOptions::default().validate(kind).unwrap();
         for row in FIELDS.iter().filter(|row| !row.defaults(kind).is_empty()) {
-            with(row.name, row.defaults(kind)).check(kind).unwrap();
+            with(row.name, row.defaults(kind)).validate(kind).unwrap();
         }
         for row in CLASSES {
-            check_filter(row.default(kind)).unwrap();
+            validate_filter(row.default_filter(kind)).unwrap();
         }
     }
 }
 
 #[test]
-fn bad_tables_are_refused_with_the_reason() {
+fn invalid_options_are_rejected_with_a_reason() {
     let filters = |class: &str, filter: &str| SourceOptions {
         filters: [(class.to_owned(), filter.to_owned())].into(),
         ..SourceOptions::default()
     };
     let many = vec!["a"; MAX_ATTRIBUTES + 1];
-    for (options, says) in [
+    for (options, expected) in [
         (with("nonsense", &["cn"]), "there is no field \"nonsense\""),
         (with("title", &["a b"]), "title: \"a b\" is not the name of an attribute"),
         (with("title", &[""]), "is not the name of an attribute"),
@@ -65,28 +65,28 @@ fn bad_tables_are_refused_with_the_reason() {
             "is not a Kerberos realm",
         ),
     ] {
-        let error = options.check(SourceKind::Ldap).unwrap_err().to_string();
-        assert!(error.contains(says), "{error:?} does not say {says:?}");
+        let error = options.validate(SourceKind::Ldap).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error:?} does not say {expected:?}");
     }
     // An empty filter is valid and maps no groups.
-    filters("groups", "").check(SourceKind::Ldap).unwrap();
+    filters("groups", "").validate(SourceKind::Ldap).unwrap();
 }
 
 #[test]
-fn what_is_given_replaces_the_defaults_of_the_kind() {
-    let options = Options::new(SourceKind::Ldap, with("addresses", &["gosaMail"]));
+fn overrides_replace_the_defaults() {
+    let options = EffectiveOptions::new(SourceKind::Ldap, with("addresses", &["gosaMail"]));
     assert_eq!(options.attributes(Field::Addresses), ["gosaMail"]);
     assert_eq!(options.attributes(Field::Login), ["uid"]);
-    let none = Options::new(SourceKind::Ldap, with("addresses", &[]));
+    let none = EffectiveOptions::new(SourceKind::Ldap, with("addresses", &[]));
     assert!(none.attributes(Field::Addresses).is_empty());
     assert_eq!(none.realm("ex.test."), "EX.TEST");
 }
 
 #[test]
-fn fields_that_not_all_nodes_know_are_left_out_until_they_do() {
-    let [now, before] = [8, 1].map(|level| Options {
+fn fields_above_the_cluster_level_are_not_mapped() {
+    let [now, before] = [8, 1].map(|level| EffectiveOptions {
         kind: SourceKind::Ldap,
-        given: SourceOptions::default(),
+        overrides: SourceOptions::default(),
         level,
     });
     for (field, name) in [(Field::Fax, "facsimileTelephoneNumber"), (Field::HomePhone, "homePhone")]
@@ -98,9 +98,9 @@ fn fields_that_not_all_nodes_know_are_left_out_until_they_do() {
 }
 
 #[test]
-fn rules_tell_who_is_disabled() {
+fn rules_identify_disabled_accounts() {
     let entry = |name: &str, value: &str| {
-        Entry::new("uid=a,dc=x", [(name.to_owned(), vec![value.as_bytes().to_vec()])])
+        LdapEntry::new("uid=a,dc=x", [(name.to_owned(), vec![value.as_bytes().to_vec()])])
     };
     for (rule, name, value, disabled) in [
         ("nsAccountLock=TRUE", "nsaccountlock", "true", true),
@@ -115,13 +115,13 @@ fn rules_tell_who_is_disabled() {
         ("userAccountControl&2", "userAccountControl", "x", false),
     ] {
         let rule = EntryRule::parse(rule).unwrap();
-        assert_eq!(rule.holds(&entry(name, value)), disabled, "{rule:?} {value}");
+        assert_eq!(rule.matches(&entry(name, value)), disabled, "{rule:?} {value}");
     }
 }
 
 #[test]
-fn times_of_all_forms_are_read() {
-    let entry = Entry::new(
+fn all_time_formats_are_parsed() {
+    let entry = LdapEntry::new(
         "uid=a,dc=x",
         [
             ("d", "20000"),
@@ -143,29 +143,32 @@ fn times_of_all_forms_are_read() {
         assert_eq!(expiry(&entry, rules), want.map(Timestamp), "{rules:?}");
     }
     for text in ["19700101000000Z", "20240229235959Z", "20261124161530Z", "21000301000000Z"] {
-        assert_eq!(to_generalized_time(generalized_time(text).unwrap()), text);
+        assert_eq!(format_generalized_time(parse_generalized_time(text).unwrap()), text);
     }
-    assert_eq!(generalized_time("20240229235959.123456Z"), generalized_time("20240229235959Z"));
+    assert_eq!(
+        parse_generalized_time("20240229235959.123456Z"),
+        parse_generalized_time("20240229235959Z")
+    );
     for text in ["", "2024", "20241329235959Z", "2024022923595Z", "20240229235959+0100"] {
-        assert!(generalized_time(text).is_none(), "{text}");
+        assert!(parse_generalized_time(text).is_none(), "{text}");
     }
 }
 
 #[test]
-fn keys_are_written_as_the_directory_s_tools_do() {
+fn keys_are_formatted_as_in_directory_tools() {
     let text = "04030201-0605-0807-090a-0b0c0d0e0f10";
     for kind in KINDS {
-        assert_eq!(key_text(kind, &key_bytes(kind, text)), text);
+        assert_eq!(format_key(kind, &parse_key(kind, text)), text);
     }
-    assert_eq!(key_bytes(SourceKind::Ldap, text.to_uppercase().as_str())[..4], [4, 3, 2, 1]);
-    assert_eq!(key_bytes(SourceKind::ActiveDirectory, text)[..4], [1, 2, 3, 4]);
+    assert_eq!(parse_key(SourceKind::Ldap, text.to_uppercase().as_str())[..4], [4, 3, 2, 1]);
+    assert_eq!(parse_key(SourceKind::ActiveDirectory, text)[..4], [1, 2, 3, 4]);
     let unique = "3c9dd8c1-66c411e9-8a2ff1c2-1a2b3c4d";
-    assert_eq!(key_text(SourceKind::Ldap, &key_bytes(SourceKind::Ldap, unique)), unique);
+    assert_eq!(format_key(SourceKind::Ldap, &parse_key(SourceKind::Ldap, unique)), unique);
 }
 
 /// If `UPDATE_GUIDE` is set, this test rewrites the tables in the guide.
 #[test]
-fn the_guide_has_the_tables_of_the_code() {
+fn guide_tables_match_the_code() {
     let guide = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide");
     for (page, kind) in
         [("open-directory.md", SourceKind::OpenDirectory), ("ldap-source.md", SourceKind::Ldap)]

@@ -3,14 +3,15 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{
-    Account, AccountId, Change, Directory, Kind, MailLimits, Origin, Person, SourceSpec, SyncBatch,
+    Account, AccountId, AccountKind, AccountOrigin, Change, Directory, MailLimits, Person,
+    SourceSpec, SyncBatch,
 };
 
 use super::actor;
 use crate::{
     SourceError,
     plan::MailChange,
-    reader::{Cursor, Listed, Reader},
+    reader::{ListedEntry, PhotoCursor, SourceReader},
 };
 
 /// The approximate size of one batch.
@@ -21,26 +22,26 @@ const BATCH_ACCOUNTS: usize = 500;
 
 /// The maximum number of accounts with collisions whose photos are updated immediately. The others
 /// are updated by a full sync after the collision is resolved.
-const MAX_DEGRADED: usize = 1_000;
+const MAX_COLLIDED: usize = 1_000;
 
-pub(super) struct Proposer<'a> {
+pub(super) struct BatchProposer<'a> {
     directory: &'a Directory,
     spec: &'a SourceSpec,
     upserts: Vec<Account>,
     /// Further changes to these or other accounts that are committed with the batch.
-    besides: Vec<Change>,
+    extra_changes: Vec<Change>,
     disables: Vec<(AccountId, String)>,
     bytes: usize,
     /// The desired state of up to [`MAX_COLLIDED`] accounts that could not be applied in full
     /// because of a collision.
-    degraded: HashMap<AccountId, Account>,
+    collided_accounts: HashMap<AccountId, Account>,
 }
 
-impl<'a> Proposer<'a> {
+impl<'a> BatchProposer<'a> {
     pub(super) fn new(directory: &'a Directory, spec: &'a SourceSpec) -> Self {
-        let degraded = HashMap::new();
-        let (upserts, besides, disables) = Default::default();
-        Self { directory, spec, upserts, besides, disables, bytes: 0, degraded }
+        let collided_accounts = HashMap::new();
+        let (upserts, extra_changes, disables) = Default::default();
+        Self { directory, spec, upserts, extra_changes, disables, bytes: 0, collided_accounts }
     }
 
     /// Queues an account in the same batch as its mail attributes, so that a restricted group is
@@ -50,29 +51,32 @@ impl<'a> Proposer<'a> {
         account: Account,
         mail: Option<MailChange>,
     ) -> Result<(), SourceError> {
-        self.bytes += size_of(&account);
+        self.bytes += estimated_size(&account);
         self.upserts.push(account);
         match mail {
-            Some(mail) => self.mail(mail).await,
+            Some(mail) => self.update_mail(mail).await,
             None => self.flush_if_full().await,
         }
     }
 
     /// Queues the changes to an account's mail attributes.
-    pub(super) async fn mail(&mut self, mail: MailChange) -> Result<(), SourceError> {
+    pub(super) async fn update_mail(&mut self, mail: MailChange) -> Result<(), SourceError> {
         let account = mail.account;
-        if self.directory.from_source(account) != mail.said {
-            self.besides.push(mail.said.set(account));
+        if self.directory.source_attributes(account) != mail.source_mail {
+            self.extra_changes.push(mail.source_mail.set(account));
         }
         let published = mail.published;
-        self.besides.extend(published.map(|published| Change::SetPublished { account, published }));
-        if let Some(message_bytes) = mail.largest_message {
+        self.extra_changes
+            .extend(published.map(|published| Change::SetPublished { account, published }));
+        if let Some(message_bytes) = mail.max_send_size {
             let own = self.directory.own_mail_limits(account);
             let limits = MailLimits { message_bytes: Some(message_bytes), ..own };
-            self.besides.push(limits.set(account));
+            self.extra_changes.push(limits.set(account));
         }
-        let lists = mail.said.delegates.len() + mail.said.writers.never.len();
-        self.bytes += 256 + 40 * (lists + mail.said.writers.only.map_or(0, |only| only.len()));
+        let lists =
+            mail.source_mail.delegates.len() + mail.source_mail.sender_restrictions.never.len();
+        self.bytes += 256
+            + 40 * (lists + mail.source_mail.sender_restrictions.only.map_or(0, |only| only.len()));
         self.flush_if_full().await
     }
 
@@ -86,7 +90,7 @@ impl<'a> Proposer<'a> {
     }
 
     async fn flush_if_full(&mut self) -> Result<(), SourceError> {
-        let count = self.upserts.len() + self.disables.len() + self.besides.len();
+        let count = self.upserts.len() + self.disables.len() + self.extra_changes.len();
         if self.bytes >= BATCH_BYTES || count >= BATCH_ACCOUNTS {
             self.flush().await?;
         }
@@ -94,7 +98,7 @@ impl<'a> Proposer<'a> {
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), SourceError> {
-        if self.upserts.is_empty() && self.disables.is_empty() && self.besides.is_empty() {
+        if self.upserts.is_empty() && self.disables.is_empty() && self.extra_changes.is_empty() {
             return Ok(());
         }
         self.send(None, None).await
@@ -109,8 +113,8 @@ impl<'a> Proposer<'a> {
         // Without a new watermark, the stored one must be cleared, or the next sync would resume
         // from it. If none is stored, nothing needs to be written.
         let watermark = watermark.or_else(|| self.spec.watermark.as_ref().map(|_| Vec::new()));
-        let news = watermark.is_some() && watermark != self.spec.watermark;
-        if news || problem != self.spec.problem || !self.upserts.is_empty() {
+        let has_advanced = watermark.is_some() && watermark != self.spec.watermark;
+        if has_advanced || problem != self.spec.problem || !self.upserts.is_empty() {
             self.send(watermark, Some(problem)).await?;
         }
         Ok(())
@@ -131,38 +135,38 @@ impl<'a> Proposer<'a> {
         };
         self.bytes = 0;
         let mut change = Change::Sync(Box::new(batch));
-        if !self.besides.is_empty() {
+        if !self.extra_changes.is_empty() {
             let mut all = vec![change];
-            all.append(&mut self.besides);
+            all.append(&mut self.extra_changes);
             change = Change::All(all);
         }
-        let outcome = self.directory.change_outcome(actor(self.spec), change).await;
-        let outcome = outcome.map_err(|e| SourceError::NotWritten(e.to_string()))?;
+        let outcome = self.directory.change_with_outcome(actor(self.spec), change).await;
+        let outcome = outcome.map_err(|e| SourceError::WriteFailed(e.to_string()))?;
         let collided: HashSet<_> = outcome.collisions.iter().map(|c| c.account).collect();
-        let room = MAX_DEGRADED.saturating_sub(self.degraded.len());
-        let degraded = upserts.into_iter().filter(|account| collided.contains(&account.id));
-        self.degraded.extend(degraded.take(room).map(|account| (account.id, account)));
+        let capacity = MAX_COLLIDED.saturating_sub(self.collided_accounts.len());
+        let affected = upserts.into_iter().filter(|account| collided.contains(&account.id));
+        self.collided_accounts.extend(affected.take(capacity).map(|account| (account.id, account)));
         Ok(())
     }
 
     /// Updates and removes the photos of the `mapped` accounts. These accounts either changed after
     /// `since` or are listed in `refetched`.
-    pub(super) async fn photos(
+    pub(super) async fn sync_photos(
         &mut self,
-        reader: &mut Reader,
-        (since, unread): (Option<u64>, &[Listed]),
+        reader: &mut SourceReader,
+        (since, refetched): (Option<u64>, &[ListedEntry]),
         mapped: &[AccountId],
     ) -> Result<(), SourceError> {
         if mapped.is_empty() {
             return Ok(());
         }
         let mapped: HashSet<AccountId> = mapped.iter().copied().collect();
-        let mut gone = self
+        let mut stale_photos = self
             .directory
-            .photographed()
+            .accounts_with_photo()
             .await
-            .map_err(|e| SourceError::NotWritten(e.to_string()))?;
-        gone.retain(|id| mapped.contains(id));
+            .map_err(|e| SourceError::WriteFailed(e.to_string()))?;
+        stale_photos.retain(|id| mapped.contains(id));
         // The desired state of these collided accounts is not available, so their photos wait for
         // the next full sync.
         let incomplete: HashSet<AccountId> = self
@@ -170,21 +174,22 @@ impl<'a> Proposer<'a> {
             .collisions()
             .into_iter()
             .map(|one| one.account)
-            .filter(|id| !self.degraded.contains_key(id))
+            .filter(|id| !self.collided_accounts.contains_key(id))
             .collect();
-        let mut cursor = Cursor::default();
-        let mut page = reader.photos_of(unread).await?;
+        let mut cursor = PhotoCursor::default();
+        let mut page = reader.read_photos_of(refetched).await?;
         loop {
             for (key, photo) in page {
-                let account = self.directory.mapped(self.spec.id, &key);
+                let account = self.directory.mapped_account(self.spec.id, &key);
                 let Some(account) = account.filter(|account| mapped.contains(&account.id)) else {
                     continue;
                 };
-                gone.remove(&account.id);
+                stale_photos.remove(&account.id);
                 if incomplete.contains(&account.id) {
                     continue;
                 }
-                if has_photo(&account) && self.photo_of(account.id).await?.as_ref() != Some(&photo)
+                if can_have_photo(&account)
+                    && self.stored_photo(account.id).await?.as_ref() != Some(&photo)
                 {
                     self.upsert(self.with_photo(&account, photo), None).await?;
                 }
@@ -192,39 +197,39 @@ impl<'a> Proposer<'a> {
             if cursor.finished {
                 break;
             }
-            page = reader.photos(since, &mut cursor).await?;
+            page = reader.next_photo_page(since, &mut cursor).await?;
         }
-        gone.retain(|id| !incomplete.contains(id));
-        for account in gone.into_iter().filter_map(|id| self.directory.account(id)) {
+        stale_photos.retain(|id| !incomplete.contains(id));
+        for account in stale_photos.into_iter().filter_map(|id| self.directory.account(id)) {
             self.upsert(self.with_photo(&account, Vec::new()), None).await?;
         }
         Ok(())
     }
 
-    async fn photo_of(&self, account: AccountId) -> Result<Option<Vec<u8>>, SourceError> {
+    async fn stored_photo(&self, account: AccountId) -> Result<Option<Vec<u8>>, SourceError> {
         let photo = self.directory.photo(account).await;
-        photo.map_err(|e| SourceError::NotWritten(e.to_string()))
+        photo.map_err(|e| SourceError::WriteFailed(e.to_string()))
     }
 
     /// Returns the desired state of the account with this photo. An empty photo removes the stored
     /// one.
     fn with_photo(&self, account: &Account, photo: Vec<u8>) -> Account {
-        let mut account = self.degraded.get(&account.id).unwrap_or(account).clone();
+        let mut account = self.collided_accounts.get(&account.id).unwrap_or(account).clone();
         match &mut account.kind {
-            Kind::User(user) => user.person.photo = Some(photo),
-            Kind::Contact(person) => person.photo = Some(photo),
-            Kind::Group(_) | Kind::Alias(_) | Kind::Resource(_) => {}
+            AccountKind::User(user) => user.person.photo = Some(photo),
+            AccountKind::Contact(person) => person.photo = Some(photo),
+            AccountKind::Group(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {}
         }
         account
     }
 }
 
-fn has_photo(account: &Account) -> bool {
-    matches!(account.kind, Kind::User(_) | Kind::Contact(_))
+fn can_have_photo(account: &Account) -> bool {
+    matches!(account.kind, AccountKind::User(_) | AccountKind::Contact(_))
 }
 
 /// Estimates the size of an account in the Raft log, in bytes.
-fn size_of(account: &Account) -> usize {
+fn estimated_size(account: &Account) -> usize {
     let all = |texts: &[String]| texts.iter().map(|text| text.len() + 2).sum::<usize>();
     let person = |person: &Person| {
         let texts = [
@@ -243,15 +248,17 @@ fn size_of(account: &Account) -> usize {
         texts.map(String::len).iter().sum::<usize>() + person.photo.as_ref().map_or(0, Vec::len)
     };
     let of_kind = match &account.kind {
-        Kind::Group(group) => group.members.len() * 17,
-        Kind::User(user) => person(&user.person) + all(&user.login_names) + all(&user.principals),
-        Kind::Contact(contact) => person(contact),
-        Kind::Resource(resource) => resource.place.len() + resource.managers.len() * 17,
-        Kind::Alias(_) => 0,
+        AccountKind::Group(group) => group.members.len() * 17,
+        AccountKind::User(user) => {
+            person(&user.person) + all(&user.login_names) + all(&user.principals)
+        }
+        AccountKind::Contact(contact) => person(contact),
+        AccountKind::Resource(resource) => resource.place.len() + resource.managers.len() * 17,
+        AccountKind::Alias(_) => 0,
     };
     let origin = match &account.origin {
-        Origin::Mapped { key, dn, .. } => key.len() + dn.len(),
-        Origin::Local => 0,
+        AccountOrigin::Mapped { key, dn, .. } => key.len() + dn.len(),
+        AccountOrigin::Local => 0,
     };
     let texts = account.name.len() + account.display_name.len() + account.description.len();
     256 + texts + origin + all(&account.addresses) + of_kind

@@ -7,112 +7,121 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
 };
 
-use posthouse_directory::{OriginView, PersonEntry, SourceId};
+use posthouse_directory::{AccountEntry, AccountOriginView, SourceId};
 
-use super::Inner;
+use super::SyncerInner;
 use crate::{
     SourceError, dn,
-    plan::is_gone,
-    reader::{Keys, Listed, Reader},
+    plan::is_removed,
+    reader::{KeySet, ListedEntry, SourceReader},
 };
 
 /// The result of a key listing.
 #[derive(Default)]
-pub(super) struct Listing {
+pub(super) struct KeyListing {
     /// The keys of all existing entries.
-    pub(super) present: Keys,
+    pub(super) keys: KeySet,
     /// The entries that must be read although they have not changed.
-    pub(super) unread: Vec<Listed>,
+    pub(super) to_fetch: Vec<ListedEntry>,
 }
 
 /// The entries that were fetched because of a listing but did not become accounts. They are not
 /// fetched again until the next full sync.
 #[derive(Default)]
-pub(super) struct Passed(HashSet<u64>);
+pub(super) struct IgnoredEntries(HashSet<u64>);
 
-impl Passed {
-    fn mark(one: &Listed) -> u64 {
+impl IgnoredEntries {
+    fn fingerprint(entry: &ListedEntry) -> u64 {
         let mut hasher = DefaultHasher::new();
-        (&one.key, &one.dn).hash(&mut hasher);
+        (&entry.key, &entry.dn).hash(&mut hasher);
         hasher.finish()
     }
 
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.0.clear();
     }
 }
 
-struct Known<'a> {
+struct KnownAccount<'a> {
     dn: &'a str,
-    gone: bool,
+    removed: bool,
 }
 
-fn known_by_key(accounts: &[PersonEntry]) -> HashMap<&[u8], Known<'_>> {
-    accounts.iter().filter_map(known).collect()
+fn known_by_key(accounts: &[AccountEntry]) -> HashMap<&[u8], KnownAccount<'_>> {
+    accounts.iter().filter_map(known_account).collect()
 }
 
-fn known(account: &PersonEntry) -> Option<(&[u8], Known<'_>)> {
+fn known_account(account: &AccountEntry) -> Option<(&[u8], KnownAccount<'_>)> {
     let view = account.view();
     match view.origin {
-        OriginView::Mapped { key, dn, .. } => Some((key, Known { dn, gone: is_gone(&view) })),
-        OriginView::Local => None,
+        AccountOriginView::Mapped { key, dn, .. } => {
+            Some((key, KnownAccount { dn, removed: is_removed(&view) }))
+        }
+        AccountOriginView::Local => None,
     }
 }
 
-pub(super) fn keys(accounts: &[PersonEntry]) -> Keys {
+pub(super) fn account_keys(accounts: &[AccountEntry]) -> KeySet {
     known_by_key(accounts).into_keys().map(<[u8]>::to_vec).collect()
 }
 
 /// Lists all accounts. If `selective` is set, accounts are selected individually, and only the DNs
 /// of those already mapped are compared.
-pub(super) async fn list(
-    reader: &mut Reader,
-    accounts: &[PersonEntry],
-    passed: &Passed,
-    choosing: bool,
-) -> Result<Listing, SourceError> {
+pub(super) async fn list_and_compare(
+    reader: &mut SourceReader,
+    accounts: &[AccountEntry],
+    ignored: &IgnoredEntries,
+    selective: bool,
+) -> Result<KeyListing, SourceError> {
     let known = known_by_key(accounts);
-    let mut listing = Listing::default();
+    let mut listing = KeyListing::default();
     // If two entries share a key, the one at the known DN takes precedence.
-    let mut in_place: HashSet<&[u8]> = HashSet::new();
-    let mut visit = |one: Listed| {
-        let is_news = match known.get_key_value(one.key.as_slice()) {
-            Some((key, Known { dn, gone: false })) if is_same(dn, &one.dn) => {
-                in_place.insert(*key);
+    let mut unmoved: HashSet<&[u8]> = HashSet::new();
+    let mut visit = |entry: ListedEntry| {
+        let differs = match known.get_key_value(entry.key.as_slice()) {
+            Some((key, KnownAccount { dn, removed: false })) if is_same_dn(dn, &entry.dn) => {
+                unmoved.insert(*key);
                 false
             }
-            Some((_, Known { gone: false, .. })) => true,
-            Some(_) | None => !choosing,
+            Some((_, KnownAccount { removed: false, .. })) => true,
+            Some(_) | None => !selective,
         };
-        listing.present.insert(one.key.clone());
-        if is_news && !passed.0.contains(&Passed::mark(&one)) {
-            listing.unread.push(one);
+        listing.keys.insert(entry.key.clone());
+        if differs && !ignored.0.contains(&IgnoredEntries::fingerprint(&entry)) {
+            listing.to_fetch.push(entry);
         }
     };
-    reader.list(&mut visit).await?;
-    listing.unread.retain(|one| !in_place.contains(one.key.as_slice()));
+    reader.list_keys(&mut visit).await?;
+    listing.to_fetch.retain(|entry| !unmoved.contains(entry.key.as_slice()));
     Ok(listing)
 }
 
 /// Returns whether two DNs are equal after normalisation.
-fn is_same(a: &str, b: &str) -> bool {
-    a == b || dn::normal(a).is_some_and(|a| dn::normal(b).is_some_and(|b| a == b))
+fn is_same_dn(a: &str, b: &str) -> bool {
+    a == b || dn::normalize(a).is_some_and(|a| dn::normalize(b).is_some_and(|b| a == b))
 }
 
-impl Inner {
+impl SyncerInner {
     /// Records the entries that were fetched because of a listing but did not become accounts.
-    pub(super) fn pass(&self, source: SourceId, read: &[Listed], passed: &mut Passed) {
+    pub(super) fn record_ignored(
+        &self,
+        source: SourceId,
+        read: &[ListedEntry],
+        ignored: &mut IgnoredEntries,
+    ) {
         if read.is_empty() {
             return;
         }
         let accounts = self.directory.accounts_of(source);
         let known = known_by_key(&accounts);
-        let is_settled = |one: &&Listed| {
+        let is_mapped = |entry: &&ListedEntry| {
             known
-                .get(one.key.as_slice())
-                .is_some_and(|known| !known.gone && is_same(known.dn, &one.dn))
+                .get(entry.key.as_slice())
+                .is_some_and(|known| !known.removed && is_same_dn(known.dn, &entry.dn))
         };
-        passed.0.extend(read.iter().filter(|one| !is_settled(one)).map(Passed::mark));
+        ignored
+            .0
+            .extend(read.iter().filter(|entry| !is_mapped(entry)).map(IgnoredEntries::fingerprint));
     }
 }
 
@@ -121,14 +130,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_the_same_however_it_is_written() {
+    fn dns_are_compared_in_normalized_form() {
         for (a, b, same) in [
             ("uid=a,ou=b,dc=x", "uid=a,ou=b,dc=x", true),
             ("uid=a,ou=b,dc=x", "UID=a, OU=b, DC=x", true),
             ("uid=a,ou=b,dc=x", "uid=a,ou=c,dc=x", false),
             ("", "uid=a", false),
         ] {
-            assert_eq!(is_same(a, b), same, "{a} {b}");
+            assert_eq!(is_same_dn(a, b), same, "{a} {b}");
         }
     }
 }

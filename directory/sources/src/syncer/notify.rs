@@ -9,25 +9,25 @@ use std::{
 use posthouse_directory::{SourceId, SourceKind, SourceSpec};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Inner, READING_SHARE, Slot, without_progress};
-use crate::{SourceError, ad::Changes};
+use super::{SYNC_DELAY_FACTOR, SourceSlot, SyncerInner, without_progress};
+use crate::{SourceError, ad::ChangeListener};
 
 /// The delay after a subscription has failed.
-const RETRY: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// How often the listener checks that this node is still the leader and that the source is
 /// unchanged.
-const LOOK: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Notifications that arrive within this time of each other trigger a single sync.
-const SETTLE: Duration = Duration::from_millis(200);
-const SHORTEST: Duration = Duration::from_millis(500);
+const DEBOUNCE: Duration = Duration::from_millis(200);
+const MIN_SYNC_DELAY: Duration = Duration::from_millis(500);
 /// The maximum delay between syncs, reached when notifications concern no mapped account.
-const LONGEST: Duration = Duration::from_secs(30);
+const MAX_SYNC_DELAY: Duration = Duration::from_secs(30);
 /// The connection is replaced after this time, because a dead peer would otherwise go unnoticed
 /// indefinitely.
-const LIFETIME: Duration = Duration::from_secs(600);
+const CONNECTION_LIFETIME: Duration = Duration::from_secs(600);
 
 /// Spawns the listener for a source, unless it is already running.
-pub(super) fn start(inner: &Arc<Inner>, spec: &SourceSpec) {
+pub(super) fn start(inner: &Arc<SyncerInner>, spec: &SourceSpec) {
     let slot = inner.slot(spec.id);
     if spec.kind == SourceKind::ActiveDirectory && !slot.listening.swap(true, Ordering::AcqRel) {
         let (inner, id) = (Arc::downgrade(inner), spec.id);
@@ -39,22 +39,22 @@ pub(super) fn start(inner: &Arc<Inner>, spec: &SourceSpec) {
 }
 
 /// Runs until this node loses leadership or the source is disabled or removed.
-async fn run(inner: Weak<Inner>, id: SourceId, slot: &Slot) {
+async fn run(inner: Weak<SyncerInner>, id: SourceId, slot: &SourceSlot) {
     loop {
-        let Some(spec) = current(&inner, id) else { return };
+        let Some(spec) = current_spec(&inner, id) else { return };
         let success = slot.status.lock().last_success;
         let Err(error) = listen(&inner, &spec, slot).await else { continue };
         tracing::debug!(target: "debug", source = spec.name, %error, "no change notification; reading at intervals");
         // Retrying a rejected password would lock the account, so wait until a sync has succeeded
         // with it.
         let refused = matches!(error, SourceError::WrongPassword | SourceError::AccountRefused(_));
-        let again = Instant::now() + RETRY;
-        while refused || Instant::now() < again {
-            sleep(LOOK).await;
-            match current(&inner, id) {
+        let retry_at = Instant::now() + RETRY_DELAY;
+        while refused || Instant::now() < retry_at {
+            sleep(CHECK_INTERVAL).await;
+            match current_spec(&inner, id) {
                 None => return,
                 // A corrected password is tried immediately.
-                Some(now) if !same(&now, &spec) => break,
+                Some(now) if !is_same_config(&now, &spec) => break,
                 Some(_) if refused && slot.status.lock().last_success != success => break,
                 Some(_) => {}
             }
@@ -63,50 +63,54 @@ async fn run(inner: Weak<Inner>, id: SourceId, slot: &Slot) {
 }
 
 /// Returns the source's configuration if this node should synchronise it.
-fn current(inner: &Weak<Inner>, id: SourceId) -> Option<Arc<SourceSpec>> {
+fn current_spec(inner: &Weak<SyncerInner>, id: SourceId) -> Option<Arc<SourceSpec>> {
     let inner = inner.upgrade()?;
-    inner.spec(id).filter(|spec| spec.enabled && inner.leads())
+    inner.spec(id).filter(|spec| spec.enabled && inner.is_leader())
 }
 
-fn same(a: &SourceSpec, b: &SourceSpec) -> bool {
+fn is_same_config(a: &SourceSpec, b: &SourceSpec) -> bool {
     without_progress(a) == without_progress(b)
 }
 
 /// Listens on one connection and runs a sync after each change. Returns `Ok` when the connection
 /// should be replaced.
-async fn listen(inner: &Weak<Inner>, spec: &SourceSpec, slot: &Slot) -> Result<(), SourceError> {
+async fn listen(
+    inner: &Weak<SyncerInner>,
+    spec: &SourceSpec,
+    slot: &SourceSlot,
+) -> Result<(), SourceError> {
     let mut changes = {
         let Some(inner) = inner.upgrade() else { return Ok(()) };
         let password = (inner.options.unseal)(spec).ok_or(SourceError::NoPassword)?;
         let preferred = slot.status.lock().controller.clone();
-        Changes::listen(spec, &password, &preferred).await?
+        ChangeListener::listen(spec, &password, &preferred).await?
     };
-    let end = Instant::now() + LIFETIME;
-    let mut pause = SHORTEST;
+    let end = Instant::now() + CONNECTION_LIFETIME;
+    let mut delay = MIN_SYNC_DELAY;
     while Instant::now() < end {
-        match timeout(LOOK, changes.next()).await {
+        match timeout(CHECK_INTERVAL, changes.next()).await {
             Ok(changed) => changed?,
-            Err(_) => match current(inner, spec.id) {
-                Some(now) if same(&now, spec) => continue,
+            Err(_) => match current_spec(inner, spec.id) {
+                Some(now) if is_same_config(&now, spec) => continue,
                 _ => return Ok(()),
             },
         }
-        let enough = Instant::now() + LOOK;
-        while Instant::now() < enough {
-            let Ok(changed) = timeout(SETTLE, changes.next()).await else { break };
+        let debounce_end = Instant::now() + CHECK_INTERVAL;
+        while Instant::now() < debounce_end {
+            let Ok(changed) = timeout(DEBOUNCE, changes.next()).await else { break };
             changed?;
         }
         let Some(strong) = inner.upgrade() else { return Ok(()) };
-        let Some(now) = current(inner, spec.id) else { return Ok(()) };
-        let mut memory = slot.memory.lock().await;
-        let read = strong.round(&now, slot, &mut memory).await;
-        drop(memory);
+        let Some(now) = current_spec(inner, spec.id) else { return Ok(()) };
+        let mut state = slot.state.lock().await;
+        let result = strong.run_sync(&now, slot, &mut state).await;
+        drop(state);
         drop(strong);
         metrics::counter!("posthouse_source_notifications_total").increment(1);
         let status = slot.status.lock().clone();
-        let useful = read.is_ok() && status.changed + status.disabled > 0;
-        pause = if useful { SHORTEST } else { (pause * 2).min(LONGEST) };
-        sleep(pause.max(status.took * READING_SHARE).min(LONGEST)).await;
+        let useful = result.is_ok() && status.changed + status.disabled > 0;
+        delay = if useful { MIN_SYNC_DELAY } else { (delay * 2).min(MAX_SYNC_DELAY) };
+        sleep(delay.max(status.duration * SYNC_DELAY_FACTOR).min(MAX_SYNC_DELAY)).await;
     }
     Ok(())
 }

@@ -8,11 +8,11 @@
 use posthouse_cluster::Timestamp;
 use uuid::Uuid;
 
-use super::{Walk, Way};
+use super::{PathFlags, Resolver};
 use crate::{
-    AccountId, AccountView, DomainId, Forward, ForwardTo, LeaverMail, LeaverPolicy, Resolution,
-    Space, Target, Waiting,
-    claim::{DomainNames, Place, place},
+    AccountId, AccountView, DeliveryTarget, DocumentSpace, DomainId, Forward, ForwardTo,
+    LeaverMail, LeaverPolicy, QueuedRecipientFlags, Resolution,
+    claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,
 };
@@ -23,20 +23,21 @@ const MAX_FORWARDS: usize = 8;
 impl Index {
     /// Returns the leaver policy of a domain.
     pub(crate) fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
-        let text = self.document(Space::LeaverPolicy, domain.0.as_bytes());
+        let text = self.document(DocumentSpace::LeaverPolicy, domain.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
     /// Returns whether mail already accepted for a mailbox stays there even though new mail for its
     /// owner would be redirected.
-    pub(crate) fn is_settled(&self, account: AccountId, now: Timestamp) -> bool {
-        let forwards = self.said(account).is_some_and(|said| said.forward.is_some());
+    pub(crate) fn is_delivery_final(&self, account: AccountId, now: Timestamp) -> bool {
+        let forwards =
+            self.source_attributes(account).is_some_and(|attributes| attributes.forward.is_some());
         forwards || self.view(account).is_some_and(|account| account.has_left(now))
     }
 
     /// Returns the user's override of the domain's leaver policy.
     pub(crate) fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
-        let text = self.document(Space::LeaverPolicy, account.0.as_bytes());
+        let text = self.document(DocumentSpace::LeaverPolicy, account.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok())
     }
 
@@ -46,77 +47,82 @@ impl Index {
     pub(crate) fn resolve_user(
         &self,
         address: &str,
-        Waiting { settled, named }: Waiting,
+        QueuedRecipientFlags { policy_applied, by_id }: QueuedRecipientFlags,
         now: Timestamp,
     ) -> Resolution {
-        let mut walk = Walk::new(self, now);
+        let mut resolver = Resolver::new(self, now);
         let found = name::split(address).and_then(|(local, host)| {
-            let domain = self.domain_named(&host)?;
-            match named {
+            let domain = self.domain_by_name(&host)?;
+            match by_id {
                 true => {
                     let id = AccountId(Uuid::try_parse(&local).ok()?);
                     self.view(id).filter(|account| account.user().is_some())
                 }
-                false => self.user_at(domain, &local),
+                false => self.user_by_address(domain, &local),
             }
         });
-        walk.out.local_domain = true;
+        resolver.resolution.local_domain = true;
         match found {
-            Some(account) if settled => _ = walk.add(Target::Mailbox(account.id)),
-            Some(account) => _ = walk.user(&account),
+            Some(account) if policy_applied => {
+                _ = resolver.add(DeliveryTarget::Mailbox(account.id))
+            }
+            Some(account) => _ = resolver.deliver_to_user(&account),
             None => {}
         }
-        walk.out
+        resolver.resolution
     }
 }
 
-impl Walk<'_> {
+impl Resolver<'_> {
     /// Routes mail for a user. Returns false once the target limit is exceeded.
-    pub(super) fn user(&mut self, account: &AccountView<'_>) -> bool {
+    pub(super) fn deliver_to_user(&mut self, account: &AccountView<'_>) -> bool {
         let index = self.index;
-        let there = index.said(account.id).and_then(|said| said.forward.as_ref());
+        let source_forward =
+            index.source_attributes(account.id).and_then(|attributes| attributes.forward.as_ref());
         if !account.has_left(self.now) {
-            return match there {
-                Some(forward) if !self.plain => self.forward(account, "forwarded", forward, true),
-                _ => self.add(Target::Mailbox(account.id)),
+            return match source_forward {
+                Some(forward) if !self.ignore_forwarding => {
+                    self.follow_forward(account, "forwarded", forward, true)
+                }
+                _ => self.add(DeliveryTarget::Mailbox(account.id)),
             };
         }
         let policy = index.leaver_policy(account.domain);
-        let mail = match (index.leaver_mail(account.id), there) {
+        let mail = match (index.leaver_mail(account.id), source_forward) {
             // The source's forward applies to a leaver unless the domain's policy specifies another
             // action.
             (None, Some(forward)) if policy.mail == LeaverMail::Keep => {
-                return self.forward(account, "has left", forward, policy.outside);
+                return self.follow_forward(account, "has left", forward, policy.outside);
             }
             (own, _) => own.unwrap_or(policy.mail),
         };
         match mail {
-            LeaverMail::Keep => self.add(Target::Mailbox(account.id)),
+            LeaverMail::Keep => self.add(DeliveryTarget::Mailbox(account.id)),
             LeaverMail::Reject => {
-                self.tell(account.name, "has left, mail is refused".into());
-                self.out.left = true;
+                self.trace(account.name, "has left, mail is refused".into());
+                self.resolution.left = true;
                 true
             }
             LeaverMail::Forward { to, copy } => {
                 let forward = Forward { to: ForwardTo::Address(to), copy };
-                self.forward(account, "has left", &forward, policy.outside)
+                self.follow_forward(account, "has left", &forward, policy.outside)
             }
         }
     }
 
-    fn forward(
+    fn follow_forward(
         &mut self,
         account: &AccountView<'_>,
-        why: &str,
+        reason: &str,
         Forward { to, copy }: &Forward,
-        outside: bool,
+        allow_external: bool,
     ) -> bool {
-        if self.followed.contains(&(self.way, account.id)) {
-            self.arrived += 1;
+        if self.followed_forwards.contains(&(self.flags, account.id)) {
+            self.deliveries += 1;
             return true;
         }
         // The forwards form a loop.
-        if !self.leavers.insert(account.id) {
+        if !self.active_forwards.insert(account.id) {
             return true;
         }
         let index = self.index;
@@ -129,29 +135,30 @@ impl Walk<'_> {
             (_, Some(other)) => other.name,
             (_, None) => "nobody",
         };
-        self.tell(account.name, format!("{why} → {name}"));
-        let before = self.arrived;
-        let way = Way { forwarded: true, inside: self.way.inside || !outside };
-        let came = std::mem::replace(&mut self.way, way);
-        self.forwards += 1;
+        self.trace(account.name, format!("{reason} → {name}"));
+        let before = self.deliveries;
+        let flags =
+            PathFlags { forwarded: true, local_only: self.flags.local_only || !allow_external };
+        let previous_flags = std::mem::replace(&mut self.flags, flags);
+        self.forward_depth += 1;
         match (to, other) {
-            _ if self.forwards > MAX_FORWARDS => {}
+            _ if self.forward_depth > MAX_FORWARDS => {}
             (_, Some(other)) => self.deliver_to(other.name, &other, self.path.len()),
-            (ForwardTo::Address(to), _) => match place(to, account.domain, index) {
-                Some(Place::Ours(domain, local)) => self.visit(domain, local),
-                Some(Place::Elsewhere(address)) => self.remote(address),
+            (ForwardTo::Address(to), _) => match parse_address(to, account.domain, index) {
+                Some(ParsedAddress::Local(domain, local)) => self.visit(domain, local),
+                Some(ParsedAddress::External(address)) => self.add_remote(address),
                 None => {}
             },
             (ForwardTo::Account(_), None) => {}
         }
-        self.forwards -= 1;
-        self.way = came;
-        self.leavers.remove(&account.id);
-        self.followed.insert((self.way, account.id));
-        let nowhere = self.arrived == before;
-        if nowhere {
-            self.tell(account.name, "the forward leads to nobody, the mailbox keeps it".into());
+        self.forward_depth -= 1;
+        self.flags = previous_flags;
+        self.active_forwards.remove(&account.id);
+        self.followed_forwards.insert((self.flags, account.id));
+        let undelivered = self.deliveries == before;
+        if undelivered {
+            self.trace(account.name, "the forward leads to nobody, the mailbox keeps it".into());
         }
-        !(*copy || nowhere) || self.add(Target::Mailbox(account.id))
+        !(*copy || undelivered) || self.add(DeliveryTarget::Mailbox(account.id))
     }
 }

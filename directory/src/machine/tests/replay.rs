@@ -8,10 +8,10 @@ use proptest::prelude::*;
 use rusqlite::{Connection, types::ValueRef};
 
 use crate::{
-    Change, Rights, State, SyncBatch,
-    live::Live,
+    AccountState, Change, Rights, SyncBatch,
     machine::DirectoryMachine,
-    testing::{Lab, NOW, SOURCE, admin, alias, group, id, mapped, source, user},
+    shared_index::SharedIndex,
+    testing::{NOW, SOURCE, TestDirectory, admin, alias, group, id, mapped, source, user},
 };
 
 /// Dumps every row of every table, sorted by all columns.
@@ -42,13 +42,13 @@ fn dump(db: &Connection) -> String {
 }
 
 /// Dumps the externally observable state of an index.
-fn seen(live: &Live) -> String {
-    let index = live.index.read();
-    let mut out: Vec<String> = index.in_order().map(|entry| format!("{entry:?}")).collect();
+fn dump_index(shared: &SharedIndex) -> String {
+    let index = shared.index.read();
+    let mut out: Vec<String> = index.sorted_entries().map(|entry| format!("{entry:?}")).collect();
     for name in ["anna", "bob", "carl", "dora", "team", "info", "x"] {
         out.push(format!("{:?}", index.resolve(&format!("{name}@example.test"), NOW)));
-        out.push(format!("{:?}", index.login(name).map(|a| a.id())));
-        let mut found: Vec<_> = index.containing(&[name.into()]).iter().map(|e| e.id()).collect();
+        out.push(format!("{:?}", index.user_by_login(name).map(|a| a.id())));
+        let mut found: Vec<_> = index.search(&[name.into()]).iter().map(|e| e.id()).collect();
         found.sort();
         out.push(format!("{found:?}"));
     }
@@ -84,7 +84,7 @@ fn changes() -> impl Strategy<Value = Vec<Change>> {
             .prop_map(move |(n, a, b)| upsert(mapped(user(n + 100, a, &[b]), n as u8))),
         1 => number.clone().prop_map(|n| Change::RemoveAccount(id(n))),
         1 => number.clone().prop_map(|n| Change::SetState {
-            account: id(n), state: State::Disabled("test".into())
+            account: id(n), state: AccountState::Disabled("test".into())
         }),
         1 => Just(Change::SetLevel(8)),
         1 => (number, rights).prop_map(|(n, rights)| Change::SetRights { account: id(n), rights }),
@@ -95,35 +95,35 @@ fn changes() -> impl Strategy<Value = Vec<Change>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
     #[test]
-    fn the_same_commands_give_the_same_state_everywhere(changes in changes()) {
-        let mut lab = Lab::new();
-        lab.ok(Change::PutSource(Box::new(source())));
-        let answers: Vec<_> = changes.into_iter().map(|change| lab.run(change)).collect();
-        let state = dump(lab.machine.db.connection());
-        let shown = seen(&lab.live);
+    fn replay_is_deterministic(changes in changes()) {
+        let mut fixture = TestDirectory::new();
+        fixture.ok(Change::PutSource(Box::new(source())));
+        let responses: Vec<_> = changes.into_iter().map(|change| fixture.run(change)).collect();
+        let state = dump(fixture.machine.db.connection());
+        let index_dump = dump_index(&fixture.shared);
 
-        let mut twin = Lab::empty();
-        let log = lab.log.clone();
+        let mut twin = TestDirectory::empty();
+        let log = fixture.log.clone();
         let repeated: Vec<_> = log.into_iter().map(|data| twin.apply(data)).skip(3).collect();
-        prop_assert_eq!(answers, repeated);
+        prop_assert_eq!(responses, repeated);
         prop_assert_eq!(&state, &dump(twin.machine.db.connection()));
-        prop_assert_eq!(&shown, &seen(&twin.live));
+        prop_assert_eq!(&index_dump, &dump_index(&twin.shared));
 
         // A restart rebuilds the index.
-        let Lab { folder, machine, .. } = twin;
+        let TestDirectory { folder, machine, .. } = twin;
         drop(machine);
-        let live = Arc::new(Live::new());
-        let mut machine = DirectoryMachine::open(folder.path(), live.clone()).unwrap();
+        let shared = Arc::new(SharedIndex::new());
+        let mut machine = DirectoryMachine::open(folder.path(), shared.clone()).unwrap();
         prop_assert_eq!(&state, &dump(machine.db.connection()));
-        prop_assert_eq!(&shown, &seen(&live));
+        prop_assert_eq!(&index_dump, &dump_index(&shared));
 
         // Another node installs a snapshot.
         let copy = tempfile::tempdir().unwrap();
         machine.snapshot(copy.path()).unwrap()().unwrap();
-        let mut third = Lab::new();
+        let mut third = TestDirectory::new();
         third.put(user(90, "stale", &[]));
         third.machine.install(copy.path()).unwrap();
         prop_assert_eq!(&state, &dump(third.machine.db.connection()));
-        prop_assert_eq!(&shown, &seen(&third.live));
+        prop_assert_eq!(&index_dump, &dump_index(&third.shared));
     }
 }

@@ -18,20 +18,20 @@ use std::{path::Path, time::Duration};
 use anyhow::Result;
 
 use self::{
-    terminal::Line,
-    view::{Phase, View},
+    terminal::TerminalInput,
+    view::{NodePhase, StatusScreen},
 };
 
 /// The interval at which the console checks whether its display is out of date.
-const LOOK: Duration = Duration::from_secs(2);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the console until the terminal is closed.
 pub fn run(data: &Path) -> Result<()> {
     terminal::prepare();
-    setup::resume(data);
+    setup::restart_after_aborted_setup(data);
     loop {
-        let view = View::now(data);
-        let entries = menu::offered(view.phase);
+        let view = StatusScreen::capture(data);
+        let entries = menu::available_entries(view.phase);
         terminal::clear();
         for line in view.lines() {
             println!("{line}");
@@ -41,39 +41,39 @@ pub fn run(data: &Path) -> Result<()> {
             println!("{line}");
         }
         terminal::prompt("\nChoice: ");
-        match wait(data, &view)? {
-            Line::End => return Ok(()),
-            Line::None => {}
-            Line::Text(text) => {
+        match wait_for_input(data, &view)? {
+            TerminalInput::Closed => return Ok(()),
+            TerminalInput::Timeout => {}
+            TerminalInput::Text(text) => {
                 let chosen = text.trim().parse::<usize>().ok().and_then(|n| n.checked_sub(1));
                 if let Some(entry) = chosen.and_then(|position| entries.get(position)) {
-                    act(*entry, data, view.phase)?;
+                    run_entry(*entry, data, view.phase)?;
                 }
             }
         }
     }
 }
 
-fn act(entry: menu::Entry, data: &Path, phase: Phase) -> Result<()> {
+fn run_entry(entry: menu::MenuEntry, data: &Path, phase: NodePhase) -> Result<()> {
     terminal::clear();
     println!("{}\n", entry.title());
-    match entry.act(data) {
+    match entry.run(data) {
         Ok(()) => {}
         Err(error) => println!("\nThat did not work: {error:#}"),
     }
-    if phase != View::now(data).phase {
+    if phase != StatusScreen::capture(data).phase {
         // The action changed the phase, so the next screen will be a different one.
         println!();
     }
     terminal::prompt("\nPress Return to go back. ");
-    terminal::line(None).map(drop)
+    terminal::read_line(None).map(drop)
 }
 
 /// Waits for a line of input, or until the display needs to be refreshed.
-fn wait(data: &Path, shown: &View) -> Result<Line> {
+fn wait_for_input(data: &Path, shown: &StatusScreen) -> Result<TerminalInput> {
     loop {
-        match terminal::line(Some(LOOK))? {
-            Line::None if View::now(data) == *shown => {}
+        match terminal::read_line(Some(REFRESH_INTERVAL))? {
+            TerminalInput::Timeout if StatusScreen::capture(data) == *shown => {}
             line => return Ok(line),
         }
     }

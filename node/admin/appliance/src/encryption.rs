@@ -5,42 +5,42 @@
 //! no data is stored. The machine then reboots, and the initramfs recreates the partition. See
 //! docs/decisions/0014-encrypted-disk.md.
 
-mod ask;
-mod key;
 mod luks;
+mod prompt;
+mod recovery_key;
 mod tpm;
 
 use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 
-use self::key::RecoveryKey;
-use super::{RUNTIME, STATE, system, update};
+use self::recovery_key::RecoveryKey;
+use super::{RUNTIME_DIR, STATE_DIR, system, update};
 
 /// A file that exists once the administrator has confirmed writing down the recovery key.
-const WRITTEN_DOWN: &str = "recovery-key";
+const RECOVERY_KEY_MARKER: &str = "recovery-key";
 /// A file that explains why the initramfs failed to encrypt the partition.
-const PROBLEM: &str = "encryption-problem";
+const ERROR_FILE: &str = "encryption-problem";
 /// The TPM may be briefly busy, so unlocking is retried.
-const TRIES: u32 = 3;
-const PAUSE: Duration = Duration::from_secs(1);
+const TPM_ATTEMPTS: u32 = 3;
+const TPM_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a release on trial waits for a recovery key. The release itself may be the reason why
 /// the TPM cannot be used.
-const PATIENCE_ON_TRIAL: Duration = Duration::from_secs(300);
+const TRIAL_PROMPT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns the device of the data partition if it is encrypted.
 pub(super) fn device() -> Option<String> {
-    system::boot_fact("encrypted")
+    system::boot_info("encrypted")
 }
 
 /// Returns whether the disk is encrypted and only this machine's TPM can unlock it.
 pub(super) fn lacks_recovery_key() -> bool {
-    device().is_some() && !Path::new(STATE).join(WRITTEN_DOWN).exists()
+    device().is_some() && !Path::new(STATE_DIR).join(RECOVERY_KEY_MARKER).exists()
 }
 
 /// Reboots the machine so that the data partition is recreated with encryption.
-pub(super) fn begin() -> Result<()> {
-    if let Ok(problem) = fs::read_to_string(Path::new(RUNTIME).join(PROBLEM)) {
+pub(super) fn enable() -> Result<()> {
+    if let Ok(problem) = fs::read_to_string(Path::new(RUNTIME_DIR).join(ERROR_FILE)) {
         bail!("the disk cannot be encrypted: {}", problem.trim());
     }
     let tpm = fs::read_dir("/sys/class/tpmrm").is_ok_and(|mut all| all.next().is_some());
@@ -48,7 +48,7 @@ pub(super) fn begin() -> Result<()> {
         tpm,
         "the disk cannot be encrypted: this machine has no TPM 2.0 to keep the key. In real machines the firmware may have it turned off; virtual ones get one from their hypervisor"
     );
-    system::renew_data("encrypted")
+    system::recreate_data_partition("encrypted")
 }
 
 /// Creates a new recovery key. `confirm` displays it and returns whether it was written down. The
@@ -60,7 +60,7 @@ pub(super) fn new_recovery_key(confirm: impl FnOnce(&str, &str) -> Result<bool>)
         return Ok(false);
     }
     luks::replace_recovery_key(&device, &key)?;
-    posthouse_datadir::write_file(&Path::new(STATE).join(WRITTEN_DOWN), b"", true)?;
+    posthouse_datadir::write_file(&Path::new(STATE_DIR).join(RECOVERY_KEY_MARKER), b"", true)?;
     Ok(true)
 }
 
@@ -72,7 +72,7 @@ pub(super) fn encrypt(device: &str) -> Result<()> {
 
 fn prepare() {
     luks::load_drivers();
-    if let Err(error) = tpm::forget_power_cuts() {
+    if let Err(error) = tpm::reset_lockout_counter() {
         eprintln!("the TPM goes on counting power cuts: {error:#}");
     }
 }
@@ -81,15 +81,15 @@ fn prepare() {
 /// this.
 pub(super) fn unlock(device: &str) -> Result<()> {
     prepare();
-    for _ in 0..TRIES {
-        match luks::open_by_tpm(device) {
+    for _ in 0..TPM_ATTEMPTS {
+        match luks::open_with_tpm(device) {
             Ok(()) => return Ok(()),
             Err(error) => eprintln!("the TPM does not give the key: {error:#}"),
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(TPM_RETRY_DELAY);
     }
-    let patience = update::on_trial().then_some(PATIENCE_ON_TRIAL);
-    ask::until_open(ask::terminals(), patience, |key| {
+    let timeout = update::on_trial().then_some(TRIAL_PROMPT_TIMEOUT);
+    prompt::until_unlocked(prompt::terminals(), timeout, |key| {
         Ok(match luks::open(device, key)? {
             Ok(()) if update::on_trial() => "The disk is open.".to_owned(),
             Ok(()) => {

@@ -62,7 +62,7 @@ mod tests {
     use posthouse_datadir::Port;
 
     #[test]
-    fn what_listens_is_let_in_and_nothing_else() {
+    fn only_listening_ports_are_open() {
         let mut config = NodeConfig::default();
         config.listen.insert(Port::Smtp, vec![]);
         config.listen.insert(Port::Imap, vec!["127.0.0.1:143".parse().unwrap()]);
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_open_ports_gets_rules_that_are_whole() {
+    fn rules_are_valid_without_open_ports() {
         let mut config = NodeConfig::default();
         for (port, _) in config.addresses() {
             config.listen.insert(port, vec![]);

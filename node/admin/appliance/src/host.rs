@@ -6,31 +6,34 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 
 use super::{
-    machine::{Machine, Network},
+    machine::{MachineSettings, NetworkSettings},
     system,
 };
 
 /// The runtime configuration directory of systemd-networkd, which is cleared on reboot.
-const NETWORK: &str = "/run/systemd/network";
-const TIME: &str = "/run/systemd/timesyncd.conf.d";
-const ZONES: &str = "/usr/share/zoneinfo";
-const KEYMAPS: &str = "/usr/share/keymaps/i386";
+const NETWORKD_DIR: &str = "/run/systemd/network";
+const TIMESYNCD_DIR: &str = "/run/systemd/timesyncd.conf.d";
+const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
+const KEYMAPS_DIR: &str = "/usr/share/keymaps/i386";
 
 /// Renders and applies all settings.
-pub(super) fn apply(machine: &Machine, data: &Path) -> Result<()> {
-    replace(Path::new(NETWORK), &network(&machine.network))?;
-    replace(Path::new(TIME), &[("posthouse.conf".to_owned(), time(&machine.time_servers))])?;
-    zone(&machine.time_zone)?;
-    name(data)?;
-    keyboard(&machine.keyboard);
+pub(super) fn apply(machine: &MachineSettings, data: &Path) -> Result<()> {
+    replace_files(Path::new(NETWORKD_DIR), &networkd_files(&machine.network))?;
+    replace_files(
+        Path::new(TIMESYNCD_DIR),
+        &[("posthouse.conf".to_owned(), timesyncd_config(&machine.time_servers))],
+    )?;
+    set_time_zone(&machine.time_zone)?;
+    set_host_name(data)?;
+    load_keymap(&machine.keyboard);
     Ok(())
 }
 
 /// Saves and applies the settings while the system services are running.
-pub(super) fn change(machine: &Machine, data: &Path) -> Result<()> {
+pub(super) fn reconfigure(machine: &MachineSettings, data: &Path) -> Result<()> {
     machine.save()?;
     apply(machine, data)?;
-    forget_vlans(machine.network.vlan);
+    remove_stale_vlans(machine.network.vlan);
     system::run("networkctl", &["reload"])?;
     for (interface, _) in system::interfaces() {
         let _ = system::run("networkctl", &["reconfigure", &interface]);
@@ -40,17 +43,17 @@ pub(super) fn change(machine: &Machine, data: &Path) -> Result<()> {
 
 /// Removes the interfaces of VLANs that are not configured any more, which would otherwise keep
 /// their addresses until the next boot.
-fn forget_vlans(present: Option<u16>) {
+fn remove_stale_vlans(current: Option<u16>) {
     let entries = fs::read_dir("/sys/class/net").into_iter().flatten().flatten();
     for name in entries.filter_map(|entry| entry.file_name().into_string().ok()) {
         let vlan = name.strip_prefix("vlan").and_then(|id| id.parse().ok());
-        if vlan.is_some() && vlan != present {
+        if vlan.is_some() && vlan != current {
             let _ = system::run("ip", &["link", "delete", &name]);
         }
     }
 }
 
-fn replace(folder: &Path, files: &[(String, String)]) -> Result<()> {
+fn replace_files(folder: &Path, files: &[(String, String)]) -> Result<()> {
     let _ = fs::remove_dir_all(folder);
     fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
     for (name, content) in files {
@@ -60,7 +63,7 @@ fn replace(folder: &Path, files: &[(String, String)]) -> Result<()> {
 }
 
 /// Returns the names and contents of the files for systemd-networkd.
-fn network(network: &Network) -> Vec<(String, String)> {
+fn networkd_files(network: &NetworkSettings) -> Vec<(String, String)> {
     // A VLAN interface shares the MAC address of its parent, but has a different type.
     let chosen = match network.interface.as_str() {
         "" => "Type=ether".to_owned(),
@@ -85,7 +88,7 @@ fn network(network: &Network) -> Vec<(String, String)> {
     ]
 }
 
-fn addressing(network: &Network) -> String {
+fn addressing(network: &NetworkSettings) -> String {
     let mut text = "[Network]\nIPv6AcceptRA=yes\n".to_owned();
     if network.addresses.is_empty() {
         text += "DHCP=yes\n";
@@ -100,36 +103,36 @@ fn addressing(network: &Network) -> String {
     text + "\n[DHCPv4]\nClientIdentifier=mac\n"
 }
 
-fn time(servers: &[String]) -> String {
+fn timesyncd_config(servers: &[String]) -> String {
     let servers = servers.join(" ");
     format!("[Time]\nNTP={servers}\n")
 }
 
-fn zone(name: &str) -> Result<()> {
-    let zone = Path::new(ZONES).join(if name.is_empty() { "Etc/UTC" } else { name });
+fn set_time_zone(name: &str) -> Result<()> {
+    let zone = Path::new(ZONEINFO_DIR).join(if name.is_empty() { "Etc/UTC" } else { name });
     let link = Path::new("/etc/localtime");
     let _ = fs::remove_file(link);
-    let target = if zone.is_file() { zone } else { Path::new(ZONES).join("Etc/UTC") };
+    let target = if zone.is_file() { zone } else { Path::new(ZONEINFO_DIR).join("Etc/UTC") };
     std::os::unix::fs::symlink(target, link).context("the time zone cannot be set")
 }
 
 /// Sets the kernel's host name to that of the node.
-fn name(data: &Path) -> Result<()> {
+fn set_host_name(data: &Path) -> Result<()> {
     let host = super::node_config(data).map(|config| config.host).unwrap_or_default();
     let host = if host.is_empty() { "posthouse" } else { &host };
     nix::unistd::sethostname(host).context("the host name cannot be set")
 }
 
 /// Returns whether a keymap file for the layout exists in one of the keyboard family directories.
-pub(super) fn is_keyboard(layout: &str) -> bool {
-    let named = Machine { keyboard: layout.to_owned(), ..Machine::default() };
-    let mut kinds = fs::read_dir(KEYMAPS).into_iter().flatten().flatten();
+pub(super) fn is_known_layout(layout: &str) -> bool {
+    let named = MachineSettings { keyboard: layout.to_owned(), ..MachineSettings::default() };
+    let mut kinds = fs::read_dir(KEYMAPS_DIR).into_iter().flatten().flatten();
     named.problem().is_none()
         && kinds.any(|kind| kind.path().join(format!("{layout}.kmap.gz")).is_file())
 }
 
 /// Loads a keyboard layout.
-pub(super) fn keyboard(layout: &str) {
+pub(super) fn load_keymap(layout: &str) {
     if !layout.is_empty()
         && let Err(error) = system::run("loadkeys", &["--quiet", "--", layout])
     {
@@ -143,17 +146,17 @@ mod tests {
 
     #[test]
     fn networks_are_rendered_for_networkd() {
-        let dhcp = network(&Network::default());
+        let dhcp = networkd_files(&NetworkSettings::default());
         assert_eq!(dhcp.len(), 1);
         assert!(dhcp[0].1.contains("Type=ether") && dhcp[0].1.contains("DHCP=yes"), "{dhcp:?}");
-        let fixed = Network {
+        let fixed = NetworkSettings {
             interface: "52:54:00:12:34:56".into(),
             vlan: Some(12),
             addresses: vec!["192.0.2.10/24".into(), "fd00::2/64".into()],
             gateway: "192.0.2.1".into(),
             dns: vec!["192.0.2.53".into()],
         };
-        let files = network(&fixed);
+        let files = networkd_files(&fixed);
         let all: String = files.iter().map(|file| file.1.as_str()).collect();
         for line in [
             "MACAddress=52:54:00:12:34:56",

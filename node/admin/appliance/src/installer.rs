@@ -12,23 +12,23 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use super::{ESP, RUNTIME, lock, system, update};
+use super::{ESP, RUNTIME_DIR, lock, system, update};
 
 /// The minimum size of a target disk in bytes: two release slots and some space for mail.
-const SMALLEST: u64 = 3 << 30;
+const MIN_DISK_SIZE: u64 = 3 << 30;
 /// The size of the BIOS boot code in the first sector. The partition table follows it.
-const BOOT_CODE: u64 = 440;
+const MBR_BOOT_CODE_LEN: u64 = 440;
 /// The offset and length of the GRUB partition. They are the same on every appliance disk, because
 /// the first sector refers to that offset.
-const GRUB: (u64, u64) = (1 << 20, 1 << 20);
+const GRUB_PARTITION: (u64, u64) = (1 << 20, 1 << 20);
 /// The dm-verity block size, and the number of hashes in one hash block.
-const BLOCK: u64 = 4096;
-const HASHES: u64 = BLOCK / 32;
-const PIECE: usize = 1 << 20;
+const BLOCK_SIZE: u64 = 4096;
+const HASHES_PER_BLOCK: u64 = BLOCK_SIZE / 32;
+const COPY_BUFFER_SIZE: usize = 1 << 20;
 /// The lock that is held while a disk is being written.
-const LOCK: &str = "installer.lock";
+const LOCK_FILE: &str = "installer.lock";
 /// The name of the dm-verity device that verifies the written data.
-const VIEW: &str = "written";
+const VERITY_DEVICE: &str = "written";
 
 /// A disk that the release can be installed on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,30 +44,31 @@ pub(super) struct Disk {
 }
 
 /// Returns whether this machine was booted from an installation-only medium.
-pub(super) fn on_medium() -> bool {
-    system::boot_fact("medium").is_some()
+pub(super) fn is_install_medium() -> bool {
+    system::boot_info("medium").is_some()
 }
 
 /// Returns the disks that are large enough to install on, excluding the boot disk.
 pub(super) fn disks() -> Vec<Disk> {
-    let own = system::boot_fact("disk").unwrap_or_default();
+    let own = system::boot_info("disk").unwrap_or_default();
     let entries = fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
-    let mut all: Vec<Disk> = entries.filter_map(|entry| disk(&entry.path())).collect();
-    all.retain(|disk| disk.size >= SMALLEST && !own.ends_with(&format!("/{}", disk.name)));
+    let mut all: Vec<Disk> = entries.filter_map(|entry| read_disk(&entry.path())).collect();
+    all.retain(|disk| disk.size >= MIN_DISK_SIZE && !own.ends_with(&format!("/{}", disk.name)));
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
 }
 
 /// Returns whether the boot disk is too small for a data partition.
-pub(super) fn too_small() -> bool {
-    let own = system::boot_fact("disk").unwrap_or_default();
+pub(super) fn is_boot_disk_too_small() -> bool {
+    let own = system::boot_info("disk").unwrap_or_default();
     let own = own.rsplit('/').next().unwrap_or_default();
-    disk(&Path::new("/sys/class/block").join(own)).is_some_and(|disk| disk.size < SMALLEST)
+    read_disk(&Path::new("/sys/class/block").join(own))
+        .is_some_and(|disk| disk.size < MIN_DISK_SIZE)
 }
 
 /// Reads a disk's attributes from sysfs. Returns `None` for partitions, CDs, read-only disks and
 /// virtual block devices.
-fn disk(folder: &Path) -> Option<Disk> {
+fn read_disk(folder: &Path) -> Option<Disk> {
     const SECTOR: u64 = 512;
     let value = |name: &str| fs::read_to_string(folder.join(name)).unwrap_or_default();
     let name = folder.file_name()?.to_str()?.to_owned();
@@ -87,35 +88,36 @@ fn disk(folder: &Path) -> Option<Disk> {
 
 /// Installs the release on a disk, destroying its contents. `on_progress` receives progress
 /// messages.
-pub(super) fn install(disk: &Disk, tell: &mut dyn FnMut(&str)) -> Result<()> {
-    let _lock = lock(&Path::new(RUNTIME).join(LOCK), "another console installs already")?;
-    let running = update::running().context("this machine does not run the appliance")?;
-    let fact = |name| system::boot_fact(name).context("it is not known what was started");
+pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
+    let _lock = lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), "another console installs already")?;
+    let running = update::running_version().context("this machine does not run the appliance")?;
+    let fact = |name| system::boot_info(name).context("it is not known what was started");
     let (own, slot) = (fact("disk")?, fact("slot")?);
     // On an installation medium, the BIOS boot code is in a file.
-    let head = system::boot_fact("medium").map(|folder| Path::new(&folder).join("bios.img"));
-    let tree = Tree::of_kernel()?;
+    let head = system::boot_info("medium").map(|folder| Path::new(&folder).join("bios.img"));
+    let tree = VerityTree::from_cmdline()?;
     let target = format!("/dev/{}", disk.name);
 
-    tell("Making partitions");
+    on_progress("Making partitions");
     let definitions = "--definitions=/usr/lib/repart.d";
     let fresh = ["--empty=force", "--seed=random", "--dry-run=no", definitions, &target];
     system::run("systemd-repart", &fresh)?;
     system::run("udevadm", &["settle"])?;
-    let [esp, root] = ["posthouse-esp", "posthouse-root-a"].map(|name| partition(&target, name));
+    let [esp, root] =
+        ["posthouse-esp", "posthouse-root-a"].map(|name| find_partition(&target, name));
 
-    tell("Copying the boot partition");
-    boot_partition(&esp?, &running)?;
+    on_progress("Copying the boot partition");
+    create_boot_partition(&esp?, &running)?;
     let root = root?;
-    copy(Path::new(&slot), Path::new(&root), tree.length(), tell)?;
-    tell("Reading back what was written");
-    tree.verify(&root, tell)?;
+    copy(Path::new(&slot), Path::new(&root), tree.length(), on_progress)?;
+    on_progress("Reading back what was written");
+    tree.verify(&root, on_progress)?;
     // This is the last step, so that the BIOS cannot boot an incomplete disk.
-    boot_code(&head.unwrap_or_else(|| own.into()), Path::new(&target))
+    copy_boot_code(&head.unwrap_or_else(|| own.into()), Path::new(&target))
 }
 
 /// Returns the device of the partition with the given label.
-fn partition(disk: &str, label: &str) -> Result<String> {
+fn find_partition(disk: &str, label: &str) -> Result<String> {
     let table = system::output("sfdisk", &["--dump", disk])?;
     let name = format!("name=\"{label}\"");
     let line = table.lines().find(|line| line.contains(&name));
@@ -124,9 +126,9 @@ fn partition(disk: &str, label: &str) -> Result<String> {
 }
 
 /// Creates the boot partition and copies the running release to it.
-fn boot_partition(device: &str, running: &str) -> Result<()> {
+fn create_boot_partition(device: &str, running: &str) -> Result<()> {
     system::run("mkfs.vfat", &["-F", "32", "-n", "PHBOOT", device])?;
-    let folder = Path::new(RUNTIME).join("target");
+    let folder = Path::new(RUNTIME_DIR).join("target");
     fs::create_dir_all(&folder)?;
     let target = folder.to_str().context("a folder has a strange name")?;
     let _ = system::run("umount", &[target]);
@@ -151,28 +153,28 @@ fn boot_partition(device: &str, running: &str) -> Result<()> {
 }
 
 /// Copies the first `length` bytes of one device to another.
-fn copy(from: &Path, to: &Path, length: u64, tell: &mut dyn FnMut(&str)) -> Result<()> {
+fn copy(from: &Path, to: &Path, length: u64, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
     let mut input = fs::File::open(from)?.take(length);
     let mut output = fs::OpenOptions::new().write(true).open(to)?;
-    let mut piece = vec![0; PIECE];
-    let mut progress = Progress::new("Copying the system", length);
+    let mut buffer = vec![0; COPY_BUFFER_SIZE];
+    let mut progress = ProgressReporter::new("Copying the system", length);
     loop {
-        let read = input.read(&mut piece).context("the medium cannot be read")?;
+        let read = input.read(&mut buffer).context("the medium cannot be read")?;
         if read == 0 {
             break;
         }
-        output.write_all(&piece[..read]).context("the disk cannot be written")?;
-        progress.add(read as u64, tell);
+        output.write_all(&buffer[..read]).context("the disk cannot be written")?;
+        progress.add(read as u64, on_progress);
     }
     ensure!(progress.done == length, "the medium is shorter than it should be");
     output.sync_all().context("the disk cannot be written")
 }
 
 /// Copies the GRUB partition and the BIOS boot code.
-fn boot_code(from: &Path, to: &Path) -> Result<()> {
+fn copy_boot_code(from: &Path, to: &Path) -> Result<()> {
     let mut input = fs::File::open(from)?;
     let mut output = fs::OpenOptions::new().write(true).open(to)?;
-    for (start, length) in [GRUB, (0, BOOT_CODE)] {
+    for (start, length) in [GRUB_PARTITION, (0, MBR_BOOT_CODE_LEN)] {
         let mut bytes = Vec::new();
         input.seek(SeekFrom::Start(start))?;
         (&mut input).take(length).read_to_end(&mut bytes)?;
@@ -185,15 +187,15 @@ fn boot_code(from: &Path, to: &Path) -> Result<()> {
 
 /// The dm-verity parameters of the running release.
 #[derive(Debug, PartialEq, Eq)]
-struct Tree {
+struct VerityTree {
     blocks: u64,
     salt: String,
     root: String,
 }
 
-impl Tree {
+impl VerityTree {
     /// Reads the parameters from the kernel command line.
-    fn of_kernel() -> Result<Self> {
+    fn from_cmdline() -> Result<Self> {
         let text = system::kernel_parameter("posthouse.verity").unwrap_or_default();
         Self::parse(&text).context("the command line names no root")
     }
@@ -209,65 +211,65 @@ impl Tree {
         // One extra block holds the verity superblock.
         let (mut level, mut total) = (self.blocks, self.blocks + 1);
         while level > 1 {
-            level = level.div_ceil(HASHES);
+            level = level.div_ceil(HASHES_PER_BLOCK);
             total += level;
         }
-        total * BLOCK
+        total * BLOCK_SIZE
     }
 
     /// Verifies a partition by reading all of it through dm-verity.
-    fn verify(&self, device: &str, tell: &mut dyn FnMut(&str)) -> Result<()> {
-        const SECTORS: u64 = BLOCK / 512;
+    fn verify(&self, device: &str, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
+        const SECTORS: u64 = BLOCK_SIZE / 512;
         let Self { blocks, salt, root } = self;
         let table = format!(
-            "0 {} verity 1 {device} {device} {BLOCK} {BLOCK} {blocks} {} sha256 {root} {salt}",
+            "0 {} verity 1 {device} {device} {BLOCK_SIZE} {BLOCK_SIZE} {blocks} {} sha256 {root} {salt}",
             blocks * SECTORS,
             blocks + 1
         );
-        let _ = system::run("dmsetup", &["remove", VIEW]);
-        system::run("dmsetup", &["create", VIEW, "--readonly", "--table", &table])?;
-        let path = PathBuf::from("/dev/mapper").join(VIEW);
-        let read = read_all(&path, blocks * BLOCK, tell);
-        let _ = system::run("dmsetup", &["remove", "--retry", VIEW]);
+        let _ = system::run("dmsetup", &["remove", VERITY_DEVICE]);
+        system::run("dmsetup", &["create", VERITY_DEVICE, "--readonly", "--table", &table])?;
+        let path = PathBuf::from("/dev/mapper").join(VERITY_DEVICE);
+        let read = read_all(&path, blocks * BLOCK_SIZE, on_progress);
+        let _ = system::run("dmsetup", &["remove", "--retry", VERITY_DEVICE]);
         read.context(
             "what was written is not what the release should be: the medium or the disk is broken",
         )
     }
 }
 
-fn read_all(path: &Path, length: u64, tell: &mut dyn FnMut(&str)) -> Result<()> {
+fn read_all(path: &Path, length: u64, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
     let mut input = fs::File::open(path)?;
-    let mut piece = vec![0; PIECE];
-    let mut progress = Progress::new("Checked", length);
+    let mut buffer = vec![0; COPY_BUFFER_SIZE];
+    let mut progress = ProgressReporter::new("Checked", length);
     while progress.done < length {
-        let read = input.read(&mut piece)?;
+        let read = input.read(&mut buffer)?;
         ensure!(read > 0, "it ends too early");
-        progress.add(read as u64, tell);
+        progress.add(read as u64, on_progress);
     }
     Ok(())
 }
 
 /// Reports progress in coarse steps, because a serial console is slow.
-struct Progress {
-    what: &'static str,
+struct ProgressReporter {
+    label: &'static str,
     length: u64,
     done: u64,
-    told: u64,
+    reported: u64,
 }
 
-impl Progress {
+impl ProgressReporter {
     const STEP: u64 = 10;
 
-    fn new(what: &'static str, length: u64) -> Self {
-        Self { what, length, done: 0, told: 0 }
+    fn new(label: &'static str, length: u64) -> Self {
+        Self { label, length, done: 0, reported: 0 }
     }
 
-    fn add(&mut self, bytes: u64, tell: &mut dyn FnMut(&str)) {
+    fn add(&mut self, bytes: u64, on_progress: &mut dyn FnMut(&str)) {
         self.done += bytes;
         let percent = self.done * 100 / self.length.max(1);
-        if percent >= self.told + Self::STEP {
-            self.told = percent;
-            tell(&format!("  {}: {percent} %", self.what));
+        if percent >= self.reported + Self::STEP {
+            self.reported = percent;
+            on_progress(&format!("  {}: {percent} %", self.label));
         }
     }
 }
@@ -277,29 +279,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_length_of_a_release_is_that_which_veritysetup_makes() {
+    fn image_length_matches_veritysetup() {
         // Each pair is the number of data blocks and the total including the hash tree.
         for (blocks, all) in [(2, 4), (128, 130), (129, 133), (16_385, 16_518), (29_707, 29_944)] {
-            let tree = Tree { blocks, salt: String::new(), root: String::new() };
-            assert_eq!(tree.length(), all * BLOCK, "{blocks}");
+            let tree = VerityTree { blocks, salt: String::new(), root: String::new() };
+            assert_eq!(tree.length(), all * BLOCK_SIZE, "{blocks}");
         }
     }
 
     #[test]
-    fn a_command_line_without_a_root_is_none() {
+    fn verity_parameter_without_root_hash_is_rejected() {
         for text in ["", "12", "x:y:z", "12:salt"] {
-            assert_eq!(Tree::parse(text), None, "{text}");
+            assert_eq!(VerityTree::parse(text), None, "{text}");
         }
-        assert_eq!(Tree::parse("12:5a:ff").unwrap().blocks, 12);
+        assert_eq!(VerityTree::parse("12:5a:ff").unwrap().blocks, 12);
     }
 
     #[test]
-    fn code_for_bios_is_taken_over_and_the_partition_table_stays() {
+    fn boot_code_is_copied_and_partition_table_is_preserved() {
         let folder = tempfile::tempdir().unwrap();
         let [from, to] = ["from", "to"].map(|name| folder.path().join(name));
         fs::write(&from, vec![1; 2 << 20]).unwrap();
         fs::write(&to, vec![2; 3 << 20]).unwrap();
-        boot_code(&from, &to).unwrap();
+        copy_boot_code(&from, &to).unwrap();
         let written = fs::read(&to).unwrap();
         for (at, expected) in [(0, 1), (439, 1), (440, 2), (4096, 2), (1 << 20, 1), (2 << 20, 2)] {
             assert_eq!(written[at], expected, "{at}");
@@ -307,20 +309,20 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_tells_how_far_it_is_and_a_short_medium_is_an_error() {
+    fn copy_reports_progress_and_fails_on_short_input() {
         let folder = tempfile::tempdir().unwrap();
         let [from, to] = ["from", "to"].map(|name| folder.path().join(name));
         fs::write(&from, vec![7; 3 << 20]).unwrap();
         fs::write(&to, "").unwrap();
-        let mut told = Vec::new();
-        copy(&from, &to, 3 << 20, &mut |line| told.push(line.to_owned())).unwrap();
+        let mut reported = Vec::new();
+        copy(&from, &to, 3 << 20, &mut |line| reported.push(line.to_owned())).unwrap();
         assert_eq!(fs::read(&to).unwrap(), vec![7; 3 << 20]);
-        assert_eq!(told.last().unwrap(), "  Copying the system: 100 %");
+        assert_eq!(reported.last().unwrap(), "  Copying the system: 100 %");
         assert!(copy(&from, &to, 4 << 20, &mut |_| ()).is_err());
     }
 
     #[test]
-    fn disks_are_told_from_partitions_and_from_what_is_no_device() {
+    fn only_writable_physical_disks_are_listed() {
         let folder = tempfile::tempdir().unwrap();
         let block = |name: &str, files: &[(&str, &str)]| {
             let path = folder.path().join(name);
@@ -329,7 +331,7 @@ mod tests {
                 fs::create_dir_all(file.parent().unwrap()).unwrap();
                 fs::write(file, text).unwrap();
             }
-            disk(&path)
+            read_disk(&path)
         };
         let found = block(
             "sda",

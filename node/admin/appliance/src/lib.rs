@@ -25,24 +25,24 @@ use std::{
 use anyhow::{Result, ensure};
 use clap::Subcommand;
 use nix::fcntl::{Flock, FlockArg};
-use posthouse_datadir::{MAX_UNTRUSTED, NodeConfig};
+use posthouse_datadir::{MAX_UNTRUSTED_BYTES, NodeConfig};
 
 /// The systemd unit of the node.
-const NODE: &str = "posthouse.service";
+const NODE_UNIT: &str = "posthouse.service";
 /// The path of this binary in the image.
-const PROGRAM: &str = "/usr/bin/posthouse";
+const SERVER_BINARY: &str = "/usr/bin/posthouse";
 /// The directory for the appliance's persistent state, separate from the node's data.
-const STATE: &str = "/var/lib/appliance";
+const STATE_DIR: &str = "/var/lib/appliance";
 /// The mount point of the boot partition.
 const ESP: &str = "/efi";
 /// The directory for state that lasts until the next boot.
-const RUNTIME: &str = "/run/posthouse";
+const RUNTIME_DIR: &str = "/run/posthouse";
 /// A file that exists if the data partition could not be mounted.
-const NO_DATA: &str = "/run/posthouse/no-data";
+const NO_DATA_MARKER: &str = "/run/posthouse/no-data";
 
 /// Returns whether this machine runs the appliance image.
-pub fn is_one() -> bool {
-    update::running().is_some()
+pub fn is_appliance() -> bool {
+    update::running_version().is_some()
 }
 
 /// Commands for the appliance's systemd units.
@@ -78,7 +78,7 @@ pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
 fn start(data: &Path) -> Result<()> {
     // A failure here is not fatal: a node without answers or with its old settings is better than
     // one that does not boot.
-    match provision::take_over(data) {
+    match provision::import_answers(data) {
         Ok(Some(found)) => println!("answers were taken from {found}"),
         Ok(None) => {}
         Err(error) => {
@@ -87,28 +87,28 @@ fn start(data: &Path) -> Result<()> {
         }
     }
     update::prepare_trial();
-    host::apply(&machine::Machine::load(), data)
+    host::apply(&machine::MachineSettings::load(), data)
 }
 
 /// Loads the node's `node.toml`. Fails if it is not a regular file of reasonable size.
 fn node_config(data: &Path) -> Result<NodeConfig> {
     let path = data.join(NodeConfig::FILE);
     if let Ok(found) = fs::symlink_metadata(&path) {
-        let plain = found.is_file() && found.len() <= MAX_UNTRUSTED;
+        let plain = found.is_file() && found.len() <= MAX_UNTRUSTED_BYTES;
         ensure!(plain, "{} is not a file that can be read", path.display());
     }
     NodeConfig::load(data)
 }
 
 /// Acquires an exclusive file lock. Fails with `busy_message` if another process holds it.
-fn lock(path: &Path, held: &'static str) -> Result<Flock<fs::File>> {
+fn lock(path: &Path, busy_message: &'static str) -> Result<Flock<fs::File>> {
     let file = fs::File::create(path)?;
-    Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| anyhow::anyhow!(held))
+    Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| anyhow::anyhow!(busy_message))
 }
 
 /// Returns the path of the file that tells the console why the provided answers were rejected.
 fn problem_file() -> PathBuf {
-    Path::new(RUNTIME).join("answers-problem")
+    Path::new(RUNTIME_DIR).join("answers-problem")
 }
 
 #[cfg(test)]
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_that_lies_where_the_node_is_described_is_not_followed() {
+    fn symlink_at_node_config_is_not_followed() {
         let folder = tempfile::tempdir().unwrap();
         let other = folder.path().join("other");
         fs::write(&other, "host = 'a.example.test'").unwrap();
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_holds_another_does_not_get() {
+    fn lock_is_exclusive() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lock");
         let first = lock(&path, "it is held").unwrap();

@@ -6,24 +6,24 @@ use anyhow::Result;
 use posthouse_datadir::{ports, write_file};
 use serde::{Deserialize, Serialize};
 
-use super::STATE;
+use super::STATE_DIR;
 
 /// The name of the settings file in the appliance's state directory.
-const FILE: &str = "machine.toml";
+const SETTINGS_FILE: &str = "machine.toml";
 /// The highest VLAN id (IEEE 802.1Q).
 const MAX_VLAN: u16 = 4094;
 
 /// The machine settings, which form the `machine` table of an answers file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Machine {
+pub(super) struct MachineSettings {
     /// The console keyboard layout, such as `us` or `de-latin1`. Empty means `us`.
     pub(super) keyboard: String,
     /// The time zone, such as `Europe/Berlin`. Empty means UTC.
     pub(super) time_zone: String,
     /// The NTP servers. If empty, those from DHCP are used, or else the Debian pool.
     pub(super) time_servers: Vec<String>,
-    pub(super) network: Network,
+    pub(super) network: NetworkSettings,
     /// Port changes in the syntax of `posthouse ports`, such as `pop3=off` or `smtp=2525`. They are
     /// only read from an answers file; the effective ports are stored in the node's data directory.
     #[serde(skip_serializing)]
@@ -37,7 +37,7 @@ pub(super) struct Machine {
 /// The network configuration of the machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Network {
+pub(super) struct NetworkSettings {
     /// The name or MAC address of the interface. Empty means every Ethernet interface.
     pub(super) interface: String,
     /// The id of the tagged VLAN, or `None` for untagged traffic.
@@ -50,15 +50,20 @@ pub(super) struct Network {
     pub(super) dns: Vec<String>,
 }
 
-impl Machine {
+impl MachineSettings {
     /// Loads the current settings, or the defaults if the file is missing or damaged.
     pub(super) fn load() -> Self {
-        let text = std::fs::read_to_string(Path::new(STATE).join(FILE)).unwrap_or_default();
+        let text =
+            std::fs::read_to_string(Path::new(STATE_DIR).join(SETTINGS_FILE)).unwrap_or_default();
         toml::from_str(&text).unwrap_or_default()
     }
 
     pub(super) fn save(&self) -> Result<()> {
-        write_file(&Path::new(STATE).join(FILE), toml::to_string_pretty(self)?.as_bytes(), false)
+        write_file(
+            &Path::new(STATE_DIR).join(SETTINGS_FILE),
+            toml::to_string_pretty(self)?.as_bytes(),
+            false,
+        )
     }
 
     /// Returns the first invalid field and a description of the expected value.
@@ -100,7 +105,7 @@ impl Machine {
                 "a number from 1 to 4094",
             ),
             (
-                network.addresses.iter().all(|one| is_network(one)),
+                network.addresses.iter().all(|one| is_cidr(one)),
                 "network.addresses",
                 "address and prefix, such as 192.0.2.10/24",
             ),
@@ -116,13 +121,13 @@ impl Machine {
     }
 
     /// Removes the `machine` table from an answers file and validates it.
-    pub(super) fn take(table: &mut toml::Table) -> Result<Option<Self>> {
+    pub(super) fn extract(table: &mut toml::Table) -> Result<Option<Self>> {
         let Some(value) = table.remove("machine") else { return Ok(None) };
         let machine: Self = value.try_into().map_err(|error: toml::de::Error| {
-            anyhow::anyhow!("[machine]: {}", super::provision::without_values(error.message()))
+            anyhow::anyhow!("[machine]: {}", super::provision::redact_values(error.message()))
         })?;
         match machine.problem() {
-            Some((field, right)) => anyhow::bail!("machine.{field}: {right} is needed"),
+            Some((field, expected)) => anyhow::bail!("machine.{field}: {expected} is needed"),
             None => Ok(Some(machine)),
         }
     }
@@ -133,10 +138,11 @@ pub(super) fn is_address(text: &str) -> bool {
 }
 
 /// Returns whether the text is an IP address with a prefix length.
-pub(super) fn is_network(text: &str) -> bool {
+pub(super) fn is_cidr(text: &str) -> bool {
     let Some((address, prefix)) = text.split_once('/') else { return false };
-    let most = if address.contains(':') { 128 } else { 32 };
-    is_address(address) && prefix.parse::<u8>().is_ok_and(|length| (1..=most).contains(&length))
+    let max_prefix = if address.contains(':') { 128 } else { 32 };
+    is_address(address)
+        && prefix.parse::<u8>().is_ok_and(|length| (1..=max_prefix).contains(&length))
 }
 
 fn is_interface(text: &str) -> bool {
@@ -148,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_setting_is_named() {
+    fn invalid_setting_is_reported_by_field() {
         let cases = [
             ("", None),
             ("keyboard = 'de-latin1'\ntime_zone = 'Europe/Berlin'", None),
@@ -171,19 +177,21 @@ mod tests {
         ];
         for (text, expected) in cases {
             let text = text.replace("'", "\"");
-            let machine: Machine = toml::from_str(&text).unwrap();
+            let machine: MachineSettings = toml::from_str(&text).unwrap();
             assert_eq!(machine.problem().map(|problem| problem.0), expected, "{text}");
         }
     }
 
     #[test]
-    fn the_table_is_taken_out_of_the_answers_and_the_rest_stays() {
+    fn machine_table_is_extracted_and_other_answers_remain() {
         let mut table: toml::Table =
             toml::from_str("host = 'a.b'\n[machine.network]\nvlan = 7").unwrap();
-        let machine = Machine::take(&mut table).unwrap().unwrap();
+        let machine = MachineSettings::extract(&mut table).unwrap().unwrap();
         assert_eq!(machine.network.vlan, Some(7));
         assert_eq!(table.keys().collect::<Vec<_>>(), ["host"]);
         let mut wrong: toml::Table = toml::from_str("[machine]\nkeybord = 'us'").unwrap();
-        assert!(format!("{:#}", Machine::take(&mut wrong).unwrap_err()).contains("keybord"));
+        assert!(
+            format!("{:#}", MachineSettings::extract(&mut wrong).unwrap_err()).contains("keybord")
+        );
     }
 }

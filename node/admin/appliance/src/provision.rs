@@ -19,52 +19,52 @@ use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
 use posthouse_provisioning::Answers;
 
 use super::{
-    ESP, PROGRAM, STATE, encryption,
-    machine::Machine,
-    system::{self, Search, Volume},
+    ESP, SERVER_BINARY, STATE_DIR, encryption,
+    machine::MachineSettings,
+    system::{self, MountedVolume, VolumeScanner},
 };
 
 /// The name of the systemd credential.
 const CREDENTIAL: &str = "posthouse.node";
 /// The name of the answers file on a volume.
-const FILE: &str = "posthouse.toml";
+const SOURCE_FILE: &str = "posthouse.toml";
 /// The labels of volumes that may hold the answers file.
 const LABELS: [&str; 1] = ["POSTHOUSE"];
 /// The labels of cloud-init's NoCloud data source, and its user data file.
-const NO_CLOUD: [&str; 2] = ["cidata", "CIDATA"];
+const NO_CLOUD_LABELS: [&str; 2] = ["cidata", "CIDATA"];
 const USER_DATA: &str = "user-data";
 /// The time that a volume may take to appear.
-const PATIENCE: Duration = Duration::from_secs(2);
+const VOLUME_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
-struct Offer {
+struct AnswersSource {
     source: String,
     text: String,
-    wipe: Option<(Volume, PathBuf)>,
+    wipe: Option<(MountedVolume, PathBuf)>,
     file: Option<PathBuf>,
 }
 
 /// Imports an answers file if the node is not set up. Returns a description of its source.
-pub(super) fn take_over(data: &Path) -> Result<Option<String>> {
-    let done = Path::new(STATE).join("provisioned");
+pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
+    let done = Path::new(STATE_DIR).join("provisioned");
     let set_up = super::node_config(data).is_ok_and(|config| !config.host.is_empty());
-    if set_up || Path::new(super::NO_DATA).exists() {
+    if set_up || Path::new(super::NO_DATA_MARKER).exists() {
         return Ok(None);
     }
-    let Some(offer) = find(&fs::read_to_string(&done).unwrap_or_default()) else { return Ok(None) };
-    let source = offer.source.clone();
+    let Some(found) = find(&fs::read_to_string(&done).unwrap_or_default()) else { return Ok(None) };
+    let source = found.source.clone();
     let named = || format!("answers from {source}");
-    let checked = check(&offer.text).with_context(named)?;
-    if checked.machine.as_ref().is_some_and(|machine| machine.encrypt)
+    let validated = validate(&found.text).with_context(named)?;
+    if validated.machine.as_ref().is_some_and(|machine| machine.encrypt)
         && encryption::device().is_none()
     {
         // The file stays in place and is imported at the next boot.
-        encryption::begin().with_context(named)?;
+        encryption::enable().with_context(named)?;
         println!("the disk is encrypted first: the machine starts again");
         return Ok(None);
     }
-    accept(data, checked).with_context(named)?;
-    write_file(&done, mark(&offer.text).as_bytes(), true)?;
-    if let Err(error) = wipe(&offer) {
+    apply(data, validated).with_context(named)?;
+    write_file(&done, content_hash(&found.text).as_bytes(), true)?;
+    if let Err(error) = wipe(&found) {
         println!("the offer stays where it was found: {error:#}");
     }
     Ok(Some(source))
@@ -72,22 +72,22 @@ pub(super) fn take_over(data: &Path) -> Result<Option<String>> {
 
 /// Returns the first answers file other than the one already imported. The node has already
 /// reported any errors in that one, and it may still be present, as a hypervisor credential is.
-fn find(taken: &str) -> Option<Offer> {
-    let fresh = |offer: &Offer| mark(&offer.text) != taken;
-    let first = credential().filter(fresh).or_else(|| volumes().filter(fresh));
-    first.or_else(|| boot_partition().filter(fresh))
+fn find(applied_hash: &str) -> Option<AnswersSource> {
+    let fresh = |found: &AnswersSource| content_hash(&found.text) != applied_hash;
+    let first = from_credential().filter(fresh).or_else(|| from_volumes().filter(fresh));
+    first.or_else(|| from_boot_partition().filter(fresh))
 }
 
 /// Returns a hash that identifies an answers file without storing its content.
-fn mark(text: &str) -> String {
+fn content_hash(text: &str) -> String {
     let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn credential() -> Option<Offer> {
+fn from_credential() -> Option<AnswersSource> {
     let folder = std::env::var_os("CREDENTIALS_DIRECTORY")?;
-    let text = read(&Path::new(&folder).join(CREDENTIAL))?;
-    Some(Offer {
+    let text = read_limited(&Path::new(&folder).join(CREDENTIAL))?;
+    Some(AnswersSource {
         source: "a credential of the hypervisor".to_owned(),
         text,
         wipe: None,
@@ -95,43 +95,43 @@ fn credential() -> Option<Offer> {
     })
 }
 
-fn volumes() -> Option<Offer> {
-    let mut search = Search::default();
-    one_volume(&mut search).or_else(|| {
-        std::thread::sleep(PATIENCE);
-        one_volume(&mut search)
+fn from_volumes() -> Option<AnswersSource> {
+    let mut search = VolumeScanner::default();
+    scan_volumes(&mut search).or_else(|| {
+        std::thread::sleep(VOLUME_SETTLE_DELAY);
+        scan_volumes(&mut search)
     })
 }
 
-fn one_volume(search: &mut Search) -> Option<Offer> {
+fn scan_volumes(search: &mut VolumeScanner) -> Option<AnswersSource> {
     let mut found = |labels: &[&str], name: &str| {
         let volume = search.find(labels)?;
         let path = volume.folder().join(name);
-        let text = read(&path)?;
+        let text = read_limited(&path)?;
         Some((text, volume, path))
     };
-    if let Some((text, volume, path)) = found(&LABELS, FILE) {
+    if let Some((text, volume, path)) = found(&LABELS, SOURCE_FILE) {
         let source = "the volume POSTHOUSE".to_owned();
-        return Some(Offer { source, text, wipe: Some((volume, path)), file: None });
+        return Some(AnswersSource { source, text, wipe: Some((volume, path)), file: None });
     }
-    let (text, volume, path) = found(&NO_CLOUD, USER_DATA)?;
+    let (text, volume, path) = found(&NO_CLOUD_LABELS, USER_DATA)?;
     let text = from_user_data(&text)?;
     let source = "the user-data of cloud-init".to_owned();
-    Some(Offer { source, text, wipe: Some((volume, path)), file: None })
+    Some(AnswersSource { source, text, wipe: Some((volume, path)), file: None })
 }
 
-fn boot_partition() -> Option<Offer> {
-    let path = Path::new(ESP).join("posthouse").join(FILE);
-    let text = read(&path)?;
+fn from_boot_partition() -> Option<AnswersSource> {
+    let path = Path::new(ESP).join("posthouse").join(SOURCE_FILE);
+    let text = read_limited(&path)?;
     let source = "the boot partition".to_owned();
-    Some(Offer { source, text, wipe: None, file: Some(path) })
+    Some(AnswersSource { source, text, wipe: None, file: Some(path) })
 }
 
 /// Reads a file up to the size limit for answers files.
-fn read(path: &Path) -> Option<String> {
+fn read_limited(path: &Path) -> Option<String> {
     let mut text = String::new();
     let file = fs::File::open(path).ok()?;
-    file.take(Answers::MAX_FILE as u64 + 1).read_to_string(&mut text).ok()?;
+    file.take(Answers::MAX_FILE_SIZE as u64 + 1).read_to_string(&mut text).ok()?;
     Some(text.trim_start_matches('\u{feff}').to_owned())
 }
 
@@ -157,40 +157,40 @@ fn from_user_data(text: &str) -> Option<String> {
 
 /// Answers that have passed all checks that are possible before the node starts.
 #[derive(Debug)]
-struct Checked {
-    machine: Option<Machine>,
+struct ValidatedAnswers {
+    machine: Option<MachineSettings>,
     /// The answers for the node, if any.
     node: Option<String>,
 }
 
-fn check(text: &str) -> Result<Checked> {
+fn validate(text: &str) -> Result<ValidatedAnswers> {
     // Errors give the line and key but never quote the text, which may contain a password.
     let mut table: toml::Table = toml::from_str(text).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
-        anyhow::anyhow!("line {line}: {}", without_values(error.message()))
+        anyhow::anyhow!("line {line}: {}", redact_values(error.message()))
     })?;
-    let machine = Machine::take(&mut table)?;
+    let machine = MachineSettings::extract(&mut table)?;
     let node = match table.is_empty() {
         true => None,
         false => Some(toml::to_string(&table)?),
     };
     if let Some(text) = &node {
-        typed(table)?;
+        check_types(table)?;
         let answers = Answers::from_toml(text)?;
         let problems = answers.problems();
-        let mut told: Vec<_> =
+        let mut messages: Vec<_> =
             problems.iter().map(|one| format!("{}: {}", one.field, one.message)).collect();
-        told.extend(without_password(&answers).map(|field| {
+        messages.extend(users_without_password(&answers).map(|field| {
             format!("{field}.password: it is needed here, since nobody would see one that is made")
         }));
-        anyhow::ensure!(told.is_empty(), "{}", told.join("; "));
+        anyhow::ensure!(messages.is_empty(), "{}", messages.join("; "));
     }
-    Ok(Checked { machine, node })
+    Ok(ValidatedAnswers { machine, node })
 }
 
 /// Stores the answers where the node reads them on its first start.
-fn accept(data: &Path, answers: Checked) -> Result<()> {
+fn apply(data: &Path, answers: ValidatedAnswers) -> Result<()> {
     fs::create_dir_all(data)?;
     let user = nix::unistd::User::from_name("posthouse")?.context("there is no user posthouse")?;
     std::os::unix::fs::lchown(data, Some(user.uid.as_raw()), Some(user.gid.as_raw()))?;
@@ -200,11 +200,11 @@ fn accept(data: &Path, answers: Checked) -> Result<()> {
             // The command runs as the owner of the data directory.
             let folder = data.to_str().context("the data folder has a strange name")?;
             let ports: Vec<&str> = machine.ports.iter().map(String::as_str).collect();
-            system::run(PROGRAM, &[&["ports", "--data", folder], &ports[..]].concat())?;
+            system::run(SERVER_BINARY, &[&["ports", "--data", folder], &ports[..]].concat())?;
         }
     }
     if let Some(text) = answers.node {
-        let file = put(data, &text)?;
+        let file = write_answers(data, &text)?;
         std::os::unix::fs::fchown(&file, Some(user.uid.as_raw()), Some(user.gid.as_raw()))?;
     }
     Ok(())
@@ -212,7 +212,7 @@ fn accept(data: &Path, answers: Checked) -> Result<()> {
 
 /// Writes the answers file into the data directory. The node controls that directory, so a symbolic
 /// link there is replaced, not followed.
-fn put(data: &Path, text: &str) -> Result<fs::File> {
+fn write_answers(data: &Path, text: &str) -> Result<fs::File> {
     let path = data.join(ANSWERS_FILE);
     if path.symlink_metadata().is_ok() {
         // A failure to overwrite an older file does not prevent writing the new one.
@@ -231,27 +231,27 @@ fn put(data: &Path, text: &str) -> Result<fs::File> {
 
 /// Checks keys and types. Errors name the key, because line numbers are not available at this
 /// stage.
-fn typed(table: toml::Table) -> Result<()> {
-    let checked: Result<Answers, toml::de::Error> = table.try_into();
-    checked.map(drop).map_err(|error| anyhow::anyhow!("{}", without_values(error.message())))
+fn check_types(table: toml::Table) -> Result<()> {
+    let validated: Result<Answers, toml::de::Error> = table.try_into();
+    validated.map(drop).map_err(|error| anyhow::anyhow!("{}", redact_values(error.message())))
 }
 
 /// Removes file content from a parser error. For an invalid value, only the expected value is
 /// reported.
-pub(super) fn without_values(message: &str) -> String {
+pub(super) fn redact_values(message: &str) -> String {
     const QUOTING: [&str; 4] =
         ["invalid type", "invalid value", "invalid length", "unknown variant"];
     let Some(kind) = QUOTING.iter().find(|kind| message.starts_with(**kind)) else {
         return message.to_owned();
     };
     match message.rsplit_once(", expected ") {
-        Some((_, right)) => format!("{kind}, expected {right}"),
+        Some((_, expected)) => format!("{kind}, expected {expected}"),
         None => (*kind).to_owned(),
     }
 }
 
 /// Returns the users whose passwords would be generated and never shown to anyone.
-fn without_password(answers: &Answers) -> impl Iterator<Item = String> {
+fn users_without_password(answers: &Answers) -> impl Iterator<Item = String> {
     let users = answers.users.iter().enumerate();
     let users = users.map(|(position, user)| (format!("users[{position}]"), user));
     let all = std::iter::once(("administrator".to_owned(), &answers.administrator)).chain(users);
@@ -259,8 +259,8 @@ fn without_password(answers: &Answers) -> impl Iterator<Item = String> {
     all.filter(move |(_, user)| !joins && user.password.is_none()).map(|(field, _)| field)
 }
 
-fn wipe(offer: &Offer) -> Result<()> {
-    let path = match (&offer.wipe, &offer.file) {
+fn wipe(found: &AnswersSource) -> Result<()> {
+    let path = match (&found.wipe, &found.file) {
         (Some((volume, path)), _) => {
             volume.make_writable().context("the volume cannot be written")?;
             path
@@ -278,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn user_data_is_taken_only_when_it_is_meant_for_us() {
+    fn user_data_is_used_only_if_addressed_to_posthouse() {
         let cases = [
             ("#posthouse\nhost = 'a.b'\n", Some("#posthouse\nhost = 'a.b'\n")),
             (
@@ -295,33 +295,33 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_offer_is_named_by_line_without_quoting_it() {
-        let error = check("host = 'a.b'\npassword 'geheim'").unwrap_err();
-        let told = format!("{error:#}");
-        assert!(told.contains("line 2") && !told.contains("geheim"), "{told}");
-        let error = check("host = 'nodots'").unwrap_err();
+    fn syntax_error_reports_line_without_quoting_it() {
+        let error = validate("host = 'a.b'\npassword 'geheim'").unwrap_err();
+        let message = format!("{error:#}");
+        assert!(message.contains("line 2") && !message.contains("geheim"), "{message}");
+        let error = validate("host = 'nodots'").unwrap_err();
         assert!(error.to_string().contains("host:"), "{error}");
     }
 
     #[test]
-    fn a_value_of_the_wrong_kind_is_never_quoted() {
+    fn type_errors_never_quote_the_value() {
         let head = "host = 'a.example.test'\ndomain = 'example.test'\n";
-        for (wrong, told) in [
+        for (wrong, expected) in [
             ("users = 'geheim, expected'", "expected a sequence"),
             ("administrator = 'geheim'", "expected struct"),
             ("[administrator]\nname = 'a'\npassword = 4711", "expected"),
             ("[directory]\ndomain = 'a.b'\ntls = 'geheim'", "`ldaps`"),
             ("[machine]\nnetwork = 'geheim'", "[machine]"),
         ] {
-            let error = check(&format!("{head}{wrong}")).unwrap_err();
+            let error = validate(&format!("{head}{wrong}")).unwrap_err();
             let error = format!("{error:#}");
             let quoted = ["geheim", "4711"].iter().any(|value| error.contains(value));
-            assert!(error.contains(told) && !quoted, "{error}");
+            assert!(error.contains(expected) && !quoted, "{error}");
         }
     }
 
     #[test]
-    fn answers_without_passwords_are_refused_since_nobody_would_see_those_that_are_made() {
+    fn answers_without_passwords_are_rejected() {
         let head = "host = 'a.example.test'\ndomain = 'example.test'\n";
         for (wrong, field) in [
             ("administrator = { name = 'admin' }", "administrator.password"),
@@ -330,22 +330,22 @@ mod tests {
                 "users[0].password",
             ),
         ] {
-            let error = check(&format!("{head}{wrong}")).unwrap_err();
+            let error = validate(&format!("{head}{wrong}")).unwrap_err();
             assert!(error.to_string().starts_with(field), "{error:#}");
         }
         let joining = Answers { join: Some(Default::default()), ..Answers::default() };
-        assert_eq!(without_password(&joining).next(), None);
+        assert_eq!(users_without_password(&joining).next(), None);
     }
 
     #[test]
-    fn a_link_that_lies_where_answers_go_is_replaced() {
+    fn symlink_at_answers_file_is_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let other = folder.path().join("other");
         fs::write(&other, "other").unwrap();
         std::os::unix::fs::symlink(&other, folder.path().join(ANSWERS_FILE)).unwrap();
-        put(folder.path(), "host").unwrap();
+        write_answers(folder.path(), "host").unwrap();
         assert_eq!(fs::read_to_string(&other).unwrap(), "other");
-        put(folder.path(), "again").unwrap();
+        write_answers(folder.path(), "again").unwrap();
         let path = folder.path().join(ANSWERS_FILE);
         assert_eq!(fs::read_to_string(&path).unwrap(), "again");
         let mode = std::os::unix::fs::PermissionsExt::mode(&path.metadata().unwrap().permissions());

@@ -45,14 +45,14 @@ pub(super) fn kernel_parameter(name: &str) -> Option<String> {
 }
 
 /// Returns a value that the initramfs recorded for this boot, such as `disk` or `slot`.
-pub(super) fn boot_fact(name: &str) -> Option<String> {
-    let text = std::fs::read_to_string(Path::new(super::RUNTIME).join("boot")).ok()?;
+pub(super) fn boot_info(name: &str) -> Option<String> {
+    let text = std::fs::read_to_string(Path::new(super::RUNTIME_DIR).join("boot")).ok()?;
     let mut lines = text.lines().filter_map(|line| line.split_once('='));
     lines.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
 }
 
 /// Returns the gateway of the first IPv4 default route.
-pub(super) fn gateway() -> Option<IpAddr> {
+pub(super) fn default_gateway() -> Option<IpAddr> {
     let routes = output("ip", &["-4", "route", "show", "default"]).ok()?;
     let mut words = routes.split_whitespace();
     words.find(|word| *word == "via")?;
@@ -76,37 +76,37 @@ pub(super) fn interfaces() -> Vec<(String, String)> {
 
 /// Reboots and has the initramfs recreate the data partition while it is not in use. `mode` is
 /// `plain` or `encrypted`.
-pub(super) fn renew_data(how: &str) -> Result<()> {
+pub(super) fn recreate_data_partition(mode: &str) -> Result<()> {
     let folder = Path::new(super::ESP).join("posthouse");
     posthouse_datadir::write_file(
         &folder.join("factory-reset"),
-        format!("{how}\n").as_bytes(),
+        format!("{mode}\n").as_bytes(),
         false,
     )?;
-    end("reboot")
+    shut_down("reboot")
 }
 
 /// Cleanly reboots or powers off the machine.
-pub(super) fn end(verb: &str) -> Result<()> {
+pub(super) fn shut_down(verb: &str) -> Result<()> {
     nix::unistd::sync();
     run("systemctl", &["--no-block", verb])
 }
 
 /// The timeout for probing a device. A hung device must not delay the boot indefinitely.
-const PROBE: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks for a finished probe.
-const PROBE_LOOK: Duration = Duration::from_millis(20);
+const PROBE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the devices that may hold a volume, excluding the boot disk and virtual block devices.
-fn devices() -> Vec<String> {
-    let own = boot_fact("disk").unwrap_or("/dev/none".to_owned()).replace("/dev/", "/");
+fn candidate_devices() -> Vec<String> {
+    let own = boot_info("disk").unwrap_or("/dev/none".to_owned()).replace("/dev/", "/");
     let entries = std::fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
     let device = |entry: std::fs::DirEntry| {
-        let place = entry.path().canonicalize().ok()?.to_str()?.to_owned();
+        let sysfs_path = entry.path().canonicalize().ok()?.to_str()?.to_owned();
         let size = std::fs::read_to_string(entry.path().join("size")).ok()?;
         // In sysfs, a partition is a subdirectory of its disk.
-        let is_own = place.ends_with(&own) || place.contains(&format!("{own}/"));
-        let other = !is_own && !place.contains("/virtual/block/") && size.trim() != "0";
+        let is_own = sysfs_path.ends_with(&own) || sysfs_path.contains(&format!("{own}/"));
+        let other = !is_own && !sysfs_path.contains("/virtual/block/") && size.trim() != "0";
         other.then(|| format!("/dev/{}", entry.file_name().to_string_lossy()))
     };
     let mut all: Vec<_> = entries.filter_map(device).collect();
@@ -116,31 +116,31 @@ fn devices() -> Vec<String> {
 
 /// Runs `tool` on all devices concurrently. Returns the output for each device, or `None` if it
 /// timed out.
-fn asked(
+fn probe_devices(
     devices: Vec<String>,
     tool: impl Fn(&str) -> Command,
-    patience: Duration,
+    timeout: Duration,
 ) -> Vec<(String, Option<String>)> {
-    let begun = |device: String| {
+    let spawn = |device: String| {
         let mut tool = tool(&device);
         let child = tool.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
         Some((device, child.ok()?))
     };
-    let children: Vec<_> = devices.into_iter().filter_map(begun).collect();
-    let end = Instant::now() + patience;
-    children.into_iter().map(|(device, child)| (device, printed(child, end))).collect()
+    let children: Vec<_> = devices.into_iter().filter_map(spawn).collect();
+    let deadline = Instant::now() + timeout;
+    children.into_iter().map(|(device, child)| (device, wait_for_output(child, deadline))).collect()
 }
 
 /// Returns the output of a process, or kills the process if it does not exit by the deadline.
-fn printed(mut child: Child, end: Instant) -> Option<String> {
+fn wait_for_output(mut child: Child, deadline: Instant) -> Option<String> {
     while let Ok(None) = child.try_wait() {
-        if Instant::now() >= end {
+        if Instant::now() >= deadline {
             let _ = child.kill();
             // The process may stay blocked in the kernel until the device responds.
             std::thread::spawn(move || child.wait());
             return None;
         }
-        std::thread::sleep(PROBE_LOOK);
+        std::thread::sleep(PROBE_POLL_INTERVAL);
     }
     let mut text = String::new();
     child.stdout.take()?.read_to_string(&mut text).ok()?;
@@ -149,16 +149,16 @@ fn printed(mut child: Child, end: Instant) -> Option<String> {
 
 /// Finds volumes by label.
 #[derive(Debug, Default)]
-pub(super) struct Search {
+pub(super) struct VolumeScanner {
     /// The devices that timed out, which are not probed again.
-    silent: Vec<String>,
+    unresponsive: Vec<String>,
 }
 
-impl Search {
+impl VolumeScanner {
     /// Mounts the first volume with one of these labels, read-only.
-    pub(super) fn find(&mut self, labels: &[&str]) -> Option<Volume> {
-        let mut devices = devices();
-        devices.retain(|device| !self.silent.contains(device));
+    pub(super) fn find(&mut self, labels: &[&str]) -> Option<MountedVolume> {
+        let mut devices = candidate_devices();
+        devices.retain(|device| !self.unresponsive.contains(device));
         let blkid = |device: &str| {
             let mut blkid = Command::new("blkid");
             // The blkid cache is bypassed because it may be stale.
@@ -166,29 +166,29 @@ impl Search {
             blkid
         };
         let mut found = Vec::new();
-        for (device, label) in asked(devices, blkid, PROBE) {
+        for (device, label) in probe_devices(devices, blkid, PROBE_TIMEOUT) {
             match label {
                 Some(label) => found.push((device, label)),
                 None => {
                     eprintln!("{device} does not say what is on it, and is left out");
-                    self.silent.push(device);
+                    self.unresponsive.push(device);
                 }
             }
         }
         let device = |label: &&str| found.iter().find(|(_, known)| known == label);
-        Volume::mount(&labels.iter().find_map(device)?.0)
+        MountedVolume::mount(&labels.iter().find_map(device)?.0)
     }
 }
 
 /// A volume that is unmounted on drop.
-pub(super) struct Volume {
+pub(super) struct MountedVolume {
     folder: std::path::PathBuf,
     device: String,
 }
 
-impl Volume {
+impl MountedVolume {
     fn mount(device: &str) -> Option<Self> {
-        let folder = Path::new(super::RUNTIME).join("volume");
+        let folder = Path::new(super::RUNTIME_DIR).join("volume");
         std::fs::create_dir_all(&folder).ok()?;
         let target = folder.to_str()?;
         // An interrupted console may have left a volume mounted.
@@ -209,7 +209,7 @@ impl Volume {
     }
 }
 
-impl Drop for Volume {
+impl Drop for MountedVolume {
     fn drop(&mut self) {
         let _ = run("umount", &[self.folder.to_str().unwrap_or_default()]);
     }
@@ -220,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_device_that_hangs_holds_up_neither_the_others_nor_the_start() {
+    fn hung_device_does_not_block_probing() {
         let tool = |seconds: &str| {
             let mut shell = Command::new("sh");
             shell.args(["-c", "[ $0 = 0 ] || exec sleep $0; echo POSTHOUSE", seconds]);
@@ -228,9 +228,9 @@ mod tests {
         };
         let begin = Instant::now();
         let devices = ["600", "0", "601"].map(str::to_owned).to_vec();
-        let told = asked(devices, tool, Duration::from_secs(3));
+        let results = probe_devices(devices, tool, Duration::from_secs(3));
         assert!(begin.elapsed() < Duration::from_secs(60));
-        let labels: Vec<_> = told.iter().map(|(_, label)| label.as_deref()).collect();
+        let labels: Vec<_> = results.iter().map(|(_, label)| label.as_deref()).collect();
         assert_eq!(labels, [None, Some("POSTHOUSE"), None]);
     }
 }

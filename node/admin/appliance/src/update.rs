@@ -3,7 +3,7 @@
 
 mod boot;
 mod bundle;
-mod door;
+mod handler;
 mod install;
 mod trial;
 
@@ -14,18 +14,18 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
-use posthouse_datadir::{Layout, fetch, web_client::Reach};
+use posthouse_datadir::{DataDirectory, fetch, web_client::AddressPolicy};
 use posthouse_http::NoUpdates;
 
-use self::{boot::Boot, trial::State};
+use self::{boot::BootPartition, trial::UpdateState};
 use super::system;
 
 pub(super) use trial::prepare as prepare_trial;
 
 /// The directory of the update signing keys that this release trusts.
-const KEYS: &str = "/usr/share/posthouse/update-keys";
+const TRUSTED_KEYS_DIR: &str = "/usr/share/posthouse/update-keys";
 /// The file name suffix of update bundles.
-pub(super) const SUFFIX: &str = ".update";
+pub(super) const FILE_SUFFIX: &str = ".update";
 
 /// Manage appliance updates.
 #[derive(Debug, Subcommand)]
@@ -90,13 +90,14 @@ pub enum UpdateCommand {
 
 /// Returns the version of the running release from the kernel command line, which also identifies
 /// the verified root file system.
-pub(super) fn running() -> Option<String> {
+pub(super) fn running_version() -> Option<String> {
     system::kernel_parameter("posthouse.version")
 }
 
 /// Returns whether the running release is on trial.
 pub(super) fn on_trial() -> bool {
-    running().is_some_and(|running| Boot::of_machine().on_trial(&running).unwrap_or(false))
+    running_version()
+        .is_some_and(|running| BootPartition::system().on_trial(&running).unwrap_or(false))
 }
 
 /// Runs a `posthouse update` command.
@@ -104,18 +105,19 @@ pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<
     match command {
         UpdateCommand::Install { source, restart } => {
             install(source, |line| println!("{line}")).await?;
-            if restart { system::end("reboot") } else { Ok(()) }
+            if restart { system::shut_down("reboot") } else { Ok(()) }
         }
-        UpdateCommand::Status => status(json),
+        UpdateCommand::Status => print_status(json),
         UpdateCommand::Revert => {
             revert(data)?;
-            system::end("reboot")
+            system::shut_down("reboot")
         }
-        UpdateCommand::Trial => trial::judge(data).await,
+        UpdateCommand::Trial => trial::run_trial(data).await,
         UpdateCommand::Answer => {
             let data = data.to_owned();
-            let work =
-                move || door::answer(&data, std::io::stdin().lock(), std::io::stdout().lock());
+            let work = move || {
+                handler::handle_request(&data, std::io::stdin().lock(), std::io::stdout().lock())
+            };
             tokio::task::spawn_blocking(work).await?
         }
         UpdateCommand::Pack { folder, release, built, key, output } => {
@@ -123,7 +125,7 @@ pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<
             bundle::pack(&folder, &release, built, &key, &mut file)
         }
         UpdateCommand::Sign { path, key } => bundle::sign(&path, &key),
-        UpdateCommand::NewKey { path } => bundle::new_key(&path),
+        UpdateCommand::NewKey { path } => bundle::generate_key(&path),
     }
 }
 
@@ -131,13 +133,13 @@ pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<
 /// messages.
 pub(super) async fn install(
     source: String,
-    mut tell: impl FnMut(&str) + Send + 'static,
+    mut on_progress: impl FnMut(&str) + Send + 'static,
 ) -> Result<String> {
     if source.starts_with("http://") || source.starts_with("https://") {
-        let (reader, transfer) = fetch::open(&source, Reach::Any).await?;
+        let (reader, transfer) = fetch::open(&source, AddressPolicy::Any).await?;
         let work = tokio::task::spawn_blocking(move || {
             let mut reader = reader;
-            install::install(&mut reader, &mut tell)
+            install::install(&mut reader, &mut on_progress)
         });
         let installed = work.await?;
         // A download error is the root cause of any error that the installer saw.
@@ -149,57 +151,59 @@ pub(super) async fn install(
     let file = std::fs::File::open(&source).with_context(|| format!("{source} cannot be read"))?;
     let work = tokio::task::spawn_blocking(move || {
         let mut reader: Box<dyn Read> = Box::new(BufReader::with_capacity(1 << 20, file));
-        install::install(&mut reader, &mut tell)
+        install::install(&mut reader, &mut on_progress)
     });
     work.await?
 }
 
 /// Makes the other release the boot default and returns its version.
 pub(super) fn revert(data: &Path) -> Result<String> {
-    let running = running().context(NoUpdates::BY_HAND)?;
-    let boot = Boot::of_machine();
-    let other = boot.other(&running);
+    let running = running_version().context(NoUpdates::MANUAL_UPDATE_NOTE)?;
+    let boot = BootPartition::system();
+    let other = boot.fallback(&running);
     let other = other.context("there is no other release on this machine that was ever good")?;
     // Unreadable node data does not block the rollback, because it is a typical reason for one.
-    let agreed = Layout::existing(data)
+    let agreed = DataDirectory::existing(data)
         .ok()
-        .and_then(|layout| posthouse_directory::agreed_level(&layout.domain()).ok());
-    if let Some(reason) = agreed.and_then(|agreed| State::load().too_old(&other, agreed)) {
+        .and_then(|layout| posthouse_directory::read_cluster_level(&layout.domain()).ok());
+    if let Some(reason) =
+        agreed.and_then(|agreed| UpdateState::load().rollback_blocker(&other, agreed))
+    {
         bail!(reason);
     }
-    boot.give_up(&running, &other)?;
+    boot.roll_back(&running, &other)?;
     Ok(other)
 }
 
 /// Returns the update status as lines of text.
-pub(super) fn describe() -> Vec<String> {
-    let running = running().unwrap_or_else(|| "not an appliance".to_owned());
+pub(super) fn status_lines() -> Vec<String> {
+    let running = running_version().unwrap_or_else(|| "not an appliance".to_owned());
     let mut lines = vec![format!("Running     {running}")];
-    for release in Boot::of_machine().releases() {
-        lines.push(format!("Installed   {} ({})", release.version, release.in_words()));
+    for release in BootPartition::system().releases() {
+        lines.push(format!("Installed   {} ({})", release.version, release.status_text()));
     }
-    if let Some(last) = State::load().last {
-        lines.push(last.in_words());
+    if let Some(last) = UpdateState::load().last {
+        lines.push(last.describe());
     }
     lines
 }
 
 /// Removes all releases but one from a boot partition, and marks that one as good.
 pub(super) fn keep_only(esp: &Path, version: &str) -> Result<()> {
-    Boot::new(esp, true).keep_only(version)
+    BootPartition::new(esp, true).keep_only(version)
 }
 
 /// Returns a warning if the last update was rolled back.
-pub(super) fn warning() -> Option<String> {
-    let last = State::load().last.filter(|last| !last.kept)?;
+pub(super) fn rollback_warning() -> Option<String> {
+    let last = UpdateState::load().last.filter(|last| !last.kept)?;
     Some(format!("The update to {} was taken back: {}", last.version, last.reason))
 }
 
-fn status(json: bool) -> Result<()> {
+fn print_status(json: bool) -> Result<()> {
     if json {
-        println!("{}", serde_json::to_string(&State::load())?);
+        println!("{}", serde_json::to_string(&UpdateState::load())?);
     } else {
-        for line in describe() {
+        for line in status_lines() {
             println!("{line}");
         }
     }

@@ -9,11 +9,11 @@ pub fn addresses() -> Vec<IpAddr> {
         let address = interface.address?;
         let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
         let found = v4.or(address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))?;
-        let own = match found {
+        let is_local_only = match found {
             IpAddr::V4(ip) => ip.is_loopback() || ip.is_link_local(),
             IpAddr::V6(ip) => ip.is_loopback() || ip.is_unicast_link_local(),
         };
-        (!own).then_some(found)
+        (!is_local_only).then_some(found)
     };
     let mut all: Vec<_> = interfaces.filter_map(address).collect();
     all.sort();

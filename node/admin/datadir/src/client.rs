@@ -9,7 +9,7 @@ use hyper::{
     body::{Bytes, Incoming},
 };
 use hyper_util::rt::TokioIo;
-use posthouse_http::{API_PREFIX, LocalToken, REQUEST_HEADER};
+use posthouse_http::{API_PREFIX, CSRF_HEADER, LocalToken};
 use rustls::{
     ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -19,21 +19,21 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 use serde_json::Value;
 use tokio::{net::TcpStream, task::JoinHandle};
 
-use crate::{Layout, Port, tls};
+use crate::{DataDirectory, Port, tls};
 
-const MAX_ANSWER: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// A client for the node that runs on a data directory.
-pub struct Client {
+pub struct AdminClient {
     address: SocketAddr,
     token: String,
     tls: Arc<ClientConfig>,
 }
 
-impl Client {
+impl AdminClient {
     /// Creates a client for the node that uses this data directory.
-    pub fn of(data: &Path) -> Result<Self> {
-        let layout = Layout::existing(data)?;
+    pub fn new(data: &Path) -> Result<Self> {
+        let layout = DataDirectory::existing(data)?;
         let addresses = addresses(&layout)?;
         // The HTTPS port serves the same API if the admin port is unavailable.
         let address = *[Port::Admin, Port::Https]
@@ -61,47 +61,53 @@ impl Client {
         &self,
         method: Method,
         path: &str,
-        kind: &str,
+        content_type: &str,
         body: Vec<u8>,
     ) -> Result<Bytes> {
-        self.request(method, &format!("{API_PREFIX}/{path}"), kind, body).await
+        self.request(method, &format!("{API_PREFIX}/{path}"), content_type, body).await
     }
 
     /// Downloads an API path and passes each chunk to `on_chunk` as it arrives.
     pub async fn download(
         &self,
         path: &str,
-        mut take: impl FnMut(&[u8]) -> std::io::Result<()>,
+        mut on_chunk: impl FnMut(&[u8]) -> std::io::Result<()>,
     ) -> Result<()> {
         let uri = format!("{API_PREFIX}/{path}");
-        let (answer, driver) =
-            self.answer(Method::GET, &uri, "application/octet-stream", Vec::new()).await?;
-        if !answer.status().is_success() {
-            return collect(answer, &driver).await.map(drop);
+        let (response, driver) =
+            self.start_request(Method::GET, &uri, "application/octet-stream", Vec::new()).await?;
+        if !response.status().is_success() {
+            return read_body(response, &driver).await.map(drop);
         }
-        let mut body = answer.into_body();
+        let mut body = response.into_body();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| anyhow!("the answer broke off: {error}"))?;
-            if let Ok(piece) = frame.into_data() {
-                take(&piece)?;
+            if let Ok(chunk) = frame.into_data() {
+                on_chunk(&chunk)?;
             }
         }
         driver.abort();
         Ok(())
     }
 
-    async fn request(&self, method: Method, uri: &str, kind: &str, body: Vec<u8>) -> Result<Bytes> {
-        let (answer, driver) = self.answer(method, uri, kind, body).await?;
-        collect(answer, &driver).await
+    async fn request(
+        &self,
+        method: Method,
+        uri: &str,
+        content_type: &str,
+        body: Vec<u8>,
+    ) -> Result<Bytes> {
+        let (response, driver) = self.start_request(method, uri, content_type, body).await?;
+        read_body(response, &driver).await
     }
 
     /// Sends a request. Returns the response head and the task that drives the connection while the
     /// body is read.
-    async fn answer(
+    async fn start_request(
         &self,
         method: Method,
         uri: &str,
-        kind: &str,
+        content_type: &str,
         body: Vec<u8>,
     ) -> Result<(Response<Incoming>, JoinHandle<hyper::Result<()>>)> {
         let stream = TcpStream::connect(self.address).await.with_context(|| {
@@ -118,23 +124,23 @@ impl Client {
             .uri(uri)
             .header("host", self.address.to_string())
             .header("authorization", format!("Bearer {}", self.token))
-            .header(REQUEST_HEADER, "1")
-            .header("content-type", kind)
+            .header(CSRF_HEADER, "1")
+            .header("content-type", content_type)
             .body(Full::new(Bytes::from(body)))?;
         Ok((sender.send_request(request).await?, driver))
     }
 }
 
 /// Returns the whole response body, or the error that it describes.
-async fn collect(
+async fn read_body(
     answer: Response<Incoming>,
     driver: &JoinHandle<hyper::Result<()>>,
 ) -> Result<Bytes> {
     let status = answer.status();
-    let body = http_body_util::Limited::new(answer.into_body(), MAX_ANSWER);
+    let body = http_body_util::Limited::new(answer.into_body(), MAX_RESPONSE_BYTES);
     let bytes = body.collect().await.map_err(|e| anyhow!("the answer broke off: {e}"))?.to_bytes();
     driver.abort();
-    if status.is_success() { Ok(bytes) } else { Err(problem(status, &bytes)) }
+    if status.is_success() { Ok(bytes) } else { Err(parse_problem(status, &bytes)) }
 }
 
 /// Checks that the node reports readiness within `timeout`: it is serving and its groups have
@@ -142,15 +148,15 @@ async fn collect(
 ///
 /// A full disk is ignored: the update trial uses this check, and rolling back a release would not
 /// free any space.
-pub async fn ready(layout: &Layout, patience: Duration) -> Result<()> {
-    let client = Client::of(&layout.data)?;
+pub async fn check_ready(layout: &DataDirectory, timeout: Duration) -> Result<()> {
+    let client = AdminClient::new(&layout.data)?;
     let answer = client.request(Method::GET, "/readyz?exclude=disk", "text/plain", Vec::new());
-    let answer = tokio::time::timeout(patience, answer).await;
+    let answer = tokio::time::timeout(timeout, answer).await;
     answer.map_err(|_| anyhow!("it takes connections and does not answer"))?.map(drop)
 }
 
 /// Returns the listening addresses of the running node.
-pub fn addresses(layout: &Layout) -> Result<BTreeMap<Port, SocketAddr>> {
+pub fn addresses(layout: &DataDirectory) -> Result<BTreeMap<Port, SocketAddr>> {
     let path = layout.addresses();
     let text = fs::read_to_string(&path).with_context(|| {
         format!("no node runs on {}: start it with `posthouse run`", layout.data.display())
@@ -160,25 +166,25 @@ pub fn addresses(layout: &Layout) -> Result<BTreeMap<Port, SocketAddr>> {
 
 /// An error response from the node.
 #[derive(Debug)]
-pub struct Refused {
+pub struct ApiError {
     text: String,
     /// The invalid or missing field, or empty if the error concerns no field.
     pub field: String,
 }
 
-impl std::error::Error for Refused {}
+impl std::error::Error for ApiError {}
 
-impl std::fmt::Display for Refused {
+impl std::fmt::Display for ApiError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.text)
     }
 }
 
 /// Converts a problem document (RFC 9457) into an error.
-fn problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
+fn parse_problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
     let value: Value = serde_json::from_slice(bytes).unwrap_or(Value::Null);
     let text = |name: &str| value.get(name).and_then(Value::as_str).unwrap_or("").to_owned();
-    let words = match (text("message"), text("remedy")) {
+    let description = match (text("message"), text("remedy")) {
         (message, _) if message.is_empty() => {
             // Endpoints outside the API, such as `/readyz`, respond with a few lines of plain text.
             let lines: Vec<_> = std::str::from_utf8(bytes).unwrap_or("").lines().collect();
@@ -190,13 +196,13 @@ fn problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
         (message, remedy) if remedy.is_empty() => message,
         (message, remedy) => format!("{message}\n{remedy}"),
     };
-    Refused { text: words, field: text("field") }.into()
+    ApiError { text: description, field: text("field") }.into()
 }
 
 /// Returns a TLS configuration that trusts only the certificates in the node's TLS directory.
 pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
     let mut trusted = Vec::new();
-    for name in [tls::OWN.0, tls::CUSTOM.0, tls::SHARED.0] {
+    for name in [tls::NODE_CERT.0, tls::CUSTOM.0, tls::SHARED.0] {
         if let Ok(pem) = fs::read(folder.join(name)) {
             trusted.extend(CertificateDer::pem_slice_iter(&pem).take(1).flatten());
         }
@@ -205,7 +211,7 @@ pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
         bail!("there is no certificate in {}", folder.display());
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let pinned = Arc::new(Pinned { trusted, provider: provider.clone() });
+    let pinned = Arc::new(PinnedVerifier { trusted, provider: provider.clone() });
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -216,12 +222,12 @@ pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
 
 /// Trusts exactly these certificates, regardless of their names.
 #[derive(Debug)]
-struct Pinned {
+struct PinnedVerifier {
     trusted: Vec<CertificateDer<'static>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for PinnedVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -269,18 +275,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_node_that_takes_a_connection_and_never_answers_is_not_ready() {
+    async fn node_that_accepts_but_never_responds_is_not_ready() {
         let folder = tempfile::tempdir().unwrap();
-        let layout = Layout::create(folder.path()).unwrap();
+        let layout = DataDirectory::create(folder.path()).unwrap();
         let certificate = rcgen::generate_simple_self_signed(["mail.example.test".to_owned()]);
-        fs::write(layout.tls().join(tls::OWN.0), certificate.unwrap().cert.pem()).unwrap();
+        fs::write(layout.tls().join(tls::NODE_CERT.0), certificate.unwrap().cert.pem()).unwrap();
         LocalToken::create(&layout.data).unwrap();
-        let hangs = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = BTreeMap::from([(Port::Admin, hangs.local_addr().unwrap())]);
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = BTreeMap::from([(Port::Admin, listener.local_addr().unwrap())]);
         fs::write(layout.addresses(), serde_json::to_vec(&address).unwrap()).unwrap();
-        let taken = tokio::spawn(async move { hangs.accept().await.map(|(stream, _)| stream) });
-        let error = ready(&layout, Duration::from_millis(300)).await.unwrap_err();
+        let accepted =
+            tokio::spawn(async move { listener.accept().await.map(|(stream, _)| stream) });
+        let error = check_ready(&layout, Duration::from_millis(300)).await.unwrap_err();
         assert!(error.to_string().contains("does not answer"), "{error:#}");
-        assert!(taken.await.unwrap().is_ok(), "it was never asked");
+        assert!(accepted.await.unwrap().is_ok(), "it was never asked");
     }
 }

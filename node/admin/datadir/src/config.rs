@@ -74,7 +74,7 @@ impl Port {
 /// The default listening addresses, for services that `node.toml` does not configure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub enum Profile {
+pub enum PortProfile {
     /// The well-known ports on all addresses.
     #[default]
     Standard,
@@ -99,7 +99,7 @@ pub struct NodeConfig {
     pub site: String,
     /// The default ports for services that are not in `listen`.
     #[serde(default)]
-    pub profile: Profile,
+    pub profile: PortProfile,
     /// The listening addresses of individual services. An empty list disables a service.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub listen: std::collections::BTreeMap<Port, Vec<SocketAddr>>,
@@ -134,7 +134,7 @@ impl Default for NodeConfig {
             id: first_node(),
             host: String::new(),
             site: main_site(),
-            profile: Profile::Standard,
+            profile: PortProfile::Standard,
             listen: std::collections::BTreeMap::new(),
             advertise: Vec::new(),
             max_level: None,
@@ -167,8 +167,8 @@ impl NodeConfig {
 
     /// Returns the highest cluster level that this node advertises.
     pub fn level(&self) -> u32 {
-        let most = [self.max_level, self.trial_level].into_iter().flatten().min();
-        most.map_or(LEVEL, |most| most.clamp(1, LEVEL))
+        let limit = [self.max_level, self.trial_level].into_iter().flatten().min();
+        limit.map_or(LEVEL, |limit| limit.clamp(1, LEVEL))
     }
 
     /// Returns the listening addresses of all services.
@@ -177,13 +177,15 @@ impl NodeConfig {
         for (port, _, standard, loopback) in PORTS {
             match (self.listen.get(port), self.profile) {
                 (Some(listed), _) => all.extend(listed.iter().map(|address| (*port, *address))),
-                (None, Profile::Standard) => {
+                (None, PortProfile::Standard) => {
                     all.push((*port, SocketAddr::from(([0; 16], *standard))));
                 }
-                (None, Profile::Loopback) => {
+                (None, PortProfile::Loopback) => {
                     all.push((*port, SocketAddr::from(([127, 0, 0, 1], *loopback))));
                 }
-                (None, Profile::Free) => all.push((*port, SocketAddr::from(([127, 0, 0, 1], 0)))),
+                (None, PortProfile::Free) => {
+                    all.push((*port, SocketAddr::from(([127, 0, 0, 1], 0))))
+                }
             }
         }
         all
@@ -195,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_saved_is_loaded_and_single_services_can_be_moved_or_turned_off() {
+    fn config_round_trips_with_moved_and_disabled_services() {
         let folder = tempfile::tempdir().unwrap();
         let mut config = NodeConfig { host: "mail.example.test".into(), ..NodeConfig::default() };
         config.listen.insert(Port::Smtp, vec![]);
@@ -210,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_set_up_while_its_release_is_on_trial_is_not_held_back_for_ever() {
+    fn trial_level_is_not_persisted() {
         let folder = tempfile::tempdir().unwrap();
         let trial = Some(LEVEL - 1);
         let config = NodeConfig { trial_level: trial, ..NodeConfig::default() };
@@ -222,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_refused_by_name() {
+    fn unknown_key_is_rejected_by_name() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join(NodeConfig::FILE), "hots = 'x'").unwrap();
         let error = format!("{:#}", NodeConfig::load(folder.path()).unwrap_err());

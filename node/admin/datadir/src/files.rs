@@ -27,7 +27,7 @@ pub fn write_file(path: &Path, content: &[u8], private: bool) -> Result<()> {
 }
 
 /// The maximum number of bytes read from a file that the node controls.
-pub const MAX_UNTRUSTED: u64 = 1 << 20;
+pub const MAX_UNTRUSTED_BYTES: u64 = 1 << 20;
 
 /// Opens a regular file in a directory that the node controls. The node must not gain root's file
 /// access, so the open neither follows a symbolic link nor blocks on a FIFO.
@@ -46,7 +46,7 @@ fn open_untrusted(path: &Path, write: bool) -> Result<fs::File> {
 /// Reads a file in a directory that the node controls, up to the size limit.
 pub fn read_untrusted(path: &Path) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
-    open_untrusted(path, false).ok()?.take(MAX_UNTRUSTED).read_to_end(&mut bytes).ok()?;
+    open_untrusted(path, false).ok()?.take(MAX_UNTRUSTED_BYTES).read_to_end(&mut bytes).ok()?;
     Some(bytes)
 }
 
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_in_the_folder_of_the_node_is_neither_read_nor_overwritten() {
+    fn symlink_is_neither_read_nor_overwritten() {
         let folder = tempfile::tempdir().unwrap();
         let (secret, link) = (folder.path().join("secret"), folder.path().join("answers.toml"));
         fs::write(&secret, "secret").unwrap();
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_erased_was_overwritten_before() {
+    fn erase_overwrites_before_unlinking() {
         let folder = tempfile::tempdir().unwrap();
         let (path, other) = (folder.path().join("answers.toml"), folder.path().join("other"));
         fs::write(&path, "geheim").unwrap();

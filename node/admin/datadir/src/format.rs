@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use crate::files::write_file;
 
 /// The name of the file in the data directory.
-const FILE: &str = "format.json";
+const FORMAT_FILE: &str = "format.json";
 /// The format that this release writes.
 /// - 1: a single node (without this file).
 /// - 2: node links and multiple stores.
 /// - 3: documents in the directory.
 /// - 4: log records carry a proof.
-const FORMAT: u32 = 4;
+const FORMAT_VERSION: u32 = 4;
 /// The oldest format whose releases can still use the data that this release writes. A failed
 /// update is rolled back, so this value must never exceed the previous release's
 /// [`FORMAT_VERSION`]. `posthouse update install` refuses an update that would break this rule by
@@ -23,7 +23,7 @@ const FORMAT: u32 = 4;
 pub const READABLE_SINCE: u32 = 4;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Format {
+struct FormatFile {
     /// The format version of the directory's contents.
     format: u32,
     /// The oldest format that a release must support to use the directory. If absent, `format` is
@@ -38,9 +38,9 @@ struct Format {
 /// directories need no conversion here, because databases and logs migrate themselves when they are
 /// opened.
 pub fn check(data: &Path) -> Result<()> {
-    let path = data.join(FILE);
+    let path = data.join(FORMAT_FILE);
     let program = env!("CARGO_PKG_VERSION").to_owned();
-    let present: Option<Format> = match fs::read(&path) {
+    let stored: Option<FormatFile> = match fs::read(&path) {
         Ok(bytes) => Some(
             serde_json::from_slice(&bytes)
                 .with_context(|| format!("{} is damaged", path.display()))?,
@@ -50,29 +50,31 @@ pub fn check(data: &Path) -> Result<()> {
             return Err(error).with_context(|| format!("{} cannot be read", path.display()));
         }
     };
-    if let Some(present) = &present
-        && !can_follow(present.readable_since.unwrap_or(present.format))
+    if let Some(stored) = &stored
+        && !can_read(stored.readable_since.unwrap_or(stored.format))
     {
         bail!(
-            "{} was written by a newer program ({}, format {}); this one ({program}) knows formats up to {FORMAT}. Nothing was touched: start the newer program again",
+            "{} was written by a newer program ({}, format {}); this one ({program}) knows formats up to {FORMAT_VERSION}. Nothing was touched: start the newer program again",
             data.display(),
-            present.program,
-            present.format
+            stored.program,
+            stored.format
         );
     }
     // A newer format marker is kept, because the newer release's data is still in the directory.
-    if present.is_some_and(|present| {
-        present.format > FORMAT || present.format == FORMAT && present.program == program
+    if stored.is_some_and(|stored| {
+        stored.format > FORMAT_VERSION
+            || stored.format == FORMAT_VERSION && stored.program == program
     }) {
         return Ok(());
     }
-    let format = Format { format: FORMAT, readable_since: Some(READABLE_SINCE), program };
+    let format =
+        FormatFile { format: FORMAT_VERSION, readable_since: Some(READABLE_SINCE), program };
     write_file(&path, &serde_json::to_vec(&format)?, false)
 }
 
 /// Returns whether this release can use data with the given `readable_since` format.
-pub fn can_follow(readable_since: u32) -> bool {
-    readable_since <= FORMAT
+pub fn can_read(readable_since: u32) -> bool {
+    readable_since <= FORMAT_VERSION
 }
 
 #[cfg(test)]
@@ -80,27 +82,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newer_folder_is_refused_and_an_older_one_is_taken_over() {
+    fn newer_format_is_rejected_and_older_format_is_accepted() {
         let folder = tempfile::tempdir().unwrap();
         check(folder.path()).unwrap();
         check(folder.path()).unwrap();
-        fs::write(folder.path().join(FILE), r#"{"format":1,"program":"0.0.9"}"#).unwrap();
+        fs::write(folder.path().join(FORMAT_FILE), r#"{"format":1,"program":"0.0.9"}"#).unwrap();
         check(folder.path()).unwrap();
-        fs::write(folder.path().join(FILE), r#"{"format":99,"program":"9.0.0"}"#).unwrap();
+        fs::write(folder.path().join(FORMAT_FILE), r#"{"format":99,"program":"9.0.0"}"#).unwrap();
         let error = check(folder.path()).unwrap_err().to_string();
         assert!(error.contains("newer program (9.0.0, format 99)"), "{error}");
-        assert!(fs::read_to_string(folder.path().join(FILE)).unwrap().contains("99"));
+        assert!(fs::read_to_string(folder.path().join(FORMAT_FILE)).unwrap().contains("99"));
     }
 
     #[test]
-    fn a_newer_folder_that_says_that_it_can_be_read_is_used_and_stays_what_it_is() {
+    fn compatible_newer_format_is_accepted_and_left_unchanged() {
         let folder = tempfile::tempdir().unwrap();
-        let newer = format!(r#"{{"format":99,"readable_since":{FORMAT},"program":"9.0.0"}}"#);
-        fs::write(folder.path().join(FILE), &newer).unwrap();
+        let newer =
+            format!(r#"{{"format":99,"readable_since":{FORMAT_VERSION},"program":"9.0.0"}}"#);
+        fs::write(folder.path().join(FORMAT_FILE), &newer).unwrap();
         check(folder.path()).unwrap();
-        assert_eq!(fs::read_to_string(folder.path().join(FILE)).unwrap(), newer);
-        let newest = format!(r#"{{"format":99,"readable_since":{},"program":"9"}}"#, FORMAT + 1);
-        fs::write(folder.path().join(FILE), newest).unwrap();
+        assert_eq!(fs::read_to_string(folder.path().join(FORMAT_FILE)).unwrap(), newer);
+        let newest =
+            format!(r#"{{"format":99,"readable_since":{},"program":"9"}}"#, FORMAT_VERSION + 1);
+        fs::write(folder.path().join(FORMAT_FILE), newest).unwrap();
         assert!(check(folder.path()).is_err());
     }
 }

@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 use crate::format;
 
 /// The directory with the key and certificates for connections between nodes.
-const LINKS: &str = "links";
+const LINKS_DIR: &str = "links";
 /// The suffix of a store directory whose replica is being removed from this node.
-const GIVEN_UP: &str = ".gone";
+const REMOVED_SUFFIX: &str = ".gone";
 
 /// Returns the authentication directory within a data directory, whether or not it exists.
 pub fn auth_folder(data: &Path) -> PathBuf {
@@ -22,12 +22,12 @@ pub fn auth_folder(data: &Path) -> PathBuf {
 
 /// The paths within a node's data directory.
 #[derive(Clone, Debug)]
-pub struct Layout {
+pub struct DataDirectory {
     /// The root of the data directory.
     pub data: PathBuf,
 }
 
-impl Layout {
+impl DataDirectory {
     /// Creates the data directory, accessible only to its owner.
     pub fn create(data: &Path) -> Result<Self> {
         fs::create_dir_all(data).with_context(|| {
@@ -37,7 +37,7 @@ impl Layout {
             )
         })?;
         let data = data.canonicalize()?;
-        for folder in ["log", "domain", "auth", "tls", LINKS] {
+        for folder in ["log", "domain", "auth", "tls", LINKS_DIR] {
             fs::create_dir_all(data.join(folder))?;
         }
         fs::set_permissions(&data, fs::Permissions::from_mode(0o700))
@@ -77,28 +77,29 @@ impl Layout {
     }
     /// Returns the path that a store's directory has from the removal of its replica until its
     /// deletion.
-    pub fn given_up(&self, number: u64) -> PathBuf {
-        self.data.join(format!("store-{number}{GIVEN_UP}"))
+    pub fn removed_store(&self, number: u64) -> PathBuf {
+        self.data.join(format!("store-{number}{REMOVED_SUFFIX}"))
     }
     /// Returns the path to which a store's directory is moved if the cluster does not know the
     /// store but it still contains mail.
-    pub fn set_aside(&self, number: u64) -> PathBuf {
+    pub fn orphaned_store(&self, number: u64) -> PathBuf {
         self.data.join(format!("store-{number}.kept"))
     }
     /// Returns the stores whose removed replicas have left a directory behind. This function
     /// blocks.
-    pub fn all_given_up(&self) -> std::io::Result<Vec<u64>> {
+    pub fn removed_stores(&self) -> std::io::Result<Vec<u64>> {
         let mut stores = Vec::new();
         for entry in fs::read_dir(&self.data)? {
             let name = entry?.file_name().into_string().unwrap_or_default();
-            let number = name.strip_prefix("store-").and_then(|name| name.strip_suffix(GIVEN_UP));
+            let number =
+                name.strip_prefix("store-").and_then(|name| name.strip_suffix(REMOVED_SUFFIX));
             stores.extend(number.and_then(|number| number.parse::<u64>().ok()));
         }
         Ok(stores)
     }
     /// Returns the directory with this node's credentials for connections to other nodes.
     pub fn links(&self) -> PathBuf {
-        self.data.join(LINKS)
+        self.data.join(LINKS_DIR)
     }
     /// Returns the directory with the authentication data.
     pub fn auth(&self) -> PathBuf {

@@ -7,12 +7,12 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Layout, Port, client,
+    DataDirectory, Port, client,
     files::{read_untrusted, write_file},
 };
 
 /// The directory in which the node writes information that only the console shows.
-const NODE_RUNTIME: &str = "/run/posthouse-node";
+const NODE_RUNTIME_DIR: &str = "/run/posthouse-node";
 /// The environment variable that passes that directory to the node.
 const NODE_RUNTIME_VARIABLE: &str = "POSTHOUSE_RUNTIME";
 /// The file that the node writes while it waits for set-up.
@@ -22,7 +22,7 @@ const NOT_READY_FILE: &str = "not-ready";
 /// The answers file in the data directory, which the node applies on its first start.
 pub const ANSWERS_FILE: &str = "answers.toml";
 /// The file that explains why the answers were rejected.
-pub const ANSWERS_PROBLEM: &str = "answers-problem.txt";
+pub const ANSWERS_ERROR_FILE: &str = "answers-problem.txt";
 
 /// The information that the node gives the console while it waits for set-up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct SetupNotice {
 impl SetupNotice {
     /// Publishes the notice for the console. Returns false if there is no console, in which case
     /// the caller must show the code another way.
-    pub fn tell(&self) -> Result<bool> {
+    pub fn publish(&self) -> Result<bool> {
         let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) else { return Ok(false) };
         let path = Path::new(&folder).join(SETUP_FILE);
         write_file(&path, &serde_json::to_vec(self)?, true)?;
@@ -45,12 +45,12 @@ impl SetupNotice {
 
     /// Reads the local node's notice, if the caller has permission.
     pub fn read() -> Option<Self> {
-        serde_json::from_slice(&read_untrusted(&Path::new(NODE_RUNTIME).join(SETUP_FILE))?).ok()
+        serde_json::from_slice(&read_untrusted(&Path::new(NODE_RUNTIME_DIR).join(SETUP_FILE))?).ok()
     }
 
     /// Reads the notice if it belongs to the node that uses this data directory.
-    pub fn of(data: &Path) -> Option<Self> {
-        let layout = Layout::existing(data).ok()?;
+    pub fn for_data_directory(data: &Path) -> Option<Self> {
+        let layout = DataDirectory::existing(data).ok()?;
         let admin = *client::addresses(&layout).ok()?.get(&Port::Admin)?;
         Self::read().filter(|notice| notice.port == admin.port())
     }
@@ -65,15 +65,15 @@ impl SetupNotice {
 
 /// Publishes the reason why the node is not ready for the console, if there is one. `None` means
 /// that the node is ready.
-pub fn tell_not_ready(reason: Option<&str>) {
+pub fn publish_not_ready(reason: Option<&str>) {
     let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) else { return };
     let path = Path::new(&folder).join(NOT_READY_FILE);
-    let told = match reason {
+    let result = match reason {
         Some(reason) => fs::write(&path, reason),
         None => fs::remove_file(&path),
     };
     // A failure is only a warning, because the reason is already in the log.
-    if let Err(error) = told
+    if let Err(error) = result
         && error.kind() != std::io::ErrorKind::NotFound
     {
         tracing::warn!(target: "warning", "{}: {error}", path.display());
@@ -81,6 +81,6 @@ pub fn tell_not_ready(reason: Option<&str>) {
 }
 
 /// Returns the reason why the local node is not ready, as the raw bytes that it wrote.
-pub fn not_ready() -> Option<Vec<u8>> {
-    read_untrusted(&Path::new(NODE_RUNTIME).join(NOT_READY_FILE))
+pub fn read_not_ready() -> Option<Vec<u8>> {
+    read_untrusted(&Path::new(NODE_RUNTIME_DIR).join(NOT_READY_FILE))
 }

@@ -10,12 +10,12 @@ use crate::{NodeConfig, Port};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PortChange {
     port: Port,
-    to: Place,
+    to: PortSetting,
 }
 
 /// The new setting for a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum PortSetting {
     /// The default of the port profile.
     Usual,
     /// The service is disabled.
@@ -28,19 +28,19 @@ impl FromStr for PortChange {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (name, place) = text.split_once('=').ok_or("such as pop3=off or smtp=2525")?;
+        let (name, setting) = text.split_once('=').ok_or("such as pop3=off or smtp=2525")?;
         let port = Port::all().find(|port| port.name() == name.trim()).ok_or_else(|| {
             let all: Vec<_> = Port::all().map(Port::name).collect();
             format!("there is no service {name}; there are: {}", all.join(", "))
         })?;
-        let to = match place.trim() {
-            "usual" => Place::Usual,
+        let to = match setting.trim() {
+            "usual" => PortSetting::Usual,
             "off" if port == Port::Admin => {
                 return Err("without its port nobody could administer the node".to_owned());
             }
-            "off" => Place::Off,
+            "off" => PortSetting::Off,
             number => match number.parse() {
-                Ok(number) if number > 0 => Place::Number(number),
+                Ok(number) if number > 0 => PortSetting::Number(number),
                 _ => return Err("a port from 1 to 65535, off or usual is needed".to_owned()),
             },
         };
@@ -52,11 +52,11 @@ impl PortChange {
     fn apply(self, config: &mut NodeConfig) {
         let listed = config.listen.remove(&self.port).filter(|listed| !listed.is_empty());
         match self.to {
-            Place::Usual => {}
-            Place::Off => {
+            PortSetting::Usual => {}
+            PortSetting::Off => {
                 config.listen.insert(self.port, Vec::new());
             }
-            Place::Number(number) => {
+            PortSetting::Number(number) => {
                 let usual = config.addresses().into_iter().filter(|(port, _)| *port == self.port);
                 let usual = usual.map(|(_, address)| address).collect();
                 let mut listed: Vec<SocketAddr> = listed.unwrap_or(usual);
@@ -68,7 +68,7 @@ impl PortChange {
 }
 
 /// Applies all changes. Fails if two services would listen on the same address and port.
-pub fn change(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
+pub fn apply_changes(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
     changes.iter().for_each(|change| change.apply(config));
     let all = config.addresses();
     for (position, (port, address)) in all.iter().enumerate() {
@@ -82,7 +82,7 @@ pub fn change(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
 }
 
 /// Returns one line per service with its listening addresses.
-pub fn lines(config: &NodeConfig) -> Vec<String> {
+pub fn status_lines(config: &NodeConfig) -> Vec<String> {
     let all = config.addresses();
     let line = |port: Port| {
         let listed = all.iter().filter(|one| one.0 == port).map(|one| one.1.to_string());
@@ -96,7 +96,7 @@ pub fn lines(config: &NodeConfig) -> Vec<String> {
 /// Returns whether the port changes from an answers file can be applied to a new node.
 pub fn can_be_applied(changes: &[String]) -> bool {
     let parsed: Result<Vec<PortChange>, String> = changes.iter().map(|one| one.parse()).collect();
-    parsed.is_ok_and(|changes| change(&mut NodeConfig::default(), &changes).is_ok())
+    parsed.is_ok_and(|changes| apply_changes(&mut NodeConfig::default(), &changes).is_ok())
 }
 
 #[cfg(test)]
@@ -107,13 +107,13 @@ mod tests {
         let mut config = NodeConfig::default();
         config.listen.insert(Port::Imaps, vec!["192.0.2.1:993".parse().unwrap()]);
         let changes: Result<Vec<PortChange>, _> = changes.iter().map(|one| one.parse()).collect();
-        change(&mut config, &changes?).map_err(|error| error.to_string())?;
+        apply_changes(&mut config, &changes?).map_err(|error| error.to_string())?;
         let squeezed = |line: &String| line.split_whitespace().collect::<Vec<_>>().join(" ");
-        Ok(lines(&config).iter().map(squeezed).collect())
+        Ok(status_lines(&config).iter().map(squeezed).collect())
     }
 
     #[test]
-    fn services_are_moved_turned_off_and_put_back() {
+    fn services_are_moved_disabled_and_reset() {
         for (changes, line) in [
             (&["pop3=off"][..], "pop3 off"),
             (&["pop3=off", "pop3=usual"], "pop3 [::]:110"),
@@ -130,8 +130,8 @@ mod tests {
     }
 
     #[test]
-    fn what_the_node_could_not_start_or_be_administered_with_is_refused() {
-        for (change, told) in [
+    fn invalid_or_conflicting_port_changes_are_rejected() {
+        for (change, expected) in [
             ("smtp=143", "smtp and imap"),
             ("admin=off", "nobody could administer"),
             ("gopher=70", "no service gopher"),
@@ -140,7 +140,7 @@ mod tests {
             ("smtp", "such as"),
         ] {
             let error = changed(&[change]).unwrap_err();
-            assert!(error.contains(told), "{change}: {error}");
+            assert!(error.contains(expected), "{change}: {error}");
         }
     }
 }

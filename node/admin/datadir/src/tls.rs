@@ -14,15 +14,15 @@ pub const CA: &str = "ca.pem";
 /// The key of the built-in CA.
 pub const CA_KEY: &str = "ca-key.pem";
 /// The certificate and key that the built-in CA issued for this node.
-pub const OWN: (&str, &str) = ("cert.pem", "key.pem");
+pub const NODE_CERT: (&str, &str) = ("cert.pem", "key.pem");
 /// The RSA variant of the node's certificate. Its key is generated some time after the first start.
-pub const OWN_RSA: (&str, &str) = ("cert-rsa.pem", "key-rsa.pem");
+pub const NODE_CERT_RSA: (&str, &str) = ("cert-rsa.pem", "key-rsa.pem");
 
 /// Returns the files of the active certificate. The order of precedence is the custom certificate,
 /// the shared one, and the one from the built-in CA.
-pub fn in_use(folder: &Path) -> (PathBuf, PathBuf) {
+pub fn active_certificate(folder: &Path) -> (PathBuf, PathBuf) {
     let files = |(cert, key): (&str, &str)| (folder.join(cert), folder.join(key));
     let given = [CUSTOM, SHARED].map(files);
     let mut given = given.into_iter().filter(|(cert, key)| cert.exists() && key.exists());
-    given.next().unwrap_or_else(|| files(OWN))
+    given.next().unwrap_or_else(|| files(NODE_CERT))
 }

@@ -13,33 +13,33 @@ use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
 use tokio::net::TcpStream;
 
-const ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
+const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The addresses to which requests may be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum AddressPolicy {
     /// Any address, for requests made by a user at the machine.
     Any,
     /// Any address except loopback, link-local and unspecified ones.
-    Others,
+    RemoteOnly,
 }
 
-impl Reach {
+impl AddressPolicy {
     /// Returns whether the policy allows this address.
-    pub fn admits(self, address: IpAddr) -> bool {
-        let own = match address.to_canonical() {
+    pub fn allows(self, address: IpAddr) -> bool {
+        let is_local = match address.to_canonical() {
             IpAddr::V4(ip) => ip.is_loopback() || ip.is_link_local() || ip.is_unspecified(),
             IpAddr::V6(ip) => ip.is_loopback() || ip.is_unicast_link_local() || ip.is_unspecified(),
         };
-        self == Self::Any || !own
+        self == Self::Any || !is_local
     }
 }
 
 /// Sends a request with an absolute URL and returns the response head. The caller must apply a
 /// timeout.
-pub async fn ask<B>(
+pub async fn send_request<B>(
     mut request: Request<B>,
-    reach: Reach,
+    policy: AddressPolicy,
     tls: impl FnOnce() -> Result<Arc<ClientConfig>>,
 ) -> Result<Response<Incoming>>
 where
@@ -53,8 +53,8 @@ where
     let bare = host.trim_matches(['[', ']']);
     let unreachable = || format!("{host} cannot be reached");
     let found = tokio::net::lookup_host((bare, port)).await.with_context(unreachable)?;
-    let admitted: Vec<_> = found.filter(|address| reach.admits(address.ip())).collect();
-    let stream = TcpStream::connect(&admitted[..]).await.with_context(unreachable)?;
+    let allowed: Vec<_> = found.filter(|address| policy.allows(address.ip())).collect();
+    let stream = TcpStream::connect(&allowed[..]).await.with_context(unreachable)?;
     let authority = url.authority().map_or(host, |authority| authority.as_str());
     request.headers_mut().insert(header::HOST, authority.parse()?);
     request.headers_mut().insert(header::USER_AGENT, header::HeaderValue::from_static("posthouse"));
@@ -81,16 +81,16 @@ where
 /// Returns a TLS configuration that trusts the system's CAs.
 pub fn system_tls() -> Result<Arc<ClientConfig>> {
     let certificates =
-        CertificateDer::pem_file_iter(ROOTS).context("this machine trusts nobody")?;
-    tls(certificates.flatten())
+        CertificateDer::pem_file_iter(SYSTEM_CA_BUNDLE).context("this machine trusts nobody")?;
+    tls_config(certificates.flatten())
 }
 
 /// Returns a TLS configuration that trusts the given CAs.
-pub fn tls(
-    authorities: impl Iterator<Item = CertificateDer<'static>>,
+pub fn tls_config(
+    ca_certificates: impl Iterator<Item = CertificateDer<'static>>,
 ) -> Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(authorities);
+    roots.add_parsable_certificates(ca_certificates);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?

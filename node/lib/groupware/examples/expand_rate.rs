@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use posthouse_groupware::{Calendar, Zones, busy, facts, filter::Span};
+use posthouse_groupware::{Calendar, TimeZones, extract_metadata, filter::TimeRange, free_busy};
 
 const EVENTS: usize = 5_000;
 const WEEK: i64 = 7 * 86_400;
@@ -28,27 +28,27 @@ fn event(number: usize) -> String {
 }
 
 fn main() {
-    let zones = Zones::default().at("Europe/Berlin").unwrap_or_default();
+    let zones = TimeZones::default().with_default("Europe/Berlin").unwrap_or_default();
     let events: Vec<String> = (0..EVENTS).map(event).collect();
     let started = Instant::now();
-    let known = events.iter().filter(|text| {
+    let parsed = events.iter().filter(|text| {
         let calendar = Calendar::parse(text.as_bytes());
-        calendar.is_ok_and(|calendar| facts(&calendar, &zones).is_ok())
+        calendar.is_ok_and(|calendar| extract_metadata(&calendar, &zones).is_ok())
     });
-    let known = known.count();
+    let parsed = parsed.count();
     let took = started.elapsed();
-    println!("read with facts: {:.0} objects a second", known as f64 / took.as_secs_f64());
+    println!("read with facts: {:.0} objects a second", parsed as f64 / took.as_secs_f64());
 
-    let span = Span { from: FROM, to: FROM + WEEK };
+    let span = TimeRange { from: FROM, to: FROM + WEEK };
     let started = Instant::now();
     let mut times = Vec::new();
     for text in &events {
         if let Ok(calendar) = Calendar::parse(text.as_bytes()) {
-            times.extend(busy::of(&calendar, &zones, span, &[]));
+            times.extend(free_busy::periods(&calendar, &zones, span, &[]));
         }
     }
     let count = times.len();
-    let merged = busy::merged(times).len();
+    let merged = free_busy::merge(times).len();
     println!(
         "a week of {EVENTS} events: {:?}, {count} dates, {merged} busy times",
         started.elapsed()

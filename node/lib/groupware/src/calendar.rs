@@ -7,7 +7,7 @@ use ical::tree::{
     error::IcalParseError,
 };
 
-use crate::lines::{Component, Property, settle};
+use crate::content_line::{Component, Property, prepare_for_edit};
 
 /// The maximum size of an object in bytes (`max-resource-size`). Invitations can carry whole
 /// documents as attachments.
@@ -17,7 +17,7 @@ pub const MAX_SIZE: usize = 20 << 20;
 const MAX_LINES: usize = 500_000;
 /// The maximum number of list and parameter separators in an object, for the same reason as
 /// [`MAX_LINES`].
-const MAX_PIECES: usize = 1_000_000;
+const MAX_SEPARATORS: usize = 1_000_000;
 /// The maximum number of components in an object, which bounds both overrides and time zone
 /// definitions.
 pub const MAX_COMPONENTS: usize = 5_000;
@@ -25,33 +25,33 @@ pub const MAX_COMPONENTS: usize = 5_000;
 pub const MAX_ATTENDEES: usize = 5_000;
 /// The maximum number of RDATE and EXDATE values, and the maximum COUNT of a rule
 /// (`max-instances`): enough for a daily event over a century.
-pub const MAX_DATES: usize = 40_000;
+pub const MAX_INSTANCES: usize = 40_000;
 
 /// The reason why data cannot be stored in a calendar or an address book.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Invalid {
+pub enum InvalidObjectError {
     #[error("This is not a calendar: it does not begin with BEGIN:VCALENDAR.")]
-    NoCalendar,
+    NotICalendar,
     #[error("This is not a contact: it does not begin with BEGIN:VCARD.")]
-    NoCard,
+    NotVCard,
     /// The named component has no END line.
     #[error("The text stops in the middle: END:{0} is missing.")]
-    CutOff(String),
+    Truncated(String),
     /// The data is vCalendar 1.0.
     #[error("This calendar has the old version 1.0; version 2.0 is needed.")]
-    OldVersion,
+    UnsupportedVersion,
     #[error("There is no event, task or note in this calendar.")]
     Empty,
     /// The named component is not a VEVENT, VTODO or VJOURNAL.
     #[error("Calendars keep events, tasks and notes, but not {0}.")]
-    Unsupported(String),
+    UnsupportedComponent(String),
     /// The data has more than one calendar, UID or component type.
     #[error("Events, tasks and notes have to be stored one by one, and this text has several.")]
-    Several,
+    MultipleObjects,
     #[error("Contacts have to be stored one by one, and this text has several.")]
-    SeveralCards,
+    MultipleCards,
     #[error("The event, task or note has no UID.")]
-    NoUid,
+    MissingUid,
     #[error("It is larger than {} MB.", MAX_SIZE >> 20)]
     TooLarge,
     /// The data has too many lines or separators.
@@ -61,24 +61,28 @@ pub enum Invalid {
     TooManyAttendees,
     /// The object has too many RDATE and EXDATE values, or too many overrides.
     #[error(
-        "The series names more than {MAX_DATES} dates, or more than {MAX_COMPONENTS} exceptions."
+        "The series names more than {MAX_INSTANCES} dates, or more than {MAX_COMPONENTS} exceptions."
     )]
-    TooManyDates,
+    TooManyInstances,
 }
 
-impl Invalid {
+impl InvalidObjectError {
     /// Returns the name of the failed precondition (RFC 4791 §5.3.2.1). Address books use
     /// `valid-address-data`, in the CardDAV namespace.
-    pub fn condition(&self) -> &'static str {
+    pub fn precondition(&self) -> &'static str {
         match self {
-            Self::CutOff(name) if name.eq_ignore_ascii_case("VCARD") => "valid-address-data",
-            Self::NoCalendar | Self::CutOff(_) | Self::OldVersion => "valid-calendar-data",
-            Self::NoCard | Self::SeveralCards => "valid-address-data",
-            Self::Empty | Self::Several | Self::NoUid => "valid-calendar-object-resource",
-            Self::Unsupported(_) => "supported-calendar-component",
+            Self::Truncated(name) if name.eq_ignore_ascii_case("VCARD") => "valid-address-data",
+            Self::NotICalendar | Self::Truncated(_) | Self::UnsupportedVersion => {
+                "valid-calendar-data"
+            }
+            Self::NotVCard | Self::MultipleCards => "valid-address-data",
+            Self::Empty | Self::MultipleObjects | Self::MissingUid => {
+                "valid-calendar-object-resource"
+            }
+            Self::UnsupportedComponent(_) => "supported-calendar-component",
             Self::TooLarge | Self::TooManyLines => "max-resource-size",
             Self::TooManyAttendees => "max-attendees-per-instance",
-            Self::TooManyDates => "max-instances",
+            Self::TooManyInstances => "max-instances",
         }
     }
 }
@@ -86,58 +90,61 @@ impl Invalid {
 /// A parsed iCalendar object. Unmodified content is preserved byte for byte.
 #[derive(Debug)]
 pub struct Calendar<'a> {
-    mark: &'static [u8],
+    bom: &'static [u8],
     before: Vec<IcalCst<'a>>,
     pub(crate) tree: IcalCst<'a>,
     after: Vec<IcalCst<'a>>,
 }
 
 /// The UTF-8 byte order mark, which some clients write.
-pub(crate) const MARK: &[u8] = "\u{feff}".as_bytes();
+pub(crate) const BOM: &[u8] = "\u{feff}".as_bytes();
 
 /// Parses all top-level components and the lines around them. The size limits for one object are
 /// multiplied by `limit_factor`.
-pub(crate) fn trees(text: &[u8], times: usize) -> Result<Vec<IcalCst<'_>>, Invalid> {
-    if text.len() > times * MAX_SIZE {
-        return Err(Invalid::TooLarge);
+pub(crate) fn parse_trees(
+    text: &[u8],
+    limit_factor: usize,
+) -> Result<Vec<IcalCst<'_>>, InvalidObjectError> {
+    if text.len() > limit_factor * MAX_SIZE {
+        return Err(InvalidObjectError::TooLarge);
     }
     let lines = text.iter().filter(|byte| **byte == b'\n').count();
-    let pieces = text.iter().filter(|byte| matches!(byte, b';' | b',')).count();
-    if lines > times * MAX_LINES || pieces > times * MAX_PIECES {
-        return Err(Invalid::TooManyLines);
+    let separators = text.iter().filter(|byte| matches!(byte, b';' | b',')).count();
+    if lines > limit_factor * MAX_LINES || separators > limit_factor * MAX_SEPARATORS {
+        return Err(InvalidObjectError::TooManyLines);
     }
     let read = IcalCst::parse_recovering(text);
-    let cut_off = read.problems.iter().find_map(|problem| match problem {
+    let truncated = read.problems.iter().find_map(|problem| match problem {
         IcalParseError::MissingEnd(name) => Some(name.trim().chars().take(40).collect()),
         _ => None,
     });
-    cut_off.map_or(Ok(read.calendars), |name| Err(Invalid::CutOff(name)))
+    truncated.map_or(Ok(read.calendars), |name| Err(InvalidObjectError::Truncated(name)))
 }
 
 impl<'a> Calendar<'a> {
     /// Parses an iCalendar object. Malformed lines are preserved but ignored, and VERSION and
     /// PRODID are optional.
-    pub fn parse(text: &'a [u8]) -> Result<Self, Invalid> {
-        let (mark, text) = match text.strip_prefix(MARK) {
-            Some(text) => (MARK, text),
+    pub fn parse(text: &'a [u8]) -> Result<Self, InvalidObjectError> {
+        let (bom, text) = match text.strip_prefix(BOM) {
+            Some(text) => (BOM, text),
             None => (&[][..], text),
         };
-        let mut before = trees(text, 1)?;
+        let mut before = parse_trees(text, 1)?;
         let is_calendar = |tree: &IcalCst<'_>| Component(tree).is("VCALENDAR");
-        let at = before.iter().position(is_calendar).ok_or(Invalid::NoCalendar)?;
+        let at = before.iter().position(is_calendar).ok_or(InvalidObjectError::NotICalendar)?;
         let mut after = before.split_off(at);
         let tree = after.remove(0);
-        if Component(&tree).says("VERSION", "1.0") {
-            return Err(Invalid::OldVersion);
+        if Component(&tree).has_value("VERSION", "1.0") {
+            return Err(InvalidObjectError::UnsupportedVersion);
         }
-        Ok(Self { mark, before, tree, after })
+        Ok(Self { bom, before, tree, after })
     }
 
     /// Converts the object into one that owns its data.
     pub fn into_owned(self) -> Calendar<'static> {
         let own = |trees: Vec<IcalCst<'a>>| trees.into_iter().map(IcalCst::into_static).collect();
         Calendar {
-            mark: self.mark,
+            bom: self.bom,
             before: own(self.before),
             tree: self.tree.into_static(),
             after: own(self.after),
@@ -147,18 +154,18 @@ impl<'a> Calendar<'a> {
     /// Returns a copy whose lines can be edited safely.
     pub(crate) fn editable(&self) -> Self {
         let mut tree = self.tree.clone();
-        settle(&mut tree);
-        Self { mark: self.mark, before: self.before.clone(), tree, after: self.after.clone() }
+        prepare_for_edit(&mut tree);
+        Self { bom: self.bom, before: self.before.clone(), tree, after: self.after.clone() }
     }
 
     /// Returns the VCALENDAR component.
-    pub fn whole(&self) -> Component<'_> {
+    pub fn root(&self) -> Component<'_> {
         Component(&self.tree)
     }
 
     /// Returns the components of the VCALENDAR, including time zones.
     pub fn components(&self) -> impl Iterator<Item = Component<'_>> {
-        self.whole().components()
+        self.root().components()
     }
 
     /// Returns the components other than time zones: the event, task or note and its overrides, in
@@ -173,7 +180,7 @@ impl<'a> Calendar<'a> {
     }
 
     /// Returns whether another VCALENDAR follows in the same data.
-    pub(crate) fn has_more(&self) -> bool {
+    pub(crate) fn has_trailing_calendar(&self) -> bool {
         let is_calendar = |tree: &IcalCst<'_>| Component(tree).is("VCALENDAR");
         self.after.iter().any(is_calendar)
     }
@@ -182,7 +189,7 @@ impl<'a> Calendar<'a> {
     ///
     /// Returns whether any were removed. In that case the stored data differs from the request
     /// body, and the client must not be sent an ETag.
-    pub fn drop_repeats(&mut self) -> bool {
+    pub fn remove_duplicates(&mut self) -> bool {
         let mut is_changed = false;
         for item in &mut self.tree.items {
             let IcalItem::Component(part) = item else { continue };
@@ -203,7 +210,7 @@ impl<'a> Calendar<'a> {
 
     pub fn to_bytes(&self) -> Vec<u8> {
         let trees = self.before.iter().chain([&self.tree]).chain(&self.after);
-        let mut text = self.mark.to_vec();
+        let mut text = self.bom.to_vec();
         trees.for_each(|tree| text.extend(tree.to_bytes()));
         text
     }
@@ -214,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_programs_write_is_read_and_kept() {
+    fn client_data_round_trips_unchanged() {
         let event = "BEGIN:VEVENT\nUID:1\nSUMMARY:Tea\n  time\nnobody knows this\nEND:VEVENT\n";
         for text in [
             format!("BEGIN:VCALENDAR\n{event}END:VCALENDAR"),
@@ -228,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_added_again_is_taken_away() {
+    fn duplicate_rules_and_alarms_are_removed() {
         let (rule, alarm) = ("RRULE:FREQ=DAILY\n", "BEGIN:VALARM\nTRIGGER:-PT5M\nEND:VALARM\n");
         let other = alarm.replace("5M", "6M");
         let event = |lines: &[&str]| {
@@ -236,23 +243,26 @@ mod tests {
         };
         let text = event(&[rule, rule, alarm, &other, alarm]);
         let mut calendar = Calendar::parse(text.as_bytes()).unwrap();
-        assert!(calendar.drop_repeats() && !calendar.drop_repeats());
+        assert!(calendar.remove_duplicates() && !calendar.remove_duplicates());
         assert_eq!(calendar.to_bytes(), event(&[rule, alarm, &other]).as_bytes());
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn invalid_input_returns_the_matching_error() {
         let large = vec![b' '; MAX_SIZE + 1];
-        let (lines, pieces) = (vec![b'\n'; MAX_LINES + 1], vec![b';'; MAX_PIECES + 1]);
+        let (lines, separators) = (vec![b'\n'; MAX_LINES + 1], vec![b';'; MAX_SEPARATORS + 1]);
         for (text, expected) in [
-            (&b""[..], Invalid::NoCalendar),
-            (b"\xff\xfe\x00", Invalid::NoCalendar),
-            (b"BEGIN:VCARD\nEND:VCARD\n", Invalid::NoCalendar),
-            (b"BEGIN:VCALENDAR\nBEGIN:VEVENT\n", Invalid::CutOff("VEVENT".into())),
-            (b"BEGIN:VCALENDAR\nVERSION:1.0\nEND:VCALENDAR\n", Invalid::OldVersion),
-            (&large, Invalid::TooLarge),
-            (&lines, Invalid::TooManyLines),
-            (&pieces, Invalid::TooManyLines),
+            (&b""[..], InvalidObjectError::NotICalendar),
+            (b"\xff\xfe\x00", InvalidObjectError::NotICalendar),
+            (b"BEGIN:VCARD\nEND:VCARD\n", InvalidObjectError::NotICalendar),
+            (b"BEGIN:VCALENDAR\nBEGIN:VEVENT\n", InvalidObjectError::Truncated("VEVENT".into())),
+            (
+                b"BEGIN:VCALENDAR\nVERSION:1.0\nEND:VCALENDAR\n",
+                InvalidObjectError::UnsupportedVersion,
+            ),
+            (&large, InvalidObjectError::TooLarge),
+            (&lines, InvalidObjectError::TooManyLines),
+            (&separators, InvalidObjectError::TooManyLines),
         ] {
             assert_eq!(Calendar::parse(text).unwrap_err(), expected);
         }

@@ -2,7 +2,7 @@
 
 /// A half-open time range, in seconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct TimeRange {
     /// The inclusive start, or [`i64::MIN`] if unbounded.
     pub from: i64,
     /// The exclusive end, or [`i64::MAX`] if unbounded.
@@ -13,9 +13,9 @@ pub struct Span {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TextMatch {
     pub text: String,
-    pub how: MatchType,
+    pub match_type: MatchType,
     /// Whether the collation is `i;octet` rather than a case-insensitive one.
-    pub exact: bool,
+    pub case_sensitive: bool,
     /// Whether the result is inverted (`negate-condition`).
     pub negate: bool,
 }
@@ -35,9 +35,9 @@ pub struct ComponentFilter {
     /// The component name, such as `VCALENDAR`, `VEVENT` or `VALARM`.
     pub name: String,
     /// Matches only if the component is absent. The other conditions are then ignored.
-    pub absent: bool,
+    pub is_not_defined: bool,
     /// The range that one of the component's instances must overlap.
-    pub span: Option<Span>,
+    pub time_range: Option<TimeRange>,
     pub properties: Vec<PropertyFilter>,
     pub components: Vec<ComponentFilter>,
 }
@@ -48,14 +48,14 @@ pub struct PropertyFilter {
     /// The property name, such as `SUMMARY` or `EMAIL`.
     pub name: String,
     /// Matches only if the property is absent. The other conditions are then ignored.
-    pub absent: bool,
+    pub is_not_defined: bool,
     /// The range that must contain the property's time.
-    pub span: Option<Span>,
+    pub time_range: Option<TimeRange>,
     /// The conditions on the property value.
     pub texts: Vec<TextMatch>,
     pub parameters: Vec<ParameterFilter>,
     /// Whether one matching condition is sufficient (CardDAV `anyof`).
-    pub any: bool,
+    pub any_of: bool,
 }
 
 /// A `param-filter`.
@@ -64,7 +64,7 @@ pub struct ParameterFilter {
     /// The parameter name, such as `TYPE` or `PARTSTAT`.
     pub name: String,
     /// Matches only if the parameter is absent.
-    pub absent: bool,
+    pub is_not_defined: bool,
     /// The condition on the parameter value.
     pub text: Option<TextMatch>,
 }
@@ -75,5 +75,5 @@ pub struct CardFilter {
     /// The conditions. An empty list matches every card.
     pub properties: Vec<PropertyFilter>,
     /// Whether all conditions must match (`allof`) rather than one.
-    pub all: bool,
+    pub all_of: bool,
 }

@@ -2,23 +2,24 @@
 
 use std::sync::LazyLock;
 
-use posthouse_mime::Facts;
+use posthouse_mime::ObjectMetadata;
 
 use crate::{
-    Calendar, Card, MAX_ANSWERED, Selection, Version, Wanted, Zones, booking, busy, card_matches,
-    cards, dates, facts, files,
-    filter::{CardFilter, ComponentFilter, MatchType, PropertyFilter, Span, TextMatch},
-    itip::{self, Owner, Received},
-    matches, message, sharing, widest, written_as,
+    Calendar, CalendarDataOptions, Card, ComponentSelection, MAX_EXPANDED_INSTANCES, TimeZones,
+    VCardVersion, booking, candidate_range, card_matches, extract_metadata,
+    filter::{CardFilter, ComponentFilter, MatchType, PropertyFilter, TextMatch, TimeRange},
+    free_busy, ics_file, imip, instances,
+    itip::{self, CalendarOwner, ReceiveResult},
+    matches, parse_cards, render_calendar_data, sharing,
 };
 
 /// 1 June 2026, in seconds since the Unix epoch.
 const NOW: i64 = 1_780_272_000;
-const YEAR: Span = Span { from: NOW, to: NOW + 366 * 86_400 };
+const YEAR: TimeRange = TimeRange { from: NOW, to: NOW + 366 * 86_400 };
 
 /// The time zones are loaded once, because loading would otherwise dominate the run time.
-static ZONES: LazyLock<Zones> =
-    LazyLock::new(|| Zones::default().at("Europe/Berlin").unwrap_or_default());
+static ZONES: LazyLock<TimeZones> =
+    LazyLock::new(|| TimeZones::default().with_default("Europe/Berlin").unwrap_or_default());
 
 /// Parses arbitrary bytes as a calendar object and runs every operation on it.
 ///
@@ -30,102 +31,113 @@ pub fn calendar(data: &[u8]) {
     let Ok(calendar) = Calendar::parse(data) else { return };
     assert_eq!(calendar.to_bytes(), data, "it was changed");
     let zones = &*ZONES;
-    let found = dates(&calendar, zones, YEAR);
-    assert!(found.len() <= MAX_ANSWERED);
-    let span = Some(YEAR);
+    let found = instances(&calendar, zones, YEAR);
+    assert!(found.len() <= MAX_EXPANDED_INSTANCES);
+    let time_range = Some(YEAR);
     for kind in ["VEVENT", "VTODO", "VALARM", "VFREEBUSY"] {
-        let inner = ComponentFilter { name: kind.into(), span, ..ComponentFilter::default() };
+        let inner = ComponentFilter { name: kind.into(), time_range, ..ComponentFilter::default() };
         let components = vec![inner];
         let filter = ComponentFilter { name: "VCALENDAR".into(), components, ..Default::default() };
         let is_found = matches(&calendar, zones, &filter);
-        if let Ok(Facts { first, last, .. }) = facts(&calendar, zones) {
+        if let Ok(ObjectMetadata { first, last, .. }) = extract_metadata(&calendar, zones) {
             let outside = found.iter().find(|date| date.start < first || date.end > last);
             assert!(outside.is_none(), "{outside:?} lies outside of {first} to {last}");
-            let widest = widest(&filter);
+            let candidates = candidate_range(&filter);
             assert!(
-                !is_found || (first < widest.to && last >= widest.from),
+                !is_found || (first < candidates.to && last >= candidates.from),
                 "{kind} is not in its span"
             );
         }
     }
-    let expanded = written_as(&calendar, zones, &Wanted { expand: span, ..Wanted::default() });
+    let expanded = render_calendar_data(
+        &calendar,
+        zones,
+        &CalendarDataOptions { expand: time_range, ..CalendarDataOptions::default() },
+    );
     let expanded = Calendar::parse(&expanded).expect("an expanded object can be read");
-    assert!(expanded.items().all(|item| item.first("RRULE").is_none()));
-    let limited = written_as(&calendar, zones, &Wanted { limit: span, ..Wanted::default() });
+    assert!(expanded.items().all(|item| item.property("RRULE").is_none()));
+    let limited = render_calendar_data(
+        &calendar,
+        zones,
+        &CalendarDataOptions { limit: time_range, ..CalendarDataOptions::default() },
+    );
     Calendar::parse(&limited).expect("a limited object can be read");
-    Calendar::parse(&sharing::redacted(&calendar, "Busy")).expect("a redacted object can be read");
-    Calendar::parse(&sharing::with_own_alarms(&calendar, &calendar, zones))
+    Calendar::parse(&sharing::redact_private(&calendar, "Busy"))
+        .expect("a redacted object can be read");
+    Calendar::parse(&sharing::with_owner_alarms(&calendar, &calendar, zones))
         .expect("it can be read");
-    for object in files::split(data, zones, || "new".into()).unwrap_or_default() {
+    for object in ics_file::split(data, zones, || "new".into()).unwrap_or_default() {
         let object = Calendar::parse(&object).expect("an object of a file can be read");
         assert!(object.uid().is_some());
-        let file = files::joined([&object], "All", zones, NOW);
+        let file = ics_file::join([&object], "All", zones, NOW);
         Calendar::parse(&file).expect("a file of one object can be read");
     }
-    let taken = busy::merged(busy::of(&calendar, zones, YEAR, &[]));
-    assert!(taken.is_sorted_by(|one, next| one.to <= next.from), "{taken:?}");
+    let periods = free_busy::merge(free_busy::periods(&calendar, zones, YEAR, &[]));
+    assert!(periods.is_sorted_by(|one, next| one.to <= next.from), "{periods:?}");
     let room = booking::Room { addresses: &[], zones, now: NOW };
-    room.answer(&calendar, Calendar::parse(&calendar.to_bytes()), booking::WINDOW_DAYS);
-    meeting(&calendar, zones);
+    room.decide(&calendar, Calendar::parse(&calendar.to_bytes()), booking::DEFAULT_WINDOW_DAYS);
+    check_scheduling(&calendar, zones);
 }
 
 /// Sends the organizer's messages, delivers each one twice to its first attendee, and processes the
 /// reply.
-fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
-    let organizer = calendar.items().find_map(|item| crate::address(item.first("ORGANIZER")?));
+fn check_scheduling(calendar: &Calendar<'_>, zones: &TimeZones) {
+    let organizer =
+        calendar.items().find_map(|item| crate::email_address(item.property("ORGANIZER")?));
     let Some(organizer) = organizer else { return };
     let addresses = [organizer.clone()];
-    let owner = Owner { addresses: &addresses, zones, now: NOW, previous: None };
-    let Ok(scheduled) = itip::stored(None, calendar, owner) else { return };
+    let owner = CalendarOwner { addresses: &addresses, zones, now: NOW, previous_stamp: None };
+    let Ok(scheduled) = itip::on_store(None, calendar, owner) else { return };
     for sent in &scheduled.messages {
-        let text = message::mail(sent, zones, 1_780_272_000, "<1@example.org>");
+        let text = imip::build_email(sent, zones, 1_780_272_000, "<1@example.org>");
         assert!(
             text.split(|byte| *byte == b'\n').all(|line| line.len() < 998),
             "a line is too long"
         );
         let addresses = [sent.to.first().expect("somebody gets it").clone()];
-        let guest = Owner { addresses: &addresses, ..owner };
+        let attendee = CalendarOwner { addresses: &addresses, ..owner };
         let sent = Calendar::parse(&sent.object).expect("a message can be read");
-        let Received::Store { object: stored, .. } = itip::receive(&sent, None, &organizer, guest)
+        let ReceiveResult::Store { object: stored, .. } =
+            itip::receive(&sent, None, &organizer, attendee)
         else {
             continue;
         };
         let stored = Calendar::parse(&stored).expect("what is stored can be read");
-        let again = itip::receive(&sent, Some(&stored), &organizer, guest);
-        assert!(matches!(again, Received::Nothing(_)), "it came twice and changed something");
-        for answer in itip::removed(&stored, guest, true).unwrap_or_default() {
-            let answer = Calendar::parse(&answer.object).expect("an answer can be read");
-            itip::receive(&answer, Some(calendar), &addresses[0], owner);
+        let again = itip::receive(&sent, Some(&stored), &organizer, attendee);
+        assert!(matches!(again, ReceiveResult::Ignored(_)), "it came twice and changed something");
+        for reply in itip::on_remove(&stored, attendee, true).unwrap_or_default() {
+            let reply = Calendar::parse(&reply.object).expect("an answer can be read");
+            itip::receive(&reply, Some(calendar), &addresses[0], owner);
         }
     }
-    let _ = itip::removed(calendar, owner, true);
+    let _ = itip::on_remove(calendar, owner, true);
 }
 
 /// Parses arbitrary bytes as a vCard file, and checks that each card round-trips on its own.
 pub fn contacts(data: &[u8]) {
     crate::js::fuzz(data, &ZONES);
-    let Ok(found) = cards(data) else { return };
+    let Ok(found) = parse_cards(data) else { return };
     for mut card in found {
         card.ensure_uid("new");
         let text = card.to_bytes();
         let alone = Card::parse(&text).expect("a card can be read alone");
         assert_eq!(alone.to_bytes(), text);
-        assert_eq!(alone.facts(), card.facts());
-        for version in [Version::Three, Version::Four] {
-            let text = alone.in_version(version);
+        assert_eq!(alone.metadata(), card.metadata());
+        for version in [VCardVersion::V3, VCardVersion::V4] {
+            let text = alone.to_version(version);
             let other = Card::parse(&text).expect("a converted card can be read");
             assert_eq!(other.version(), Some(version));
         }
         assert!(card_matches(&alone, &CardFilter::default()));
         let texts = vec![TextMatch {
             text: "a".into(),
-            how: MatchType::Contains,
-            exact: false,
+            match_type: MatchType::Contains,
+            case_sensitive: false,
             negate: false,
         }];
         let property = PropertyFilter { name: "FN".into(), texts, ..PropertyFilter::default() };
-        card_matches(&alone, &CardFilter { properties: vec![property], all: true });
-        alone.written_as(&Selection {
+        card_matches(&alone, &CardFilter { properties: vec![property], all_of: true });
+        alone.render_selection(&ComponentSelection {
             name: "VCARD".into(),
             properties: Some(Vec::new()),
             components: None,
@@ -134,7 +146,7 @@ pub fn contacts(data: &[u8]) {
 }
 
 /// The seed corpus for calendar objects.
-pub const CALENDARS: &[&[u8]] = &[
+pub const CALENDAR_SEEDS: &[&[u8]] = &[
     b"BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VTIMEZONE\r\nTZID:Own\r\nBEGIN:STANDARD\r\nDTSTART:16010101T030000\r\n\
       TZOFFSETFROM:+0200\r\nTZOFFSETTO:+0100\r\nRRULE:FREQ=YEARLY;BYDAY=-1SU;BYMONTH=10\r\nEND:STANDARD\r\nEND:VTIMEZONE\r\n\
       BEGIN:VEVENT\r\nUID:1\r\nDTSTAMP:20260101T000000Z\r\nSEQUENCE:1\r\nDTSTART;TZID=Own:20260601T090000\r\nDTEND;TZID=Own:20260601T100000\r\n\
@@ -150,7 +162,7 @@ pub const CALENDARS: &[&[u8]] = &[
 ];
 
 /// The seed corpus for cards.
-pub const CONTACTS: &[&[u8]] = &[
+pub const CONTACT_SEEDS: &[&[u8]] = &[
     b"BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Anna\r\nitem1.EMAIL;TYPE=\"WORK,x\":anna@example.org\r\nEND:VCARD\r\n",
     b"BEGIN:VCARD\nVERSION:4.0\nUID:urn:uuid:1\nKIND:group\nFN:Team\nEND:VCARD\nBEGIN:VCARD\nVERSION:2.1\nN;ENCODING=QUOTED-PRINTABLE:=C3=\n=A4\nEND:VCARD\n",
 ];
@@ -163,7 +175,7 @@ mod tests {
     use super::*;
 
     /// Fragments that clients write or that tend to break parsers.
-    const PIECES: [&[u8]; 24] = [
+    const FRAGMENTS: [&[u8]; 24] = [
         b"\r\n",
         b"\n ",
         b"\r",
@@ -190,14 +202,14 @@ mod tests {
         b"TZID=",
     ];
 
-    fn mutated(seed: &[u8], random: &mut ChaCha8Rng) -> Vec<u8> {
+    fn mutate(seed: &[u8], random: &mut ChaCha8Rng) -> Vec<u8> {
         let mut data = seed.to_vec();
         for _ in 0..random.random_range(1..6) {
             let from = random.random_range(0..data.len());
             let to = (from + random.random_range(0..12)).min(data.len());
             match random.random_range(0..4) {
                 0 => drop(data.drain(from..to)),
-                1 => drop(data.splice(from..to, PIECES.choose(random).unwrap().iter().copied())),
+                1 => drop(data.splice(from..to, FRAGMENTS.choose(random).unwrap().iter().copied())),
                 2 => data.iter_mut().skip(from).take(1).for_each(|byte| *byte = random.random()),
                 _ => {
                     let lines: Vec<&[u8]> = seed.split_inclusive(|byte| *byte == b'\n').collect();
@@ -212,17 +224,17 @@ mod tests {
     }
 
     #[test]
-    fn no_object_makes_it_stumble() {
+    fn mutated_objects_do_not_panic() {
         let mut random = ChaCha8Rng::seed_from_u64(1);
         let started = cpu_time::ThreadTime::now();
-        CALENDARS.iter().for_each(|seed| calendar(seed));
-        CONTACTS.iter().for_each(|seed| contacts(seed));
+        CALENDAR_SEEDS.iter().for_each(|seed| calendar(seed));
+        CONTACT_SEEDS.iter().for_each(|seed| contacts(seed));
         for _ in 0..3_000 {
-            let data = mutated(CALENDARS.choose(&mut random).unwrap(), &mut random);
+            let data = mutate(CALENDAR_SEEDS.choose(&mut random).unwrap(), &mut random);
             let before = cpu_time::ThreadTime::now();
             calendar(&data);
             assert!(before.elapsed().as_secs() < 5, "{}", String::from_utf8_lossy(&data));
-            contacts(&mutated(CONTACTS.choose(&mut random).unwrap(), &mut random));
+            contacts(&mutate(CONTACT_SEEDS.choose(&mut random).unwrap(), &mut random));
         }
         for _ in 0..1_000 {
             let data: Vec<u8> = (0..random.random_range(0..300)).map(|_| random.random()).collect();

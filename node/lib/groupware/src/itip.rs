@@ -1,11 +1,11 @@
 //! iTIP scheduling (RFC 5546, RFC 6638): generates the messages that a change to an event requires,
 //! and applies incoming messages.
 
-mod answer;
-mod guest;
+mod attendee;
 mod meeting;
 pub(crate) mod object;
 mod organizer;
+mod partstat;
 mod personal;
 mod receive;
 mod state;
@@ -13,21 +13,21 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use answer::{Answer, answered};
-pub use receive::{Ignored, Received, receive};
+pub use partstat::{ParticipationStatus, with_partstat};
+pub use receive::{IgnoreReason, ReceiveResult, receive};
 pub use state::{next_stamp, with_last_sent};
 
 use crate::{
     calendar::Calendar,
-    lines::{Property, put_parameter},
-    people,
-    zones::Zones,
+    calendar_user,
+    content_line::{Property, set_parameter},
+    time_zone::TimeZones,
 };
 use meeting::Meeting;
 
 /// The method of an iTIP message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Method {
+pub enum ItipMethod {
     /// An invitation or an update.
     Request,
     /// The event is cancelled, or the recipient is removed from it.
@@ -36,7 +36,7 @@ pub enum Method {
     Reply,
 }
 
-impl Method {
+impl ItipMethod {
     /// Returns the value of the METHOD property.
     pub fn name(self) -> &'static str {
         match self {
@@ -49,143 +49,147 @@ impl Method {
 
 /// An iTIP message to be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outgoing {
-    pub method: Method,
+pub struct ItipMessage {
+    pub method: ItipMethod,
     /// Whether the recipients already know the event.
     pub is_update: bool,
     /// The address of the organizer, or of the replying attendee.
     pub from: String,
     /// The address of the delegate who acts on behalf of `from`, if any.
-    pub by: Option<String>,
+    pub sent_by: Option<String>,
     /// The recipient addresses.
     pub to: Vec<String>,
     /// The iCalendar object, including METHOD and time zones.
     pub object: Vec<u8>,
 }
 
-impl Outgoing {
+impl ItipMessage {
     /// Marks the message as sent by a delegate (SENT-BY, RFC 5545 §3.2.18).
-    pub fn sent_by(self, deputy: &str) -> Self {
+    pub fn with_sent_by(self, delegate: &str) -> Self {
         let Ok(calendar) = Calendar::parse(&self.object) else { return self };
         let mut changed = calendar.editable();
-        let name = if self.method == Method::Reply { "ATTENDEE" } else { "ORGANIZER" };
+        let name = if self.method == ItipMethod::Reply { "ATTENDEE" } else { "ORGANIZER" };
         for at in 0..changed.tree.items.len() {
-            let part = object::part_at(&mut changed.tree, at);
+            let part = object::component_at(&mut changed.tree, at);
             // A reply lists only the replying attendee.
-            let lines = part.into_iter().flat_map(object::people_lines);
+            let lines = part.into_iter().flat_map(object::participant_lines);
             for line in lines.filter(|line| Property(line).is(name)) {
-                put_parameter(line, "SENT-BY", &format!("mailto:{deputy}"));
+                set_parameter(line, "SENT-BY", &format!("mailto:{delegate}"));
             }
         }
         let object = changed.to_bytes();
-        Self { by: Some(deputy.to_owned()), object, ..self }
+        Self { sent_by: Some(delegate.to_owned()), object, ..self }
     }
 }
 
 /// The scheduling effects of storing an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Scheduled {
+pub struct SchedulingResult {
     /// The data to store in place of the request body, or `None` to store the body unchanged. If
     /// the data is replaced, the client must not be sent an ETag.
-    pub instead: Option<Vec<u8>>,
+    pub replacement: Option<Vec<u8>>,
     /// The messages to send.
-    pub messages: Vec<Outgoing>,
+    pub messages: Vec<ItipMessage>,
     /// Whether the only change is an attendee's first reply. `Schedule-Tag` then stays the same, so
     /// a client that has not seen the reply can still save, and does not revert it.
-    pub only_answers: bool,
+    pub only_replies: bool,
 }
 
 /// The reason why a change to a scheduling object is not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum SchedulingError {
     /// An attendee tried to change the time of a meeting. The value is the organizer's address.
     #[error("Only {0}, who organises this event, can change when it takes place.")]
-    NotYours(String),
+    AttendeeRescheduled(String),
     #[error("The organiser of an event cannot be changed.")]
-    OtherOrganizer,
+    OrganizerChanged,
     /// The change would need too many distinct messages, or messages that are too large in total.
     #[error(
         "The guests of this event are invited to its dates in more than {} different ways.",
         organizer::MAX_MESSAGES
     )]
-    TooMany,
+    TooManyMessages,
 }
 
-impl Refused {
+impl SchedulingError {
     /// Returns the name of the failed precondition (RFC 6638 §3.2.4).
-    pub fn condition(&self) -> &'static str {
+    pub fn precondition(&self) -> &'static str {
         match self {
-            Self::NotYours(_) | Self::OtherOrganizer => "allowed-attendee-scheduling-object-change",
-            Self::TooMany => "allowed-organizer-scheduling-object-change",
+            Self::AttendeeRescheduled(_) | Self::OrganizerChanged => {
+                "allowed-attendee-scheduling-object-change"
+            }
+            Self::TooManyMessages => "allowed-organizer-scheduling-object-change",
         }
     }
 }
 
 /// The owner of the calendar, with the time context of the operation.
 #[derive(Clone, Copy, Debug)]
-pub struct Owner<'a> {
+pub struct CalendarOwner<'a> {
     /// All of the owner's addresses, including aliases, in lower case.
     pub addresses: &'a [String],
     /// The time zones, with that of the calendar as the default.
-    pub zones: &'a Zones,
+    pub zones: &'a TimeZones,
     /// The current time, in seconds since the Unix epoch.
     pub now: i64,
     /// The modification time of the stored object, or another upper bound for the DTSTAMP of earlier messages about it. See [`next_stamp`].
-    pub previous: Option<i64>,
+    pub previous_stamp: Option<i64>,
 }
 
-impl Owner<'_> {
+impl CalendarOwner<'_> {
     /// Returns the DTSTAMP of the messages that are generated now.
     fn stamp(&self) -> i64 {
-        self.previous.map_or(self.now, |previous| self.now.max(previous.saturating_add(1)))
+        self.previous_stamp
+            .map_or(self.now, |previous_stamp| self.now.max(previous_stamp.saturating_add(1)))
     }
 
-    fn is(&self, address: Option<&String>) -> bool {
+    fn has_address(&self, address: Option<&String>) -> bool {
         address.is_some_and(|address| self.addresses.contains(address))
     }
 }
 
 /// Computes the scheduling effects of storing `new`, which replaces `old` if there is one.
-pub fn stored(
+pub fn on_store(
     old: Option<&Calendar<'_>>,
     new: &Calendar<'_>,
-    owner: Owner<'_>,
-) -> Result<Scheduled, Refused> {
+    owner: CalendarOwner<'_>,
+) -> Result<SchedulingResult, SchedulingError> {
     let last_sent = old.and_then(state::last_sent);
-    let owner = Owner { previous: owner.previous.max(last_sent), ..owner };
+    let owner = CalendarOwner { previous_stamp: owner.previous_stamp.max(last_sent), ..owner };
     let old = old.map(|old| Meeting::new(old, owner.zones));
     let new = Meeting::new(new, owner.zones);
     let before = old.as_ref().and_then(|old| old.organizer.as_ref());
     let after = new.organizer.as_ref();
-    let mut scheduled = match (owner.is(before), owner.is(after)) {
-        (false, true) if before.is_some() => Err(Refused::OtherOrganizer),
-        (true, false) if after.is_some() => Err(Refused::OtherOrganizer),
-        (true, _) | (_, true) => organizer::stored(old.as_ref(), &new, owner),
-        _ if after.is_some() => guest::stored(old.as_ref(), &new, owner),
-        _ => Ok(Scheduled::default()),
+    let mut scheduled = match (owner.has_address(before), owner.has_address(after)) {
+        (false, true) if before.is_some() => Err(SchedulingError::OrganizerChanged),
+        (true, false) if after.is_some() => Err(SchedulingError::OrganizerChanged),
+        (true, _) | (_, true) => organizer::on_store(old.as_ref(), &new, owner),
+        _ if after.is_some() => attendee::on_store(old.as_ref(), &new, owner),
+        _ => Ok(SchedulingResult::default()),
     }?;
     // The record is carried over even if nothing is sent, because clients discard properties that they do not know.
     let last_sent = if scheduled.messages.is_empty() { last_sent } else { Some(owner.stamp()) };
     if let Some(stamp) = last_sent.filter(|stamp| *stamp > owner.now) {
-        let changed = scheduled.instead.as_deref().and_then(|text| Calendar::parse(text).ok());
+        let changed = scheduled.replacement.as_deref().and_then(|text| Calendar::parse(text).ok());
         let recorded = with_last_sent(changed.as_ref().unwrap_or(new.calendar), stamp, owner.now);
-        scheduled.instead = recorded.or(scheduled.instead);
+        scheduled.replacement = recorded.or(scheduled.replacement);
     }
     Ok(scheduled)
 }
 
 /// Returns the messages to send when the owner removes an object. `send_reply` is false if the
 /// client sent `Schedule-Reply: F`.
-pub fn removed(
+pub fn on_remove(
     old: &Calendar<'_>,
-    owner: Owner<'_>,
-    answer: bool,
-) -> Result<Vec<Outgoing>, Refused> {
-    let owner = Owner { previous: owner.previous.max(state::last_sent(old)), ..owner };
+    owner: CalendarOwner<'_>,
+    send_reply: bool,
+) -> Result<Vec<ItipMessage>, SchedulingError> {
+    let owner =
+        CalendarOwner { previous_stamp: owner.previous_stamp.max(state::last_sent(old)), ..owner };
     let old = Meeting::new(old, owner.zones);
     match &old.organizer {
-        Some(organizer) if owner.addresses.contains(organizer) => organizer::removed(&old, owner),
-        Some(_) if answer => Ok(guest::removed(&old, owner)),
+        Some(organizer) if owner.addresses.contains(organizer) => organizer::on_remove(&old, owner),
+        Some(_) if send_reply => Ok(attendee::on_remove(&old, owner)),
         _ => Ok(Vec::new()),
     }
 }
@@ -193,54 +197,55 @@ pub fn removed(
 /// Returns the address on whose behalf a message is sent: the attendee for a REPLY, and the
 /// organizer otherwise.
 pub fn author(message: &Calendar<'_>) -> Option<String> {
-    let name = if message.whole().says("METHOD", "REPLY") { "ATTENDEE" } else { "ORGANIZER" };
-    message.items().find_map(|item| people::address(item.first(name)?))
+    let name = if message.root().has_value("METHOD", "REPLY") { "ATTENDEE" } else { "ORGANIZER" };
+    message.items().find_map(|item| calendar_user::email_address(item.property(name)?))
 }
 
 /// Returns the recurrence IDs of the instances that a message concerns, or `None` if it concerns
 /// the whole event. The recurrence IDs are resolved against `stored`.
-pub fn single_dates(
+pub fn recurrence_ids(
     message: &Calendar<'_>,
     stored: &Calendar<'_>,
-    zones: &Zones,
+    zones: &TimeZones,
 ) -> Option<Vec<i64>> {
-    let meeting = Meeting::resolved(message, Some(stored), zones);
-    match meeting.series() {
+    let meeting = Meeting::resolve(message, Some(stored), zones);
+    match meeting.master() {
         Some(_) => None,
-        None => Some(meeting.items.iter().filter_map(|item| item.id).collect()),
+        None => Some(meeting.items.iter().filter_map(|item| item.recurrence_id).collect()),
     }
 }
 
 /// Returns the recurrence IDs of the overrides that the owner has declined.
-pub fn declined_dates(calendar: &Calendar<'_>, owner: Owner<'_>) -> Vec<i64> {
+pub fn declined_instances(calendar: &Calendar<'_>, owner: CalendarOwner<'_>) -> Vec<i64> {
     let meeting = Meeting::new(calendar, owner.zones);
-    let declined = |item: &&meeting::Item<'_>| {
-        item.guest(owner.addresses).is_some_and(|line| line.has("PARTSTAT", "DECLINED"))
+    let declined = |item: &&meeting::MeetingItem<'_>| {
+        item.attendee(owner.addresses)
+            .is_some_and(|line| line.has_parameter("PARTSTAT", "DECLINED"))
     };
-    meeting.items.iter().filter(declined).filter_map(|item| item.id).collect()
+    meeting.items.iter().filter(declined).filter_map(|item| item.recurrence_id).collect()
 }
 
 /// Returns whether the server is the scheduling agent for an ORGANIZER or ATTENDEE property
 /// (RFC 6638 §7.1).
-fn is_ours(line: Property<'_>) -> bool {
-    !line.has("SCHEDULE-AGENT", "CLIENT") && !line.has("SCHEDULE-AGENT", "NONE")
+fn is_server_scheduled(line: Property<'_>) -> bool {
+    !line.has_parameter("SCHEDULE-AGENT", "CLIENT") && !line.has_parameter("SCHEDULE-AGENT", "NONE")
 }
 
 /// Returns the sorted, distinct addresses of all organizers and attendees.
-pub fn people(calendar: &Calendar<'_>) -> Vec<String> {
-    let organizers = calendar.items().filter_map(|item| item.first("ORGANIZER"));
-    let mut all: Vec<String> = organizers.filter_map(people::address).collect();
-    all.extend(guests(calendar));
+pub fn participants(calendar: &Calendar<'_>) -> Vec<String> {
+    let organizers = calendar.items().filter_map(|item| item.property("ORGANIZER"));
+    let mut all: Vec<String> = organizers.filter_map(calendar_user::email_address).collect();
+    all.extend(attendees(calendar));
     all.sort();
     all.dedup();
     all
 }
 
 /// Returns the sorted, distinct addresses of all attendees.
-pub fn guests(calendar: &Calendar<'_>) -> Vec<String> {
-    let lines = calendar.items().flat_map(|item| item.all("ATTENDEE"));
-    let mut guests: Vec<String> = lines.filter_map(people::address).collect();
-    guests.sort();
-    guests.dedup();
-    guests
+pub fn attendees(calendar: &Calendar<'_>) -> Vec<String> {
+    let lines = calendar.items().flat_map(|item| item.properties_named("ATTENDEE"));
+    let mut addresses: Vec<String> = lines.filter_map(calendar_user::email_address).collect();
+    addresses.sort();
+    addresses.dedup();
+    addresses
 }

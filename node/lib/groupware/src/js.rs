@@ -7,48 +7,48 @@
 
 mod alerts;
 mod card;
+mod card_properties;
+mod component;
+mod convert;
 mod entry;
-mod fields;
-mod item;
 mod overrides;
-mod parts;
-mod people;
+mod participants;
 mod rule;
+mod search;
 mod times;
-mod words;
 
-pub use card::{card, changed_card, new_card};
-pub use entry::{Dated, Entry, new_entry};
-pub use times::{from_utc, local_time, written_time};
-pub use words::{Field, Sought, Words};
+pub use card::{card_to_json, new_card, update_card};
+pub use entry::{CalendarEntry, EntryInstance, new_entry};
+pub use search::{CardField, CardSearchText, SearchTerms};
+pub use times::{apply_utc_times, format_local_time, parse_local_time};
 
 /// A property of a record has a value that cannot be stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{property} {why}")]
-pub struct Unfit {
+#[error("{property} {reason}")]
+pub struct PropertyError {
     /// The name of the property.
     pub property: String,
     /// The rest of a sentence that begins with the property name.
-    pub why: &'static str,
+    pub reason: &'static str,
 }
 
 /// A result whose error does not yet name the property. See [`PropertyError`].
-type Fit<T = ()> = Result<T, &'static str>;
+type ValueResult<T = ()> = Result<T, &'static str>;
 
-fn about<T>(property: &str, fit: Fit<T>) -> Result<T, Unfit> {
-    fit.map_err(|why| Unfit { property: property.to_owned(), why })
+fn in_property<T>(property: &str, result: ValueResult<T>) -> Result<T, PropertyError> {
+    result.map_err(|reason| PropertyError { property: property.to_owned(), reason })
 }
 
 /// Parses arbitrary bytes as an object, and writes its record both as a new object and as an update
 /// of itself.
-pub(crate) fn fuzz(bytes: &[u8], zones: &crate::Zones) {
+pub(crate) fn fuzz(bytes: &[u8], zones: &crate::TimeZones) {
     if let Ok(calendar) = crate::Calendar::parse(bytes)
-        && let Some(entry) = Entry::new(&calendar, zones)
+        && let Some(entry) = CalendarEntry::new(&calendar, zones)
     {
-        let record = entry.record();
-        let _ = (entry.changed(&record, 0), new_entry(entry.kind(), "1", &record, zones, 0));
+        let record = entry.to_json();
+        let _ = (entry.update(&record, 0), new_entry(entry.kind(), "1", &record, zones, 0));
     }
     if let Ok(found) = crate::Card::parse(bytes) {
-        let _ = (new_card("1", &card(&found), 0), Words::of(&found));
+        let _ = (new_card("1", &card_to_json(&found), 0), CardSearchText::from_card(&found));
     }
 }

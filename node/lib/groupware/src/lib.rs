@@ -18,43 +18,48 @@
 #![forbid(unsafe_code)]
 
 pub mod booking;
-pub mod busy;
 mod calendar;
-mod cards;
+mod calendar_user;
+mod collation;
+mod content_line;
+mod date_time;
+mod describe;
 mod expand;
-mod facts;
-pub mod files;
 pub mod filter;
+pub mod free_busy;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod ics_file;
+pub mod imip;
 pub mod itip;
 pub mod js;
-mod lines;
 mod matching;
-pub mod message;
-mod people;
-mod revised;
-mod rules;
-mod series;
+mod metadata;
+mod recurrence;
+mod revision;
+mod rrule;
 pub mod sharing;
-mod text;
+mod time_zone;
 mod timing;
-mod versions;
-mod when;
-mod words;
-mod zones;
+mod vcard;
+mod vcard_version;
 
-pub use calendar::{Calendar, Invalid, MAX_ATTENDEES, MAX_COMPONENTS, MAX_DATES, MAX_SIZE};
-pub use cards::{Card, cards};
-pub use expand::{MAX_ANSWERED, Selection, Wanted, dates, written_as};
-pub use facts::{facts, kind};
-pub use lines::{Component, Property};
-pub use matching::{card_matches, matches, widest};
-pub use people::address;
-pub use revised::{Revision, revised};
-pub use series::Date;
-pub use versions::Version;
-pub use zones::{Zone, Zones};
+pub use calendar::{
+    Calendar, InvalidObjectError, MAX_ATTENDEES, MAX_COMPONENTS, MAX_INSTANCES, MAX_SIZE,
+};
+pub use calendar_user::email_address;
+pub use content_line::{Component, Property};
+pub use expand::{
+    CalendarDataOptions, ComponentSelection, MAX_EXPANDED_INSTANCES, instances,
+    render_calendar_data,
+};
+pub use matching::{candidate_range, card_matches, matches};
+pub use metadata::{extract_metadata, object_kind};
+pub use recurrence::Instance;
+pub use revision::{Revision, latest_revision};
+pub use time_zone::{TimeZone, TimeZones};
+pub use vcard::{Card, parse_cards};
+pub use vcard_version::VCardVersion;
 
 /// The PRODID of the objects that this server generates.
-pub(crate) const PRODUCT: &str = "-//Posthouse//Calendar//EN";
+pub(crate) const PRODID: &str = "-//Posthouse//Calendar//EN";

@@ -1,8 +1,8 @@
 //! An import source for calendars and address books on a CalDAV (RFC 4791) or CardDAV (RFC 6352)
 //! server, with discovery according to RFC 6764.
 
-pub(crate) mod answer;
-mod server;
+mod client;
+pub(crate) mod multistatus;
 #[cfg(test)]
 mod tests;
 
@@ -14,20 +14,23 @@ use quick_xml::escape::escape;
 use zeroize::Zeroizing;
 
 use self::{
-    answer::{Resource, encoded, last_name},
-    server::Server,
+    client::DavClient,
+    multistatus::{DavResource, last_segment, percent_encode},
 };
-use crate::{Entry, Fetched, Folder, Listing, Problem, Role, Source, Trouble, text::crlf};
+use crate::{
+    FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
+    SourceItem, text::to_crlf,
+};
 
 /// The size that is assumed for an object if the server reports none.
-const USUAL_SIZE: u64 = 16 << 10;
+const DEFAULT_OBJECT_SIZE: u64 = 16 << 10;
 /// Maximum number of home collections per principal.
 const MAX_HOMES: usize = 16;
 
-const SPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/""#;
-const OF_FOLDERS: &str = "<resourcetype/><displayname/><current-user-principal/><c:calendar-home-set/>\
+const NAMESPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/""#;
+const COLLECTION_PROPERTIES: &str = "<resourcetype/><displayname/><current-user-principal/><c:calendar-home-set/>\
      <r:addressbook-home-set/><c:supported-calendar-component-set/><a:calendar-color/>";
-const OF_OBJECTS: &str = "<resourcetype/><getetag/><getlastmodified/><getcontentlength/>";
+const OBJECT_PROPERTIES: &str = "<resourcetype/><getetag/><getlastmodified/><getcontentlength/>";
 
 /// The location of a user's calendars and address books, with the credentials to read them. It
 /// deliberately does not implement `Debug`.
@@ -40,71 +43,84 @@ pub struct DavAccount {
     /// The SHA-256 fingerprint of a trusted certificate.
     pub fingerprint: Option<String>,
     /// The name of the collections' owner on the source server.
-    pub person: String,
+    pub owner: String,
     /// The user name for authentication.
     pub user: String,
     pub password: Zeroizing<String>,
     /// Whether `user` is the owner. If not, it is an administrator, and only the URLs identify
     /// whose collections to read.
-    pub is_own: bool,
+    pub is_owner_login: bool,
 }
 
 impl DavAccount {
     /// Validates the account settings that do not depend on the owner.
-    pub fn check(urls: &[String], fingerprint: Option<&str>, is_own: bool) -> Result<(), String> {
+    pub fn validate(
+        urls: &[String],
+        fingerprint: Option<&str>,
+        is_owner_login: bool,
+    ) -> Result<(), String> {
         if !(1..=4).contains(&urls.len()) || urls.iter().any(|url| url.len() > 1000) {
             return Err("calendars and contacts have 1 to 4 URLs, of 1000 bytes at most".into());
         }
-        let (person, user, password) = Default::default();
+        let (owner, user, password) = Default::default();
         let (urls, fingerprint) = (urls.to_vec(), fingerprint.map(str::to_owned));
-        let account = Self { urls, fingerprint, person, user, password, is_own };
-        Dav::new(account).prepare().map_err(|trouble| trouble.to_string())
+        let account = Self { urls, fingerprint, owner, user, password, is_owner_login };
+        DavSource::new(account).prepare().map_err(|error| error.to_string())
     }
 
-    fn server(&self, url: &str) -> Result<(Server, String), Trouble> {
+    fn server(&self, url: &str) -> Result<(DavClient, String), SourceError> {
         let bad = || {
-            Trouble::Lasting("The URL of calendars and contacts must begin with https://".into())
+            SourceError::Permanent(
+                "The URL of calendars and contacts must begin with https://".into(),
+            )
         };
-        let (origin, path) = answer::split(url.trim()).ok_or_else(bad)?;
+        let (origin, path) = multistatus::split_url(url.trim()).ok_or_else(bad)?;
         // Without a placeholder, every user would receive the administrator's own calendars.
-        if !self.is_own && !path.contains("{name}") && !path.contains("{local}") {
-            return Err(Trouble::Lasting(format!(
+        if !self.is_owner_login && !path.contains("{name}") && !path.contains("{local}") {
+            return Err(SourceError::Permanent(format!(
                 "With an administrator's sign-on the URL must name the person, as {origin}/dav/{{name}}/ does"
             )));
         }
-        let (local, domain) = self.person.rsplit_once('@').unwrap_or((&self.person, ""));
+        let (local, domain) = self.owner.rsplit_once('@').unwrap_or((&self.owner, ""));
         let mut path = path.to_owned();
-        for (mark, value) in [("{name}", &*self.person), ("{local}", local), ("{domain}", domain)] {
-            path = path.replace(mark, &encoded(value, b"-._~@"));
+        for (placeholder, value) in
+            [("{name}", &*self.owner), ("{local}", local), ("{domain}", domain)]
+        {
+            path = path.replace(placeholder, &percent_encode(value, b"-._~@"));
         }
-        Ok((Server::new(origin, self)?, path))
+        Ok((DavClient::new(origin, self)?, path))
     }
 }
 
 /// The calendars and address books of one user.
-pub struct Dav {
+pub struct DavSource {
     account: DavAccount,
     /// The server and path for each URL. This is filled on the first request.
-    servers: Vec<(Server, String)>,
+    servers: Vec<(DavClient, String)>,
 }
 
 fn propfind(properties: &str) -> String {
-    format!(r#"<?xml version="1.0"?><propfind {SPACES}><prop>{properties}</prop></propfind>"#)
+    format!(r#"<?xml version="1.0"?><propfind {NAMESPACES}><prop>{properties}</prop></propfind>"#)
 }
 
 /// Returns the resource at a path, or `None` if the server has no WebDAV resource there.
-async fn look(server: &Server, path: &str) -> Result<Option<Resource>, Trouble> {
-    match server.ask("PROPFIND", path, "0", propfind(OF_FOLDERS)).await {
+async fn probe(server: &DavClient, path: &str) -> Result<Option<DavResource>, SourceError> {
+    match server.multistatus("PROPFIND", path, "0", propfind(COLLECTION_PROPERTIES)).await {
         Ok(found) => Ok(found.into_iter().next()),
-        Err(Trouble::Folder(_)) => Ok(None),
+        Err(SourceError::FolderUnreadable(_)) => Ok(None),
         Err(other) => Err(other),
     }
 }
 
 /// Returns the paths whose listings contain the owner's collections.
-async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>, Trouble> {
-    if !is_own {
-        let found = server.ask("PROPFIND", path, "0", propfind(OF_FOLDERS)).await?;
+async fn discover_homes(
+    server: &DavClient,
+    path: &str,
+    is_owner_login: bool,
+) -> Result<Vec<String>, SourceError> {
+    if !is_owner_login {
+        let found =
+            server.multistatus("PROPFIND", path, "0", propfind(COLLECTION_PROPERTIES)).await?;
         // On resources other than a principal, some servers return the homes of the authenticated
         // user.
         let homes = found.into_iter().next().filter(|one| one.is_principal).map(|one| one.homes);
@@ -112,24 +128,26 @@ async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>,
             .filter(|homes| !homes.is_empty())
             .unwrap_or_else(|| vec![path.to_owned()]));
     }
-    let (mut homes, mut is_there) = (Vec::new(), false);
-    let known = ["/.well-known/caldav", "/.well-known/carddav"].into_iter().filter(|_| path == "/");
-    for start in std::iter::once(path).chain(known) {
-        let Some(found) = look(server, start).await? else { continue };
-        is_there = true;
+    let (mut homes, mut exists) = (Vec::new(), false);
+    let well_known =
+        ["/.well-known/caldav", "/.well-known/carddav"].into_iter().filter(|_| path == "/");
+    for start in std::iter::once(path).chain(well_known) {
+        let Some(found) = probe(server, start).await? else { continue };
+        exists = true;
         if found.role.is_some() {
             return Ok(vec![found.href]);
         }
-        match found.asker {
-            Some(asker) if found.homes.is_empty() => {
-                homes.extend(look(server, &asker).await?.into_iter().flat_map(|one| one.homes));
+        match found.current_principal {
+            Some(principal) if found.homes.is_empty() => {
+                homes
+                    .extend(probe(server, &principal).await?.into_iter().flat_map(|one| one.homes));
             }
             _ => homes.extend(found.homes),
         }
     }
-    if !is_there {
+    if !exists {
         let url = server.url(path);
-        return Err(Trouble::Lasting(format!(
+        return Err(SourceError::Permanent(format!(
             "There is no CalDAV or CardDAV at {url}: check the URL"
         )));
     }
@@ -139,14 +157,14 @@ async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>,
     Ok(if homes.is_empty() { vec![path.to_owned()] } else { homes })
 }
 
-fn folder(server: &Server, found: Resource) -> Option<Result<Folder, Trouble>> {
+fn folder(server: &DavClient, found: DavResource) -> Option<Result<SourceFolder, SourceError>> {
     let role = found.role.filter(|_| !found.is_shared)?;
-    let path = match server.path("/", &found.href) {
+    let path = match server.resolve("/", &found.href) {
         Ok(path) => path,
-        Err(elsewhere) => return Some(Err(elsewhere)),
+        Err(error) => return Some(Err(error)),
     };
-    let name = if found.name.is_empty() { last_name(&path) } else { found.name };
-    Some(Ok(Folder {
+    let name = if found.name.is_empty() { last_segment(&path) } else { found.name };
+    Some(Ok(SourceFolder {
         key: server.url(&path),
         path: vec![name],
         role,
@@ -155,13 +173,13 @@ fn folder(server: &Server, found: Resource) -> Option<Result<Folder, Trouble>> {
     }))
 }
 
-impl Dav {
+impl DavSource {
     /// Creates the source without sending any request.
     pub fn new(account: DavAccount) -> Self {
         Self { account, servers: Vec::new() }
     }
 
-    fn prepare(&mut self) -> Result<(), Trouble> {
+    fn prepare(&mut self) -> Result<(), SourceError> {
         if self.servers.is_empty() {
             let servers = self.account.urls.iter().map(|url| self.account.server(url));
             self.servers = servers.collect::<Result<_, _>>()?;
@@ -170,90 +188,104 @@ impl Dav {
     }
 
     /// Returns the server of a folder and the folder's path on it.
-    fn place(&mut self, folder: &Folder) -> Result<(&Server, String), Trouble> {
+    fn locate(&mut self, folder: &SourceFolder) -> Result<(&DavClient, String), SourceError> {
         self.prepare()?;
         let mut all = self.servers.iter();
-        all.find_map(|(server, _)| Some((server, server.path("/", &folder.key).ok()?)))
-            .ok_or_else(|| Trouble::Folder("It is on another server".into()))
+        all.find_map(|(server, _)| Some((server, server.resolve("/", &folder.key).ok()?)))
+            .ok_or_else(|| SourceError::FolderUnreadable("It is on another server".into()))
     }
 
-    async fn collections(&mut self) -> Result<Listing<Folder>, Trouble> {
+    async fn list_collections(&mut self) -> Result<Listing<SourceFolder>, SourceError> {
         self.prepare()?;
-        let mut listing = Listing::<Folder>::from(Vec::new());
+        let mut listing = Listing::<SourceFolder>::from(Vec::new());
         for (server, path) in &self.servers {
-            let mut note =
-                |path: &str, why| listing.problems.push(Problem { what: server.url(path), why });
-            let homes = match homes(server, path, self.account.is_own).await {
+            let mut report = |path: &str, reason| {
+                listing.problems.push(ImportProblem { subject: server.url(path), reason })
+            };
+            let homes = match discover_homes(server, path, self.account.is_owner_login).await {
                 Ok(homes) => homes,
-                Err(Trouble::Folder(why)) => {
-                    note(path, why);
+                Err(SourceError::FolderUnreadable(reason)) => {
+                    report(path, reason);
                     continue;
                 }
                 Err(other) => return Err(other),
             };
             for home in homes {
-                match server.ask("PROPFIND", &home, "1", propfind(OF_FOLDERS)).await {
+                match server
+                    .multistatus("PROPFIND", &home, "1", propfind(COLLECTION_PROPERTIES))
+                    .await
+                {
                     Ok(all) => {
                         for found in all.into_iter().filter_map(|one| folder(server, one)) {
                             match found {
-                                Ok(folder) => listing.found.push(folder),
-                                Err(elsewhere) => note(path, elsewhere.to_string()),
+                                Ok(folder) => listing.items.push(folder),
+                                Err(error) => report(path, error.to_string()),
                             }
                         }
                     }
-                    Err(Trouble::Folder(why)) => note(path, why),
+                    Err(SourceError::FolderUnreadable(reason)) => report(path, reason),
                     Err(other) => return Err(other),
                 }
             }
         }
-        listing.found.sort_by(|a, b| a.key.cmp(&b.key));
-        listing.found.dedup_by(|a, b| a.key == b.key);
+        listing.items.sort_by(|a, b| a.key.cmp(&b.key));
+        listing.items.dedup_by(|a, b| a.key == b.key);
         Ok(listing)
     }
 
-    async fn objects(&mut self, folder: &Folder) -> Result<Listing<Entry>, Trouble> {
-        let (server, path) = self.place(folder)?;
-        let found = server.ask("PROPFIND", &path, "1", propfind(OF_OBJECTS)).await?;
+    async fn list_objects(
+        &mut self,
+        folder: &SourceFolder,
+    ) -> Result<Listing<SourceItem>, SourceError> {
+        let (server, path) = self.locate(folder)?;
+        let found = server.multistatus("PROPFIND", &path, "1", propfind(OBJECT_PROPERTIES)).await?;
         let mut entries = Vec::new();
         for one in found.into_iter().filter(|one| !one.is_collection) {
             // Skipping the object would make it appear deleted, so the whole folder fails.
-            let key =
-                server.path(&path, &one.href).map_err(|why| Trouble::Folder(why.to_string()))?;
+            let key = server
+                .resolve(&path, &one.href)
+                .map_err(|reason| SourceError::FolderUnreadable(reason.to_string()))?;
             if !key.ends_with('/') {
-                let size = one.size.unwrap_or(USUAL_SIZE);
-                entries.push(Entry { key, version: one.version, size, ..Entry::default() });
+                let size = one.size.unwrap_or(DEFAULT_OBJECT_SIZE);
+                entries.push(SourceItem {
+                    key,
+                    version: one.version,
+                    size,
+                    ..SourceItem::default()
+                });
             }
         }
         Ok(entries.into())
     }
 
-    async fn contents(
+    async fn fetch_objects(
         &mut self,
-        folder: &Folder,
-        entries: &[Entry],
-    ) -> Result<Vec<Fetched>, Trouble> {
-        let (server, path) = self.place(folder)?;
+        folder: &SourceFolder,
+        entries: &[SourceItem],
+    ) -> Result<Vec<FetchResult>, SourceError> {
+        let (server, path) = self.locate(folder)?;
         let (report, data) = match folder.role {
-            Role::Contacts => ("r:addressbook-multiget", "r:address-data"),
+            FolderRole::Contacts => ("r:addressbook-multiget", "r:address-data"),
             _ => ("c:calendar-multiget", "c:calendar-data"),
         };
         let hrefs: String =
             entries.iter().map(|one| format!("<href>{}</href>", escape(&*one.key))).collect();
         let body = format!(
-            r#"<?xml version="1.0"?><{report} {SPACES}><prop><getetag/><{data}/></prop>{hrefs}</{report}>"#
+            r#"<?xml version="1.0"?><{report} {NAMESPACES}><prop><getetag/><{data}/></prop>{hrefs}</{report}>"#
         );
         // On some servers, one damaged object fails the whole REPORT. Objects that are not returned
         // are fetched individually.
-        let found = match server.ask("REPORT", &path, "0", body).await {
-            Err(Trouble::Folder(_)) => Vec::new(),
+        let found = match server.multistatus("REPORT", &path, "0", body).await {
+            Err(SourceError::FolderUnreadable(_)) => Vec::new(),
             other => other?,
         };
-        let named = found.into_iter().filter_map(|one| Some((last_name(&one.href), one.content?)));
+        let named =
+            found.into_iter().filter_map(|one| Some((last_segment(&one.href), one.content?)));
         let mut texts: HashMap<String, String> = named.collect();
         let mut fetched = Vec::with_capacity(entries.len());
         for entry in entries {
-            fetched.push(match texts.remove(&last_name(&entry.key)) {
-                Some(text) => Fetched::Bytes(crlf(Bytes::from(text))),
+            fetched.push(match texts.remove(&last_segment(&entry.key)) {
+                Some(text) => FetchResult::Bytes(to_crlf(Bytes::from(text))),
                 None => server.get(&entry.key).await?,
             });
         }
@@ -261,24 +293,24 @@ impl Dav {
     }
 }
 
-impl Source for Dav {
-    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>> {
-        Box::pin(self.collections())
+impl ImportSource for DavSource {
+    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
+        Box::pin(self.list_collections())
     }
 
     fn list<'a>(
         &'a mut self,
-        folder: &'a Folder,
-    ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
-        Box::pin(self.objects(folder))
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
+        Box::pin(self.list_objects(folder))
     }
 
     fn fetch<'a>(
         &'a mut self,
-        folder: &'a Folder,
-        entries: &'a [Entry],
-        _next: &'a [Entry],
-    ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>> {
-        Box::pin(self.contents(folder, entries))
+        folder: &'a SourceFolder,
+        entries: &'a [SourceItem],
+        _next: &'a [SourceItem],
+    ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
+        Box::pin(self.fetch_objects(folder, entries))
     }
 }

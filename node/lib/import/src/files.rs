@@ -4,17 +4,17 @@
 //! [`discover_owners`] lists the users who have files in a storage location, and [`FileSource`]
 //! reads the files of one user. [`mbox`] and [`maildir`] can also write their formats.
 
+mod detect;
+mod gmail_labels;
 mod kerio;
-mod labels;
 pub mod maildir;
-mod marks;
 pub mod mbox;
 pub mod names;
+mod owners;
 mod pst;
 mod read;
 mod rtf;
-mod signs;
-mod survey;
+mod status_headers;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -23,61 +23,63 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use posthouse_remote_storage::{Error, Fault, Place, shown};
+use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path};
 
 pub use self::{
-    survey::{Owner, survey},
-    walk::ADDRESS_BOOKS,
+    owners::{FileOwner, discover_owners},
+    walk::ADDRESS_BOOKS_DIR,
 };
-use crate::{Entry, Fetched, Folder, Listing, Problem, Source, Trouble};
+use crate::{
+    FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
+};
 
 /// Maximum size of a message, or of a calendar or contacts file, in bytes.
-const MAX_MESSAGE: usize = 256 << 20;
+const MAX_MESSAGE_SIZE: usize = 256 << 20;
 /// Maximum size of an index or keyword file, in bytes.
-const MAX_INDEX: u64 = 128 << 20;
+const MAX_INDEX_SIZE: u64 = 128 << 20;
 /// The number of files that are read concurrently. On a network share, most of the time is latency.
-const AT_ONCE: usize = 8;
+const READ_CONCURRENCY: usize = 8;
 
 /// The files of one user.
-pub struct Files {
-    place: Arc<dyn Place>,
-    person: String,
+pub struct FileSource {
+    storage: Arc<dyn RemoteStorage>,
+    user: String,
     /// The other users who import from the same location.
-    others: Vec<String>,
+    other_users: Vec<String>,
     scratch: PathBuf,
     readpst: PathBuf,
     /// The layout of each folder, by folder key.
-    holds: HashMap<String, Holds>,
+    layouts: HashMap<String, FolderLayout>,
     /// The items of the most recently listed folder, by item key.
-    items: HashMap<String, read::Item>,
+    items: HashMap<String, read::ItemLocation>,
     unpacked: Vec<tempfile::TempDir>,
 }
 
 /// The files that make up a folder.
-enum Holds {
+enum FolderLayout {
     Maildir(String),
     Mbox(String),
     /// The messages with one label in a Google Takeout file.
     Label {
         file: String,
         label: String,
-        scan: Arc<Listing<mbox::Found>>,
+        scan: Arc<Listing<mbox::MboxMessage>>,
     },
     Eml(String),
     Kerio(String),
-    Texts(Vec<(String, posthouse_remote_storage::Entry)>),
-    Unpacked(Vec<PathBuf>),
+    Objects(Vec<(String, posthouse_remote_storage::StorageEntry)>),
+    Pst(Vec<PathBuf>),
 }
 
-fn trouble(error: Error) -> Trouble {
-    match error.fault {
-        Fault::Away => Trouble::Passing(error.to_string()),
-        Fault::Untrusted { .. } => Trouble::Lasting(error.to_string()),
-        _ => Trouble::Folder(error.to_string()),
+fn to_source_error(error: StorageError) -> SourceError {
+    match error.kind {
+        StorageErrorKind::Unavailable => SourceError::Transient(error.to_string()),
+        StorageErrorKind::Untrusted { .. } => SourceError::Permanent(error.to_string()),
+        _ => SourceError::FolderUnreadable(error.to_string()),
     }
 }
 
-fn hashed(bytes: &[u8]) -> String {
+fn content_hash(bytes: &[u8]) -> String {
     blake3::hash(bytes).to_hex()[..32].to_owned()
 }
 
@@ -94,56 +96,66 @@ fn push_line(text: &mut Vec<u8>, line: &[u8]) {
 }
 
 /// Runs slow work on the blocking thread pool.
-async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Trouble> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| Trouble::Folder(error.to_string()))
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, SourceError> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| SourceError::FolderUnreadable(error.to_string()))
 }
 
 /// Reads an optional metadata file. Returns `None` if it is missing or unreadable.
-async fn side_file(place: &dyn Place, path: &str) -> Result<Option<Bytes>, Trouble> {
-    match place.read(path, MAX_INDEX).await.map_err(trouble) {
-        Err(Trouble::Folder(_)) => Ok(None),
+async fn read_optional(
+    storage: &dyn RemoteStorage,
+    path: &str,
+) -> Result<Option<Bytes>, SourceError> {
+    match storage.read(path, MAX_INDEX_SIZE).await.map_err(to_source_error) {
+        Err(SourceError::FolderUnreadable(_)) => Ok(None),
         other => other.map(Some),
     }
 }
 
 /// Finds the messages in an mbox file.
-async fn scan(place: &dyn Place, file: &str) -> Result<Listing<mbox::Found>, Trouble> {
-    let Some(first) = mbox::beginning(&walk::head(place, file).await?) else {
+async fn scan_mbox(
+    storage: &dyn RemoteStorage,
+    file: &str,
+) -> Result<Listing<mbox::MboxMessage>, SourceError> {
+    let Some(first) = mbox::first_message_offset(&walk::read_head(storage, file).await?) else {
         return Ok(Vec::new().into());
     };
-    let (mut scanner, mut is_last) = (mbox::Scanner::at(first as u64), false);
+    let (mut scanner, mut is_last) = (mbox::MboxScanner::starting_at(first as u64), false);
     while !is_last {
-        let (offset, length) = scanner.wanted();
-        let piece = place.read_range(file, offset, length).await.map_err(trouble)?;
-        is_last = (piece.len() as u64) < length;
-        scanner = apart(move || {
-            scanner.feed(&piece, is_last);
+        let (offset, length) = scanner.next_range();
+        let chunk = storage.read_range(file, offset, length).await.map_err(to_source_error)?;
+        is_last = (chunk.len() as u64) < length;
+        scanner = run_blocking(move || {
+            scanner.feed(&chunk, is_last);
             scanner
         })
         .await?;
     }
-    let problem = |offset| Problem {
-        what: shown(file),
-        why: format!("The message at byte {offset} has more than {} MB", MAX_MESSAGE >> 20),
+    let problem = |offset| ImportProblem {
+        subject: display_path(file),
+        reason: format!("The message at byte {offset} has more than {} MB", MAX_MESSAGE_SIZE >> 20),
     };
     Ok(Listing {
-        found: scanner.found,
+        items: scanner.found,
         problems: scanner.too_large.into_iter().map(problem).collect(),
     })
 }
 
-impl Files {
+impl FileSource {
     /// Creates the source. `user` is a name as [`discover_owners`] returns it. `scratch` is a
     /// directory for the exclusive use of this server, in which PST files are unpacked.
-    pub fn new(place: Arc<dyn Place>, person: &str, scratch: PathBuf) -> Self {
-        let (holds, items, unpacked) = Default::default();
+    pub fn new(storage: Arc<dyn RemoteStorage>, user: &str, scratch: PathBuf) -> Self {
+        let (layouts, items, unpacked) = Default::default();
         Self {
-            place,
-            person: person.to_owned(),
-            others: Vec::new(),
+            storage,
+            user: user.to_owned(),
+            other_users: Vec::new(),
             scratch,
-            readpst: pst::PROGRAM.into(),
-            holds,
+            readpst: pst::READPST.into(),
+            layouts,
             items,
             unpacked,
         }
@@ -152,21 +164,23 @@ impl Files {
     /// Sets the other users who import from the same location, so that no user receives the files
     /// of a user with the same name in another domain.
     #[must_use]
-    pub fn beside(self, others: Vec<String>) -> Self {
-        Self { others, ..self }
+    pub fn with_other_users(self, other_users: Vec<String>) -> Self {
+        Self { other_users, ..self }
     }
 }
 
-impl Source for Files {
-    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>> {
+impl ImportSource for FileSource {
+    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
         Box::pin(async {
             self.close().await;
-            let Listing { found, problems } =
-                survey::roots(&*self.place, &self.person, &self.others).await?;
-            let mut walk =
-                walk::Walk { files: self, listing: Listing { found: Vec::new(), problems } };
-            for root in found {
-                walk.root(root).await?;
+            let Listing { items, problems } =
+                owners::find_roots(&*self.storage, &self.user, &self.other_users).await?;
+            let mut walk = walk::FolderWalker {
+                files: self,
+                listing: Listing { items: Vec::new(), problems },
+            };
+            for root in items {
+                walk.visit_root(root).await?;
             }
             Ok(walk.listing)
         })
@@ -174,69 +188,70 @@ impl Source for Files {
 
     fn list<'a>(
         &'a mut self,
-        folder: &'a Folder,
-    ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
         Box::pin(async {
-            let holds = self
-                .holds
+            let layout = self
+                .layouts
                 .get(&folder.key)
-                .ok_or_else(|| Trouble::Folder("It is not there any more".into()))?;
-            let Listing { found, problems } = read::list(&*self.place, holds, folder.role).await?;
+                .ok_or_else(|| SourceError::FolderUnreadable("It is not there any more".into()))?;
+            let Listing { items, problems } =
+                read::list(&*self.storage, layout, folder.role).await?;
             self.items.clear();
-            let mut entries = Vec::with_capacity(found.len());
-            for (entry, item) in found {
+            let mut entries = Vec::with_capacity(items.len());
+            for (entry, item) in items {
                 // A message that is being renamed can appear in both `new` and `cur`.
                 if self.items.insert(entry.key.clone(), item).is_none() {
                     entries.push(entry);
                 }
             }
-            Ok(Listing { found: entries, problems })
+            Ok(Listing { items: entries, problems })
         })
     }
 
     fn fetch<'a>(
         &'a mut self,
-        _: &'a Folder,
-        entries: &'a [Entry],
-        _: &'a [Entry],
-    ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>> {
-        let tld = self.person.rsplit('.').next().unwrap_or_default();
+        _: &'a SourceFolder,
+        entries: &'a [SourceItem],
+        _: &'a [SourceItem],
+    ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
+        let tld = self.user.rsplit('.').next().unwrap_or_default();
         let each = entries
             .iter()
-            .map(|entry| read::fetch(&*self.place, &entry.key, self.items.get(&entry.key), tld));
-        Box::pin(stream::iter(each.collect::<Vec<_>>()).buffered(AT_ONCE).try_collect())
+            .map(|entry| read::fetch(&*self.storage, &entry.key, self.items.get(&entry.key), tld));
+        Box::pin(stream::iter(each.collect::<Vec<_>>()).buffered(READ_CONCURRENCY).try_collect())
     }
 
     fn close(&mut self) -> BoxFuture<'_, ()> {
-        self.holds.clear();
+        self.layouts.clear();
         let unpacked = std::mem::take(&mut self.unpacked);
-        Box::pin(async { drop(apart(|| drop(unpacked)).await) })
+        Box::pin(async { drop(run_blocking(|| drop(unpacked)).await) })
     }
 }
 
 /// Parses arbitrary bytes as each file format, for fuzzing.
 pub(crate) fn fuzz(bytes: &[u8]) {
     let scanned = |size: usize| {
-        let mut scanner = mbox::Scanner::default();
-        bytes.chunks(size.max(1)).for_each(|piece| scanner.feed(piece, false));
+        let mut scanner = mbox::MboxScanner::default();
+        bytes.chunks(size.max(1)).for_each(|chunk| scanner.feed(chunk, false));
         scanner.feed(&[], true);
         scanner.found
     };
     assert_eq!(scanned(bytes.len()), scanned(bytes.len() / 7), "where pieces end does not matter");
     let _ = (
-        kerio::role(&kerio::index(bytes)),
-        kerio::role_of(bytes),
+        kerio::role(&kerio::parse_index(bytes)),
+        kerio::role_of_message(bytes),
         pst::message(bytes),
-        pst::object(bytes),
-        rtf::body(bytes),
+        pst::normalize_object(bytes),
+        rtf::extract_body(bytes),
     );
     let name = String::from_utf8_lossy(bytes).into_owned();
-    let _ = maildir::levels(&name);
-    let file = posthouse_remote_storage::Entry {
+    let _ = maildir::decode_levels(&name);
+    let file = posthouse_remote_storage::StorageEntry {
         name,
-        kind: posthouse_remote_storage::Kind::File,
+        kind: posthouse_remote_storage::StorageEntryKind::File,
         size: 0,
         modified: None,
     };
-    let _ = maildir::Keywords::read(bytes).entry(&file);
+    let _ = maildir::MaildirKeywords::parse(bytes).parse_file_name(&file);
 }

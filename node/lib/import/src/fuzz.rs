@@ -4,6 +4,6 @@
 /// response.
 pub fn files(bytes: &[u8]) {
     crate::files::fuzz(bytes);
-    let _ = crate::people::read(&String::from_utf8_lossy(bytes));
-    let _ = crate::dav::answer::resources(bytes);
+    let _ = crate::accounts::parse(&String::from_utf8_lossy(bytes));
+    let _ = crate::dav::multistatus::parse_multistatus(bytes);
 }

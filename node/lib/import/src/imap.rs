@@ -5,13 +5,13 @@
 //! responses without I/O. `connection` owns the socket, and this module sequences the commands.
 
 mod codec;
+mod connection;
 mod folders;
-mod line;
+mod login;
 mod messages;
-mod sign_on;
+mod oauth;
 #[cfg(test)]
 mod tests;
-mod token;
 
 use std::collections::{HashMap, HashSet};
 
@@ -19,218 +19,248 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use self::{
-    codec::{Answer, Command, Verdict},
-    folders::Tree,
-    line::Line,
-    messages::{Examined, Listed},
+    codec::{ImapCommand, ImapResponse, StatusKind},
+    connection::ImapConnection,
+    folders::FolderTree,
+    messages::{ExamineResult, MessageList},
 };
-use crate::{Entry, Fetched, Folder, Listing, Source, Trouble};
-pub use sign_on::{Account, Proof, Security};
+use crate::{FetchResult, ImportSource, Listing, SourceError, SourceFolder, SourceItem};
+pub use login::{ImapAccount, ImapSecurity, LoginMethod};
 
 /// Maximum number of message bytes that are buffered at once, whatever sizes the server reported.
-const MAX_HELD: usize = 2 * codec::MAX_LITERAL;
+const MAX_BUFFERED_BYTES: usize = 2 * codec::MAX_LITERAL;
 
 /// One user's mail on an IMAP server.
-pub struct Imap {
-    account: Account,
-    tree: Tree,
+pub struct ImapSource {
+    account: ImapAccount,
+    tree: FolderTree,
     /// The session is taken out while it is in use. After an error or a cancelled request its
     /// protocol state is unknown, so it is not put back.
-    session: Option<Session>,
+    session: Option<ImapSession>,
 }
 
-struct Session {
-    line: Line,
+struct ImapSession {
+    connection: ImapConnection,
     /// The key and UIDVALIDITY of the selected folder.
-    open: Option<(String, u32)>,
+    selected: Option<(String, u32)>,
     /// The tag and UIDs of a pipelined FETCH for the next batch.
-    ahead: Option<(String, Vec<u32>)>,
+    prefetch: Option<(String, Vec<u32>)>,
     /// Message bodies that have been received but not yet returned.
     bodies: HashMap<u32, Option<Bytes>>,
 }
 
-impl Imap {
+impl ImapSource {
     /// Creates the source, which connects on first use.
-    pub fn new(account: Account) -> Self {
-        Self { account, tree: Tree::default(), session: None }
+    pub fn new(account: ImapAccount) -> Self {
+        Self { account, tree: FolderTree::default(), session: None }
     }
 
-    async fn session(&mut self) -> Result<Session, Trouble> {
+    async fn session(&mut self) -> Result<ImapSession, SourceError> {
         if let Some(session) = self.session.take() {
             return Ok(session);
         }
-        let line = Line::open(&self.account).await?;
-        Ok(Session { line, open: None, ahead: None, bodies: HashMap::new() })
+        let connection = ImapConnection::open(&self.account).await?;
+        Ok(ImapSession { connection, selected: None, prefetch: None, bodies: HashMap::new() })
     }
 
-    fn keep<T>(&mut self, session: Session, result: Result<T, Trouble>) -> Result<T, Trouble> {
-        if matches!(result, Ok(_) | Err(Trouble::Folder(_))) {
+    fn restore_session<T>(
+        &mut self,
+        session: ImapSession,
+        result: Result<T, SourceError>,
+    ) -> Result<T, SourceError> {
+        if matches!(result, Ok(_) | Err(SourceError::FolderUnreadable(_))) {
             self.session = Some(session);
         }
         result
     }
 }
 
-impl Session {
+impl ImapSession {
     /// Waits for an unneeded prefetch to complete, and discards its data.
-    async fn settle(&mut self) -> Result<(), Trouble> {
-        if let Some((tag, _)) = self.ahead.take() {
-            self.line.until(&tag, |_| Ok(())).await?;
+    async fn drain_prefetch(&mut self) -> Result<(), SourceError> {
+        if let Some((tag, _)) = self.prefetch.take() {
+            self.connection.wait_for_completion(&tag, |_| Ok(())).await?;
         }
         self.bodies.clear();
         Ok(())
     }
 
-    async fn tree(&mut self) -> Result<Tree, Trouble> {
-        self.settle().await?;
-        let mut tree = Tree::new(self.line.can("X-GM-EXT-1"));
-        let mut take = |answer: Answer| tree.take(&answer);
-        if self.line.can("NAMESPACE") {
-            self.line.ask(Command::new("NAMESPACE"), &mut take).await?;
+    async fn list_folders(&mut self) -> Result<FolderTree, SourceError> {
+        self.drain_prefetch().await?;
+        let mut tree = FolderTree::new(self.connection.has_capability("X-GM-EXT-1"));
+        let mut handle = |response: ImapResponse| tree.handle(&response);
+        if self.connection.has_capability("NAMESPACE") {
+            self.connection.execute(ImapCommand::new("NAMESPACE"), &mut handle).await?;
         }
         let mut listed = None;
-        if self.line.can("SPECIAL-USE") && self.line.can("LIST-EXTENDED") {
-            let command = Command::new(r#"LIST "" "*" RETURN (SPECIAL-USE)"#);
-            listed = Some(self.line.ask(command, &mut take).await?);
+        if self.connection.has_capability("SPECIAL-USE")
+            && self.connection.has_capability("LIST-EXTENDED")
+        {
+            let command = ImapCommand::new(r#"LIST "" "*" RETURN (SPECIAL-USE)"#);
+            listed = Some(self.connection.execute(command, &mut handle).await?);
         }
-        if listed.is_none_or(|end| end.verdict != Verdict::Ok) {
-            let end = self.line.ask(Command::new(r#"LIST "" "*""#), &mut take).await?;
-            if end.verdict != Verdict::Ok {
-                return Err(Trouble::Passing(format!("the server lists no folders: {}", end.text)));
+        if listed.is_none_or(|status| status.kind != StatusKind::Ok) {
+            let status =
+                self.connection.execute(ImapCommand::new(r#"LIST "" "*""#), &mut handle).await?;
+            if status.kind != StatusKind::Ok {
+                return Err(SourceError::Transient(format!(
+                    "the server lists no folders: {}",
+                    status.text
+                )));
             }
         }
-        self.line.ask(Command::new(r#"LSUB "" "*""#), &mut take).await?;
+        self.connection.execute(ImapCommand::new(r#"LSUB "" "*""#), &mut handle).await?;
         Ok(tree)
     }
 
-    async fn examine(&mut self, folder: &Folder) -> Result<Examined, Trouble> {
-        self.settle().await?;
-        self.open = None;
-        let mut examined = Examined::default();
-        let command = Command::new("EXAMINE").string(&folders::raw(&folder.key));
-        let take = |answer: Answer| {
-            examined.take(&answer);
+    async fn examine(&mut self, folder: &SourceFolder) -> Result<ExamineResult, SourceError> {
+        self.drain_prefetch().await?;
+        self.selected = None;
+        let mut examined = ExamineResult::default();
+        let command = ImapCommand::new("EXAMINE").string(&folders::key_to_bytes(&folder.key));
+        let handle = |response: ImapResponse| {
+            examined.handle(&response);
             Ok(())
         };
-        let end = self.line.ask(command, take).await?;
-        if end.verdict != Verdict::Ok {
-            return Err(Trouble::Folder(format!("the server does not open it: {}", end.text)));
+        let status = self.connection.execute(command, handle).await?;
+        if status.kind != StatusKind::Ok {
+            return Err(SourceError::FolderUnreadable(format!(
+                "the server does not open it: {}",
+                status.text
+            )));
         }
-        self.open = Some((folder.key.clone(), examined.validity));
+        self.selected = Some((folder.key.clone(), examined.validity));
         Ok(examined)
     }
 
-    async fn list(&mut self, folder: &Folder, tree: &Tree) -> Result<Listing<Entry>, Trouble> {
+    async fn list(
+        &mut self,
+        folder: &SourceFolder,
+        tree: &FolderTree,
+    ) -> Result<Listing<SourceItem>, SourceError> {
         let examined = self.examine(folder).await?;
         if examined.exists == Some(0) {
             return Ok(Vec::new().into());
         }
-        let mut listed = Listed::new(examined, tree.labels_elsewhere(folder));
-        let end = self.line.ask(listed.command(), |answer| listed.take(&answer)).await?;
-        Ok(listed.finish(&end))
+        let mut listed = MessageList::new(examined, tree.labels_of_other_folders(folder));
+        let status =
+            self.connection.execute(listed.command(), |response| listed.handle(&response)).await?;
+        Ok(listed.finish(&status))
     }
 
     async fn fetch(
         &mut self,
-        folder: &Folder,
-        entries: &[Entry],
-        next: &[Entry],
-    ) -> Result<Vec<Fetched>, Trouble> {
-        let validity = match &self.open {
+        folder: &SourceFolder,
+        entries: &[SourceItem],
+        next: &[SourceItem],
+    ) -> Result<Vec<FetchResult>, SourceError> {
+        let validity = match &self.selected {
             Some((key, validity)) if *key == folder.key => *validity,
             _ => self.examine(folder).await?.validity,
         };
         let Some(uids) = messages::uids(entries, validity) else {
-            let why = "the server has numbered its messages anew meanwhile: the next run goes on";
-            return Err(Trouble::Folder(why.into()));
+            let reason =
+                "the server has numbered its messages anew meanwhile: the next run goes on";
+            return Err(SourceError::FolderUnreadable(reason.into()));
         };
         let next = messages::uids(next, validity).unwrap_or_default();
-        let end = self.bodies(&uids, &next).await?;
-        let mut came: Vec<_> = uids.iter().map(|uid| self.bodies.remove(uid)).collect();
+        let status = self.bodies(&uids, &next).await?;
+        let mut received: Vec<_> = uids.iter().map(|uid| self.bodies.remove(uid)).collect();
         let mut fetched = Vec::with_capacity(uids.len());
-        for (uid, body) in uids.iter().zip(&mut came) {
+        for (uid, body) in uids.iter().zip(&mut received) {
             // A server may abort the FETCH at the first message that it cannot read, so missing
             // messages are retried individually.
-            let alone = match body.is_none() && end.verdict != Verdict::Ok && uids.len() > 1 {
-                true => Some(self.bodies(&[*uid], &[]).await?),
-                false => None,
-            };
+            let retry_status =
+                match body.is_none() && status.kind != StatusKind::Ok && uids.len() > 1 {
+                    true => Some(self.bodies(&[*uid], &[]).await?),
+                    false => None,
+                };
             let body = body.take().or_else(|| self.bodies.remove(uid));
-            let is_exchange = self.line.greeting.contains("Exchange");
-            fetched.push(messages::fetched(body, alone.as_ref().unwrap_or(&end), is_exchange));
+            let is_exchange = self.connection.greeting.contains("Exchange");
+            fetched.push(messages::fetch_result(
+                body,
+                retry_status.as_ref().unwrap_or(&status),
+                is_exchange,
+            ));
         }
         Ok(fetched)
     }
 
     /// Fetches bodies into `self.bodies`. The FETCH for `next` is pipelined, so that the server is
     /// never idle.
-    async fn bodies(&mut self, uids: &[u32], next: &[u32]) -> Result<codec::Status, Trouble> {
-        let tag = match self.ahead.take_if(|(_, ordered)| ordered == uids) {
+    async fn bodies(
+        &mut self,
+        uids: &[u32],
+        next: &[u32],
+    ) -> Result<codec::StatusResponse, SourceError> {
+        let tag = match self.prefetch.take_if(|(_, requested)| requested == uids) {
             Some((tag, _)) => tag,
             None => {
-                self.settle().await?;
-                self.line.send(messages::fetch(uids)).await?
+                self.drain_prefetch().await?;
+                self.connection.send(messages::fetch_command(uids)).await?
             }
         };
         if !next.is_empty() {
-            self.ahead = Some((self.line.send(messages::fetch(next)).await?, next.to_vec()));
+            self.prefetch =
+                Some((self.connection.send(messages::fetch_command(next)).await?, next.to_vec()));
         }
         let wanted: HashSet<u32> = uids.iter().chain(next).copied().collect();
-        let (bodies, mut held) = (&mut self.bodies, 0);
-        let take = |answer: Answer| {
-            if let Some((uid, body)) = messages::body(&answer).filter(|it| wanted.contains(&it.0)) {
-                held += body.as_ref().map_or(0, Bytes::len);
+        let (bodies, mut buffered) = (&mut self.bodies, 0);
+        let handle = |response: ImapResponse| {
+            if let Some((uid, body)) = messages::body(&response).filter(|it| wanted.contains(&it.0))
+            {
+                buffered += body.as_ref().map_or(0, Bytes::len);
                 bodies.insert(uid, body);
             }
-            match held > MAX_HELD {
-                true => {
-                    Err(Trouble::Passing("messages are far larger than the server said".into()))
-                }
+            match buffered > MAX_BUFFERED_BYTES {
+                true => Err(SourceError::Transient(
+                    "messages are far larger than the server said".into(),
+                )),
                 false => Ok(()),
             }
         };
-        self.line.until(&tag, take).await
+        self.connection.wait_for_completion(&tag, handle).await
     }
 }
 
-impl Source for Imap {
-    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>> {
+impl ImportSource for ImapSource {
+    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
         Box::pin(async {
             let mut session = self.session().await?;
-            let tree = session.tree().await;
-            self.tree = self.keep(session, tree)?;
+            let tree = session.list_folders().await;
+            self.tree = self.restore_session(session, tree)?;
             Ok(self.tree.folders())
         })
     }
 
     fn list<'a>(
         &'a mut self,
-        folder: &'a Folder,
-    ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
         Box::pin(async {
             let mut session = self.session().await?;
             let listing = session.list(folder, &self.tree).await;
-            self.keep(session, listing)
+            self.restore_session(session, listing)
         })
     }
 
     fn fetch<'a>(
         &'a mut self,
-        folder: &'a Folder,
-        entries: &'a [Entry],
-        next: &'a [Entry],
-    ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>> {
+        folder: &'a SourceFolder,
+        entries: &'a [SourceItem],
+        next: &'a [SourceItem],
+    ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
         Box::pin(async {
             let mut session = self.session().await?;
             let fetched = session.fetch(folder, entries, next).await;
-            self.keep(session, fetched)
+            self.restore_session(session, fetched)
         })
     }
 
     fn close(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if let Some(mut session) = self.session.take() {
-                let _ = session.line.send(Command::new("LOGOUT")).await;
+                let _ = session.connection.send(ImapCommand::new("LOGOUT")).await;
             }
         })
     }
@@ -240,16 +270,16 @@ impl Source for Imap {
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     let (mut buffer, mut framer) = (bytes::BytesMut::from(bytes), codec::Framer::default());
-    let (mut tree, mut examined) = (Tree::new(true), Examined::default());
-    let mut listed = Listed::new(examined, Some(HashSet::new()));
-    while let Ok(Some(answer)) = framer.next(&mut buffer) {
-        examined.take(&answer);
-        let _ = (tree.take(&answer), listed.take(&answer), messages::body(&answer));
-        if let Answer::Status(status) = &answer {
-            let _ = (status.pause(), status.capabilities());
+    let (mut tree, mut examined) = (FolderTree::new(true), ExamineResult::default());
+    let mut listed = MessageList::new(examined, Some(HashSet::new()));
+    while let Ok(Some(response)) = framer.next(&mut buffer) {
+        examined.handle(&response);
+        let _ = (tree.handle(&response), listed.handle(&response), messages::body(&response));
+        if let ImapResponse::StatusResponse(status) = &response {
+            let _ = (status.backoff(), status.capabilities());
         }
     }
-    for folder in tree.folders().found {
+    for folder in tree.folders().items {
         assert!(!folder.path.is_empty());
     }
 }

@@ -2,17 +2,20 @@
 //! not depend on how Posthouse stores them.
 #![forbid(unsafe_code)]
 
+pub mod accounts;
 pub mod charset;
 pub mod dav;
 pub mod files;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod imap;
-pub mod people;
-pub mod saved;
 mod source;
 pub mod spreadsheet;
 mod text;
+pub mod text_file;
 mod xml;
 
-pub use source::{Entry, Fetched, Flags, Folder, Listing, Problem, Role, Source, Trouble};
+pub use source::{
+    FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFlags,
+    SourceFolder, SourceItem,
+};

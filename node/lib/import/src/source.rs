@@ -6,24 +6,26 @@ use futures_util::future::BoxFuture;
 
 /// A source of folders and their items. It is constructed without I/O, connects on first use, and
 /// reconnects after a [`SourceError::Transient`].
-pub trait Source: Send {
+pub trait ImportSource: Send {
     /// Returns all folders, including empty ones.
-    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>>;
+    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>>;
 
     /// Returns all items of a folder, oldest first if the order is known. This must be cheap,
     /// because every run calls it.
-    fn list<'a>(&'a mut self, folder: &'a Folder)
-    -> BoxFuture<'a, Result<Listing<Entry>, Trouble>>;
+    fn list<'a>(
+        &'a mut self,
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>>;
 
     /// Returns one result for each of `entries`, in order. They belong to the most recently listed
     /// folder, and are either at most a few hundred items that total a few megabytes, or one large
     /// item. `next` is the likely next batch, which the source may prefetch.
     fn fetch<'a>(
         &'a mut self,
-        folder: &'a Folder,
-        entries: &'a [Entry],
-        next: &'a [Entry],
-    ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>>;
+        folder: &'a SourceFolder,
+        entries: &'a [SourceItem],
+        next: &'a [SourceItem],
+    ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>>;
 
     /// Releases the source. No further calls follow.
     fn close(&mut self) -> BoxFuture<'_, ()> {
@@ -34,45 +36,45 @@ pub trait Source: Send {
 /// The items that were found, and the problems with those that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing<T> {
-    pub found: Vec<T>,
+    pub items: Vec<T>,
     /// The problems to report. If there are any, an item that is absent from `items` is not treated
     /// as deleted.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<ImportProblem>,
 }
 
 impl<T> From<Vec<T>> for Listing<T> {
-    fn from(found: Vec<T>) -> Self {
-        Self { found, problems: Vec::new() }
+    fn from(items: Vec<T>) -> Self {
+        Self { items, problems: Vec::new() }
     }
 }
 
 /// A non-fatal problem that is listed in the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct ImportProblem {
     /// Identifies the affected item to a reader, for example by file name or subject.
-    pub what: String,
-    pub why: String,
+    pub subject: String,
+    pub reason: String,
 }
 
 /// An error from an import source. The messages are intended for administrators, suggest a remedy
 /// where one is known, and contain no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Trouble {
+pub enum SourceError {
     /// A lost connection or a busy server. The request is retried after a delay.
     #[error("{0}")]
-    Passing(String),
+    Transient(String),
     /// This folder cannot be read, but others may be readable.
     #[error("{0}")]
-    Folder(String),
+    FolderUnreadable(String),
     /// Nothing can be read without intervention, for example because of a wrong password, an
     /// untrusted certificate or a missing path.
     #[error("{0}")]
-    Lasting(String),
+    Permanent(String),
 }
 
 /// The purpose of a source folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Role {
+pub enum FolderRole {
     /// An ordinary mail folder. A source reports only explicit roles, and the caller recognises the
     /// usual names of Sent, Trash and the others.
     #[default]
@@ -93,7 +95,7 @@ pub enum Role {
     Contacts,
 }
 
-impl Role {
+impl FolderRole {
     /// Returns whether the folder's items are messages.
     pub fn is_mail(self) -> bool {
         !matches!(self, Self::Calendar | Self::Tasks | Self::Notes | Self::Contacts)
@@ -102,13 +104,13 @@ impl Role {
 
 /// A mail folder, calendar or address book in a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Folder {
+pub struct SourceFolder {
     /// The source's identifier for the folder, which is the same in every run.
     pub key: String,
     /// The display name, level by level, as in the source. Names that are invalid on this server
     /// are adjusted later.
     pub path: Vec<String>,
-    pub role: Role,
+    pub role: FolderRole,
     /// Whether the folder is subscribed. This is true if the source does not say.
     pub subscribed: bool,
     /// The colour of a calendar, as `#rrggbb`.
@@ -117,7 +119,7 @@ pub struct Folder {
 
 /// A message, or an iCalendar or vCard document with one or more objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct SourceItem {
     /// An identifier that is unique within the folder, and is the same in every run whatever the
     /// flags. A changed key costs a fetch but creates no duplicate.
     pub key: String,
@@ -130,19 +132,19 @@ pub struct Entry {
     /// field is used.
     pub received: Option<i64>,
     /// The flags of a message.
-    pub flags: Flags,
+    pub flags: SourceFlags,
 }
 
 /// The flags of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Flags {
+pub struct SourceFlags {
     /// A bit set of the associated constants.
     pub system: u8,
     /// The IMAP keywords, such as `$Forwarded`.
     pub keywords: Vec<String>,
 }
 
-impl Flags {
+impl SourceFlags {
     /// `\Seen`
     pub const SEEN: u8 = 1;
     /// `\Answered`
@@ -157,11 +159,11 @@ impl Flags {
 
 /// The result of fetching an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fetched {
+pub enum FetchResult {
     /// The content in the form in which it is to be stored. The lines of a message end with CRLF.
     Bytes(Bytes),
     /// The item has disappeared since it was listed.
     Gone,
     /// The item cannot be read, for this reason.
-    Broken(String),
+    Unreadable(String),
 }

@@ -3,22 +3,22 @@
 use bytes::Bytes;
 
 /// Replaces each bare LF with CRLF.
-pub(crate) fn crlf(bytes: Bytes) -> Bytes {
-    let is_alone = |at: &usize| *at == 0 || bytes[at - 1] != b'\r';
-    let (mut whole, mut from) = (Vec::new(), 0);
-    for at in memchr::memchr_iter(b'\n', &bytes).filter(is_alone) {
-        if whole.is_empty() {
-            whole.reserve(bytes.len() + bytes.len() / 32);
+pub(crate) fn to_crlf(bytes: Bytes) -> Bytes {
+    let is_bare = |at: &usize| *at == 0 || bytes[at - 1] != b'\r';
+    let (mut converted, mut from) = (Vec::new(), 0);
+    for at in memchr::memchr_iter(b'\n', &bytes).filter(is_bare) {
+        if converted.is_empty() {
+            converted.reserve(bytes.len() + bytes.len() / 32);
         }
-        whole.extend_from_slice(&bytes[from..at]);
-        whole.push(b'\r');
+        converted.extend_from_slice(&bytes[from..at]);
+        converted.push(b'\r');
         from = at;
     }
-    if whole.is_empty() {
+    if converted.is_empty() {
         return bytes;
     }
-    whole.extend_from_slice(&bytes[from..]);
-    whole.into()
+    converted.extend_from_slice(&bytes[from..]);
+    converted.into()
 }
 
 /// Returns the lines, including their line endings.
@@ -32,7 +32,7 @@ pub(crate) fn lines(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Decodes `%XX` escapes.
-pub(crate) fn percent_decoded(text: &str) -> String {
+pub(crate) fn percent_decode(text: &str) -> String {
     let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|n| u8::try_from(n).ok());
     while let [first, after @ ..] = rest {

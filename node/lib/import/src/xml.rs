@@ -21,15 +21,17 @@ pub(crate) struct Element {
 
 impl Element {
     /// Parses a document and returns its root element.
-    pub(crate) fn read(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut reader = Reader::from_str(text.trim_start_matches('\u{feff}'));
         let (mut open, mut current, mut count) = (Vec::new(), Self::default(), 0);
         loop {
             match reader.read_event().map_err(|error| format!("this is no XML: {error}"))? {
-                Event::Start(start) => open.push(std::mem::replace(&mut current, Self::of(&start))),
+                Event::Start(start) => {
+                    open.push(std::mem::replace(&mut current, Self::from_start(&start)))
+                }
                 Event::Empty(start) => {
                     count += 1;
-                    current.children.push(Self::of(&start));
+                    current.children.push(Self::from_start(&start));
                 }
                 Event::End(_) => {
                     count += 1;
@@ -54,7 +56,7 @@ impl Element {
         root.ok_or_else(|| "the XML ends too early".into())
     }
 
-    fn of(start: &BytesStart<'_>) -> Self {
+    fn from_start(start: &BytesStart<'_>) -> Self {
         let name = start.try_get_attribute("name").ok().flatten();
         let name = name.and_then(|name| name.normalized_value(XmlVersion::Implicit1_0).ok());
         let tag: &str = start.local_name().into_inner();
@@ -62,7 +64,7 @@ impl Element {
     }
 
     /// Returns the child elements with this tag.
-    pub(crate) fn all<'a>(&'a self, tag: &'a str) -> impl Iterator<Item = &'a Self> {
+    pub(crate) fn children_named<'a>(&'a self, tag: &'a str) -> impl Iterator<Item = &'a Self> {
         self.children.iter().filter(move |child| child.tag == tag)
     }
 

@@ -10,44 +10,46 @@ pub use strict::{address_list, mailbox_list};
 pub use write::write;
 
 use crate::MailAddress;
-use token::{Token, Tokens, content};
+use token::{Token, Tokens, unquote};
 
 /// Maximum number of comma-separated phrases without an address that are joined to the following
 /// display name, as in `Berg, Anna <anna@example.net>`.
-const MAX_LOOSE: usize = 2;
+const MAX_BARE_PHRASES: usize = 2;
 
 /// Parses up to `limit` addresses from an unfolded field value. Encoded words are not decoded,
 /// because IMAP's ENVELOPE returns them unchanged. Parsing never fails: text that is not an address
 /// becomes an address without a domain. `crate::TOLERANCES` lists the accepted deviations from the
 /// RFC.
-pub fn addresses(value: &str, limit: usize) -> Vec<MailAddress> {
-    let mut list = List::default();
-    let mut tokens = Tokens::of(value);
-    while list.found.len() < limit {
+pub fn parse_addresses(value: &str, limit: usize) -> Vec<MailAddress> {
+    let mut parser = AddressParser::default();
+    let mut tokens = Tokens::new(value);
+    while parser.found.len() < limit {
         let Some(token) = tokens.next() else { break };
         match token {
-            Token::Space => list.gap = true,
-            Token::Comment(_) => list.comment(token),
-            Token::Unclosed(text) if text.starts_with('(') => list.comment(token),
-            Token::Quoted(_) | Token::Unclosed(_) | Token::Word(_) => list.word(&content(token)),
-            Token::Mark('<') => list.angle(&mut tokens),
-            Token::Mark('@') => list.at(),
-            Token::Mark(',') => list.finish(true),
-            Token::Mark(';') => list.semicolon(),
-            Token::Mark(':') if list.phrase.eq_ignore_ascii_case("mailto") => list.phrase.clear(),
-            Token::Mark(':') if list.at.is_none() => list.open_group(),
-            Token::Mark('>') => {}
-            Token::Mark(other) => list.word(other.encode_utf8(&mut [0; 4])),
+            Token::Space => parser.gap = true,
+            Token::Comment(_) => parser.comment(token),
+            Token::Unclosed(text) if text.starts_with('(') => parser.comment(token),
+            Token::Quoted(_) | Token::Unclosed(_) | Token::Word(_) => parser.word(&unquote(token)),
+            Token::Special('<') => parser.angle(&mut tokens),
+            Token::Special('@') => parser.at(),
+            Token::Special(',') => parser.finish(true),
+            Token::Special(';') => parser.semicolon(),
+            Token::Special(':') if parser.phrase.eq_ignore_ascii_case("mailto") => {
+                parser.phrase.clear()
+            }
+            Token::Special(':') if parser.at.is_none() => parser.open_group(),
+            Token::Special('>') => {}
+            Token::Special(other) => parser.word(other.encode_utf8(&mut [0; 4])),
         }
     }
-    list.finish(false);
-    list.close_at_end();
-    list.found.truncate(limit);
-    list.found
+    parser.finish(false);
+    parser.close_at_end();
+    parser.found.truncate(limit);
+    parser.found
 }
 
 #[derive(Default)]
-struct List {
+struct AddressParser {
     found: Vec<MailAddress>,
     /// The words of the current address, excluding comments and text in angle brackets.
     phrase: String,
@@ -56,17 +58,17 @@ struct List {
     /// Whitespace precedes the next token.
     gap: bool,
     comment: String,
-    at: Option<At>,
+    at: Option<AtSign>,
     /// The display name, local part and domain of an address in angle brackets.
     angle: Option<(String, String, String)>,
     /// The number of trailing entries of `found` that are phrases without an address.
-    loose: usize,
+    bare_phrases: usize,
     group: Option<Group>,
 }
 
 /// An `@` outside angle brackets. The fields are offsets into the phrase.
 #[derive(Clone, Copy)]
-struct At {
+struct AtSign {
     local: usize,
     at: usize,
     /// The end of the domain, once other text follows it.
@@ -79,7 +81,7 @@ struct Group {
     named: bool,
 }
 
-impl List {
+impl AddressParser {
     fn word(&mut self, text: &str) {
         let gap = std::mem::take(&mut self.gap) && !self.phrase.is_empty();
         let domain_next = self.at.is_some_and(|at| at.at + 1 == self.phrase.len());
@@ -94,7 +96,7 @@ impl List {
     }
 
     fn comment(&mut self, token: Token<'_>) {
-        self.comment = content(token);
+        self.comment = unquote(token);
         self.gap = true;
     }
 
@@ -104,7 +106,7 @@ impl List {
             let phrase = std::mem::take(&mut self.phrase);
             self.finish(false);
             self.phrase = phrase;
-        } else if let Some(At { end: Some(end), .. }) = self.at {
+        } else if let Some(AtSign { end: Some(end), .. }) = self.at {
             // A separator is missing, as in `ann@x ben@x`.
             let next = self.phrase.split_off(end);
             let word = self.word.saturating_sub(end + 1);
@@ -113,7 +115,7 @@ impl List {
             self.word = word;
         }
         if self.at.is_none() {
-            self.at = Some(At { local: self.word, at: self.phrase.len(), end: None });
+            self.at = Some(AtSign { local: self.word, at: self.phrase.len(), end: None });
         }
         self.gap = false;
         self.phrase.push('@');
@@ -131,34 +133,34 @@ impl List {
         loop {
             let before = tokens.clone();
             match tokens.next() {
-                None | Some(Token::Mark('>')) => break,
+                None | Some(Token::Special('>')) => break,
                 // The bracket was never closed. A source route also contains commas, but begins
                 // with `@`.
-                Some(Token::Mark(',' | ';'))
+                Some(Token::Special(',' | ';'))
                     if local.as_ref().is_none_or(|l: &String| !l.is_empty()) =>
                 {
                     *tokens = before;
                     break;
                 }
-                Some(Token::Mark('<')) if local.is_none() && text.is_empty() => {}
-                Some(Token::Mark('<')) => {
+                Some(Token::Special('<')) if local.is_none() && text.is_empty() => {}
+                Some(Token::Special('<')) => {
                     *tokens = before;
                     break;
                 }
                 Some(Token::Space) => {}
-                Some(token @ Token::Comment(_)) => self.comment = content(token),
+                Some(token @ Token::Comment(_)) => self.comment = unquote(token),
                 // The colon ends a source route or `mailto`.
-                Some(Token::Mark(':')) => (local, text) = (None, String::new()),
-                Some(Token::Mark('@')) if local.is_none() => {
+                Some(Token::Special(':')) => (local, text) = (None, String::new()),
+                Some(Token::Special('@')) if local.is_none() => {
                     local = Some(std::mem::take(&mut text))
                 }
-                Some(Token::Mark(other)) => text.push(other),
-                Some(token) => text.push_str(&content(token)),
+                Some(Token::Special(other)) => text.push(other),
+                Some(token) => text.push_str(&unquote(token)),
             }
         }
         let (local, host) = match local {
             Some(local) => (local, text),
-            None => cut(text),
+            None => split_address(text),
         };
         self.angle = Some((std::mem::take(&mut self.phrase), local, host));
         (self.at, self.word, self.gap) = (None, 0, false);
@@ -170,17 +172,17 @@ impl List {
         let comment = std::mem::take(&mut self.comment);
         let at = self.at.take();
         (self.word, self.gap) = (0, false);
-        let loose = std::mem::take(&mut self.loose);
+        let bare_phrases = std::mem::take(&mut self.bare_phrases);
         let or = |text: String, other: String| if text.is_empty() { other } else { text };
         let (name, mailbox, host) = match (self.angle.take(), at) {
             (Some((name, local, host)), _) => {
                 if let Some(group) = &mut self.group {
-                    group.named |= group.start + 1 + loose == self.found.len();
+                    group.named |= group.start + 1 + bare_phrases == self.found.len();
                 }
-                let name = self.with_loose(loose, name);
+                let name = self.join_bare_phrases(bare_phrases, name);
                 (or(name, or(phrase, comment)), local, host)
             }
-            (None, Some(At { local, at, end })) => {
+            (None, Some(AtSign { local, at, end })) => {
                 let end = end.unwrap_or(phrase.len());
                 let part = |from: usize, to: usize| phrase.get(from..to).unwrap_or_default().trim();
                 let name = or(part(0, local).to_owned(), part(end, phrase.len()).to_owned());
@@ -191,13 +193,13 @@ impl List {
                 (or(name, comment), local.to_owned(), host.to_owned())
             }
             (None, None) if phrase.is_empty() => {
-                self.loose = loose;
+                self.bare_phrases = bare_phrases;
                 return;
             }
             (None, None) => {
-                let (local, host) = cut(phrase);
+                let (local, host) = split_address(phrase);
                 if comma && host.is_empty() {
-                    self.loose = loose + 1;
+                    self.bare_phrases = bare_phrases + 1;
                 }
                 (comment, local, host)
             }
@@ -208,18 +210,18 @@ impl List {
 
     /// Returns the display name, prefixed with the preceding phrases that unquoted commas separated
     /// from it.
-    fn with_loose(&mut self, loose: usize, name: String) -> String {
-        if loose == 0 || loose > MAX_LOOSE {
+    fn join_bare_phrases(&mut self, bare_phrases: usize, name: String) -> String {
+        if bare_phrases == 0 || bare_phrases > MAX_BARE_PHRASES {
             return name;
         }
-        let words = self.found.split_off(self.found.len().saturating_sub(loose));
+        let words = self.found.split_off(self.found.len().saturating_sub(bare_phrases));
         let words = words.into_iter().filter_map(|word| word.mailbox);
         words.chain([name]).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
     }
 
     fn semicolon(&mut self) {
         self.finish(false);
-        self.loose = 0;
+        self.bare_phrases = 0;
         if self.group.take().is_some() {
             self.found.push(MailAddress::default());
         }
@@ -231,7 +233,7 @@ impl List {
         }
         let name = std::mem::take(&mut self.phrase);
         self.comment.clear();
-        (self.word, self.gap, self.loose) = (0, false, 0);
+        (self.word, self.gap, self.bare_phrases) = (0, false, 0);
         self.group = Some(Group { start: self.found.len(), named: false });
         self.found.push(MailAddress { name: None, mailbox: Some(name), host: None });
     }
@@ -254,7 +256,7 @@ impl List {
 
 /// Splits an address that was quoted as a whole into local part and domain. Any other text is
 /// treated as a local part.
-fn cut(text: String) -> (String, String) {
+fn split_address(text: String) -> (String, String) {
     let bare = text.trim_matches('\'');
     match bare.split_once('@') {
         Some((local, host)) if !bare.contains(' ') && !local.is_empty() && !host.is_empty() => {
@@ -268,9 +270,9 @@ fn cut(text: String) -> (String, String) {
 mod tests {
     use super::*;
 
-    fn shown(value: &str) -> Vec<String> {
+    fn render(value: &str) -> Vec<String> {
         let part = |part: &Option<String>| part.clone().unwrap_or("-".into());
-        addresses(value, 100)
+        parse_addresses(value, 100)
             .iter()
             .map(|one| format!("{}|{}|{}", part(&one.name), part(&one.mailbox), part(&one.host)))
             .collect()
@@ -301,12 +303,12 @@ mod tests {
             ("\"never closed <a@b>", vec!["-|never closed <a@b>|"]),
             ("a@b@c", vec!["-|a|b@c"]),
         ] {
-            assert_eq!(shown(value), expected, "{value}");
+            assert_eq!(render(value), expected, "{value}");
         }
     }
 
     #[test]
-    fn what_was_meant_by_lists_that_are_none() {
+    fn malformed_address_lists_are_recovered() {
         for (value, expected) in [
             ("ann@x; ben@x", vec!["-|ann|x", "-|ben|x"]),
             ("ann@x;", vec!["-|ann|x"]),
@@ -334,23 +336,23 @@ mod tests {
             ("Anna <anna@x, Ben <ben@x>", vec!["Anna|anna|x", "Ben|ben|x"]),
             ("<<anna@x>>, ben@x", vec!["-|anna|x", "-|ben|x"]),
         ] {
-            assert_eq!(shown(value), expected, "{value}");
+            assert_eq!(render(value), expected, "{value}");
         }
     }
 
     #[test]
     fn half_a_million_addresses_stop_at_the_limit() {
         let value = "a@b,".repeat(500_000);
-        assert_eq!(addresses(&value, 5000).len(), 5000);
+        assert_eq!(parse_addresses(&value, 5000).len(), 5000);
         let groups = "g:a@b;".repeat(10_000);
-        assert_eq!(addresses(&groups, 5000).len(), 5000);
+        assert_eq!(parse_addresses(&groups, 5000).len(), 5000);
         for hostile in [
             "(", "=?a?q?", "=?a?q?x ", "a ", "<", "a@b c ", "\"", "[", "=?a?q?x?", "<a@", "'", "@",
             "a, ",
         ] {
             let value = hostile.repeat((1 << 20) / hostile.len()) + "?=";
             let started = cpu_time::ThreadTime::now();
-            assert!(addresses(&value, 5000).len() <= 5000);
+            assert!(parse_addresses(&value, 5000).len() <= 5000);
             assert!(started.elapsed().as_secs() < 5, "{hostile}: {:?}", started.elapsed());
         }
     }

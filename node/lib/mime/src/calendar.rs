@@ -5,7 +5,7 @@ use memchr::memmem;
 
 /// Returns whether the message may have a calendar part. This is a quick test that does not parse
 /// the message.
-pub fn has_calendar(message: &[u8]) -> bool {
+pub fn may_have_calendar(message: &[u8]) -> bool {
     let has = |word: &str| memmem::find_iter(message, word).next().is_some();
     ["text/calendar", "Text/Calendar", "TEXT/CALENDAR", "text/Calendar", "application/ics"]
         .into_iter()
@@ -13,7 +13,7 @@ pub fn has_calendar(message: &[u8]) -> bool {
 }
 
 /// Returns whether the message may contain `winmail.dat`.
-pub fn has_winmail(message: &[u8]) -> bool {
+pub fn may_have_winmail(message: &[u8]) -> bool {
     ["/ms-tnef", "/vnd.ms-tnef"].iter().any(|kind| memmem::find(message, kind.as_bytes()).is_some())
 }
 
@@ -31,12 +31,12 @@ pub fn is_winmail_meeting(message: &[u8]) -> bool {
 
 /// Returns the first calendar part, whatever its disposition. Outlook sends it as an alternative to
 /// the text, and other clients as an attachment.
-pub fn calendar(message: &[u8]) -> Option<String> {
+pub fn calendar_part(message: &[u8]) -> Option<String> {
     let parsed = MessageParser::new().parse(message)?;
-    let is_one = |kind: &str, subtype: &str| {
+    let find_part = |kind: &str, subtype: &str| {
         parsed.parts.iter().find(|part| part.is_content_type(kind, subtype))
     };
-    let part = is_one("text", "calendar").or_else(|| is_one("application", "ics"))?;
+    let part = find_part("text", "calendar").or_else(|| find_part("application", "ics"))?;
     Some(match &part.body {
         PartType::Text(text) | PartType::Html(text) => text.clone().into_owned(),
         PartType::Binary(bytes) | PartType::InlineBinary(bytes) => {
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn invitations_are_found_wherever_they_are() {
+    fn calendar_part_is_found_inline_and_as_attachment() {
         let event = "BEGIN:VCALENDAR\r\nEND:VCALENDAR\r\n";
         let alternative = format!(
             "Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\r\ncome\r\n--b\r\n\
@@ -64,11 +64,11 @@ mod tests {
         for (message, begins) in
             [(alternative, "BEGIN:VCALENDAR\r\nEND"), (file, "BEGIN:VCALENDAR")]
         {
-            assert!(has_calendar(message.as_bytes()));
-            assert!(calendar(message.as_bytes()).unwrap().starts_with(begins), "{message}");
+            assert!(may_have_calendar(message.as_bytes()));
+            assert!(calendar_part(message.as_bytes()).unwrap().starts_with(begins), "{message}");
         }
         let plain = b"Subject: x\r\n\r\ntext/calendar is a type\r\n";
-        assert_eq!((has_calendar(plain), calendar(plain)), (true, None));
-        assert!(!has_calendar(b"Subject: x\r\n\r\nhello\r\n"));
+        assert_eq!((may_have_calendar(plain), calendar_part(plain)), (true, None));
+        assert!(!may_have_calendar(b"Subject: x\r\n\r\nhello\r\n"));
     }
 }

@@ -14,40 +14,42 @@ const MAX_HEADER: usize = 16 << 10;
 const LATIN: [&str; 4] = ["us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"];
 
 /// Decodes the raw bytes of one header.
-pub(crate) struct Charset<'a> {
+pub(crate) struct HeaderDecoder<'a> {
     header: &'a [u8],
     outer: &'a [u8],
-    named: OnceCell<Option<DecoderFnc>>,
+    declared: OnceCell<Option<DecoderFnc>>,
 }
 
-impl<'a> Charset<'a> {
-    pub(crate) fn of(header: &'a [u8]) -> Self {
-        Self::within(header, &[])
+impl<'a> HeaderDecoder<'a> {
+    pub(crate) fn new(header: &'a [u8]) -> Self {
+        Self::with_fallback(header, &[])
     }
 
     /// Creates a decoder that uses the charset of `outer` if `header` declares none.
-    pub(crate) fn within(header: &'a [u8], outer: &'a [u8]) -> Self {
-        Self { header, outer, named: OnceCell::new() }
+    pub(crate) fn with_fallback(header: &'a [u8], outer: &'a [u8]) -> Self {
+        Self { header, outer, declared: OnceCell::new() }
     }
 
     /// Decodes the bytes as UTF-8 if they are valid, then with the declared charset if that
     /// succeeds, and otherwise as Windows-1252.
     pub(crate) fn decode<'t>(&self, bytes: &'t [u8]) -> Cow<'t, str> {
-        let Cow::Owned(cut) = String::from_utf8_lossy(bytes) else {
+        let Cow::Owned(lossy) = String::from_utf8_lossy(bytes) else {
             return String::from_utf8_lossy(bytes);
         };
-        let named = *self.named.get_or_init(|| named(self.header).or_else(|| named(self.outer)));
-        let text = named.map(|decode| decode(bytes));
+        let declared = *self
+            .declared
+            .get_or_init(|| declared_charset(self.header).or_else(|| declared_charset(self.outer)));
+        let text = declared.map(|decode| decode(bytes));
         if let Some(text) = text.filter(|text| !text.contains(char::REPLACEMENT_CHARACTER)) {
             return Cow::Owned(text);
         }
-        Cow::Owned(if is_mostly_good(&cut) { cut } else { windows_1252(bytes) })
+        Cow::Owned(if is_mostly_valid(&lossy) { lossy } else { windows_1252(bytes) })
     }
 }
 
 /// Returns whether valid non-ASCII characters outnumber replacement characters, as in text that was
 /// truncated in the middle of a character.
-pub(crate) fn is_mostly_good(text: &str) -> bool {
+pub(crate) fn is_mostly_valid(text: &str) -> bool {
     let broken = text.chars().filter(|c| *c == char::REPLACEMENT_CHARACTER).count();
     text.chars().filter(|c| !c.is_ascii()).count().saturating_sub(broken) > broken
 }
@@ -64,10 +66,10 @@ pub(crate) fn decode(name: &[u8], bytes: &[u8]) -> Option<String> {
 
 /// Returns the decoder for the first charset that Content-Type or an encoded word declares,
 /// ignoring those in [`LATIN`].
-fn named(header: &[u8]) -> Option<DecoderFnc> {
+fn declared_charset(header: &[u8]) -> Option<DecoderFnc> {
     let header = header.get(..MAX_HEADER).unwrap_or(header);
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte);
-    Fields::of(header).find_map(|field| {
+    Fields::new(header).find_map(|field| {
         let value = field.value;
         let from = if field.is("Content-Type") {
             let at = value.windows(8).position(|piece| piece.eq_ignore_ascii_case(b"charset="))?;
@@ -89,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn raw_bytes_are_read_as_they_were_meant() {
+    fn raw_header_bytes_are_decoded_with_the_likely_charset() {
         for (header, bytes, text) in [
             ("", &b"Gr\xfc\xdfe \x80"[..], "Grüße €"),
             ("", "Grüße".as_bytes(), "Grüße"),
@@ -104,7 +106,7 @@ mod tests {
             ("Content-Type: text/plain; charset=utf-8\r\n", b"M\xfcller", "Müller"),
             ("Content-Type: text/plain; charset=nonsense\r\n", b"M\xfcller", "Müller"),
         ] {
-            assert_eq!(Charset::of(header.as_bytes()).decode(bytes), text, "{header}");
+            assert_eq!(HeaderDecoder::new(header.as_bytes()).decode(bytes), text, "{header}");
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use time::{OffsetDateTime, format_description::well_known::Rfc2822};
 
-const SECONDS: i64 = 86_400;
+const SECONDS_PER_DAY: i64 = 86_400;
 /// Maximum number of bytes of a field that are parsed. No real date is this long.
 const MAX_TEXT: usize = 200;
 
 /// Formats seconds since the Unix epoch as the value of a Date field, in UTC.
-pub fn date_time(seconds: u64) -> String {
+pub fn format_date(seconds: u64) -> String {
     i64::try_from(seconds)
         .ok()
         .and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok())
@@ -29,14 +29,14 @@ pub struct Date {
 impl Date {
     /// Parses the value of a Date field. Returns `None` if it contains no valid day.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut found = Found::default();
+        let mut parser = DateParser::default();
         let mut depth = 0_usize;
         let is_gap = |c: char| c.is_whitespace() || matches!(c, ',' | '(' | ')');
         let text = text.get(..text.floor_char_boundary(MAX_TEXT)).unwrap_or_default();
         for word in text.split_inclusive(is_gap) {
             let inner = word.trim_end_matches(is_gap);
             if depth == 0 && !inner.is_empty() {
-                found.word(inner);
+                parser.parse_word(inner);
             }
             match word.chars().next_back() {
                 Some('(') => depth += 1,
@@ -44,23 +44,23 @@ impl Date {
                 _ => {}
             }
         }
-        found.date()
+        parser.date()
     }
 
     /// Returns seconds since the Unix epoch, treating the sender's local time as UTC. This serves
     /// callers that need the date as written.
-    pub fn seconds_there(self) -> i64 {
-        self.day * SECONDS + i64::from(self.time)
+    pub fn local_seconds(self) -> i64 {
+        self.day * SECONDS_PER_DAY + i64::from(self.time)
     }
 
     /// Returns seconds since the Unix epoch.
     pub fn seconds(self) -> i64 {
-        self.day * SECONDS + i64::from(self.time) - i64::from(self.zone) * 60
+        self.day * SECONDS_PER_DAY + i64::from(self.time) - i64::from(self.zone) * 60
     }
 }
 
 #[derive(Default)]
-struct Found {
+struct DateParser {
     day: Option<u32>,
     month: Option<u32>,
     year: Option<i64>,
@@ -68,24 +68,24 @@ struct Found {
     zone: Option<i32>,
 }
 
-impl Found {
-    fn word(&mut self, mut word: &str) {
+impl DateParser {
+    fn parse_word(&mut self, mut word: &str) {
         while let Some((date, time)) = word.split_once('T')
             && date.ends_with(|c: char| c.is_ascii_digit())
         {
-            self.part(date);
+            self.parse_component(date);
             word = time;
         }
-        self.part(word);
+        self.parse_component(word);
     }
 
     /// Parses a date, a time, or a fragment of either.
-    fn part(&mut self, word: &str) {
+    fn parse_component(&mut self, word: &str) {
         if word.contains(':') && word.starts_with(|c: char| c.is_ascii_digit()) {
             return self.time(word);
         }
         if word.starts_with(['+', '-']) {
-            self.zone = self.zone.or(offset(word));
+            self.zone = self.zone.or(parse_offset(word));
             return;
         }
         let parts: Vec<&str> =
@@ -102,30 +102,32 @@ impl Found {
                 self.year = full_year(year);
             }
             // The form is `02-Nov-2026`.
-            [_, _, _] if !word.contains('/') => parts.iter().for_each(|part| self.single(part)),
-            [one] => self.single(one),
-            _ => self.name(word),
+            [_, _, _] if !word.contains('/') => {
+                parts.iter().for_each(|part| self.parse_single(part))
+            }
+            [one] => self.parse_single(one),
+            _ => self.parse_zone_name(word),
         }
     }
 
-    fn single(&mut self, word: &str) {
+    fn parse_single(&mut self, word: &str) {
         match word.parse::<u32>() {
             Ok(day) if self.day.is_none() && word.len() <= 2 => self.day = Some(day),
             Ok(_) if self.year.is_none() => self.year = full_year(word),
             Ok(_) => {}
             Err(_) if self.month.is_none() && month(word).is_some() => self.month = month(word),
-            Err(_) => self.name(word),
+            Err(_) => self.parse_zone_name(word),
         }
     }
 
     /// Parses a zone name, optionally with an offset as in `GMT+0100`, or `AM` or `PM`.
-    fn name(&mut self, word: &str) {
+    fn parse_zone_name(&mut self, word: &str) {
         let (name, rest) = word.split_at(word.find(['+', '-']).unwrap_or(word.len()));
         let upper = name.to_ascii_uppercase();
         match (upper.as_str(), self.time) {
             ("PM", Some(time)) if time < 43_200 => self.time = Some(time + 43_200),
             ("AM", Some(time)) if time >= 43_200 => self.time = Some(time - 43_200),
-            _ => self.zone = self.zone.or_else(|| offset(rest).or_else(|| zone(&upper))),
+            _ => self.zone = self.zone.or_else(|| parse_offset(rest).or_else(|| zone(&upper))),
         }
     }
 
@@ -143,7 +145,7 @@ impl Found {
             self.time = self.time.or(Some(hour * 3600 + minute * 60 + second.min(59)));
         }
         if !zone.is_empty() {
-            self.part(zone);
+            self.parse_component(zone);
         }
     }
 
@@ -159,14 +161,14 @@ impl Found {
         if !(1..=length).contains(&day) || !(1900..=9999).contains(&year) {
             return None;
         }
-        let day = days(year, i64::from(month), i64::from(day));
+        let day = days_since_epoch(year, i64::from(month), i64::from(day));
         Some(Date { day, time: self.time.unwrap_or(0), zone: self.zone.unwrap_or(0) })
     }
 }
 
 /// Returns days since 1970-01-01 in the Gregorian calendar. The calculation starts each year in
 /// March, so that the leap day is the last day of its year.
-const fn days(year: i64, month: i64, day: i64) -> i64 {
+const fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
     365 * year + year / 4 - year / 100 + year / 400 + of_year - 719_468
@@ -204,7 +206,7 @@ fn month(word: &str) -> Option<u32> {
 }
 
 /// Parses an offset such as `+0100`, `+01:00` or `+1` into minutes.
-fn offset(text: &str) -> Option<i32> {
+fn parse_offset(text: &str) -> Option<i32> {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let digits: String = text.get(1..)?.chars().filter(char::is_ascii_digit).collect();
     let number: i32 = digits.parse().ok()?;
@@ -236,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_as_programs_write_them() {
+    fn parses_real_world_date_formats() {
         const DAY: i64 = 20_759; // This is 2026-11-02.
         for (text, day, time, zone) in [
             ("Mon, 2 Nov 2026 10:00:00 +0100", DAY, 36_000, 60),
@@ -282,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_of_any_length_and_letters_is_read() {
+    fn long_and_non_ascii_fields_do_not_panic() {
         let start = format!("{}1\u{fc}", "1T".repeat(99));
         for rest in ["1T", "1:0T", "1:0+1", "(", "\u{fc}"] {
             let text = format!("{start}{}", rest.repeat(1 << 20));

@@ -4,31 +4,31 @@
 use mail_parser::decoders::{base64::base64_decode, charsets::map::charset_decoder};
 
 #[derive(Clone, Copy)]
-struct Word<'a> {
+struct EncodedWord<'a> {
     charset: &'a str,
     base64: bool,
     data: &'a str,
 }
 
 /// Adjacent encoded words with the same charset, which are decoded together.
-struct Run<'a> {
+struct WordRun<'a> {
     charset: &'a str,
     bytes: Vec<u8>,
     /// Base64 data that may continue in the next word.
-    open: String,
+    pending_base64: String,
 }
 
 /// Decodes the encoded words in an unfolded field value. Malformed words and words with an unknown
 /// charset are left unchanged.
 pub fn decode_words(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
-    let mut run: Option<Run<'_>> = None;
+    let mut run: Option<WordRun<'_>> = None;
     let mut rest = value;
     // No encoded word can begin after the last `?=`.
     let last = value.rfind("?=").unwrap_or(0);
     while let Some(at) = rest.find("=?").filter(|at| value.len() - rest.len() + at < last) {
         let (before, from) = rest.split_at(at);
-        let Some((word, behind)) = word(from) else {
+        let Some((word, after)) = word(from) else {
             finish(&mut run, &mut text);
             text.push_str(before);
             text.push_str("=?");
@@ -43,13 +43,13 @@ pub fn decode_words(value: &str) -> String {
         if run.as_ref().is_some_and(|run| !run.charset.eq_ignore_ascii_case(word.charset)) {
             finish(&mut run, &mut text);
         }
-        run.get_or_insert_with(|| Run {
+        run.get_or_insert_with(|| WordRun {
             charset: word.charset,
             bytes: Vec::new(),
-            open: String::new(),
+            pending_base64: String::new(),
         })
         .add(word);
-        rest = behind;
+        rest = after;
     }
     finish(&mut run, &mut text);
     text.push_str(rest);
@@ -57,7 +57,7 @@ pub fn decode_words(value: &str) -> String {
 }
 
 /// Parses the encoded word at the start of `text`, and returns it with the remaining text.
-fn word(text: &str) -> Option<(Word<'_>, &str)> {
+fn word(text: &str) -> Option<(EncodedWord<'_>, &str)> {
     let (charset, rest) = text.strip_prefix("=?")?.split_once('?')?;
     let (encoding, rest) = rest.split_once('?')?;
     let base64 = match encoding {
@@ -69,32 +69,34 @@ fn word(text: &str) -> Option<(Word<'_>, &str)> {
     let charset = charset.split('*').next()?;
     is_utf8(charset).then_some(()).or(charset_decoder(charset.as_bytes()).map(drop))?;
     // The terminator is searched for last, because it may be far away.
-    let (data, behind) = rest.split_once("?=")?;
-    Some((Word { charset, base64, data }, behind))
+    let (data, after) = rest.split_once("?=")?;
+    Some((EncodedWord { charset, base64, data }, after))
 }
 
-impl Run<'_> {
-    fn add(&mut self, word: Word<'_>) {
+impl WordRun<'_> {
+    fn add(&mut self, word: EncodedWord<'_>) {
         if word.base64 {
-            if self.open.ends_with('=') {
-                self.close();
+            if self.pending_base64.ends_with('=') {
+                self.flush_base64();
             }
-            self.open.extend(word.data.chars().filter(|c| !c.is_whitespace()));
+            self.pending_base64.extend(word.data.chars().filter(|c| !c.is_whitespace()));
             return;
         }
-        self.close();
-        self.bytes.extend(quoted_printable(word.data.replace('_', " ").as_bytes()));
+        self.flush_base64();
+        self.bytes.extend(decode_quoted_printable(word.data.replace('_', " ").as_bytes()));
     }
 
-    fn close(&mut self) {
-        let open = std::mem::take(&mut self.open);
-        self.bytes.extend(base64_decode(open.as_bytes()).unwrap_or_else(|| open.into_bytes()));
+    fn flush_base64(&mut self) {
+        let pending_base64 = std::mem::take(&mut self.pending_base64);
+        self.bytes.extend(
+            base64_decode(pending_base64.as_bytes()).unwrap_or_else(|| pending_base64.into_bytes()),
+        );
     }
 }
 
-fn finish(run: &mut Option<Run<'_>>, text: &mut String) {
+fn finish(run: &mut Option<WordRun<'_>>, text: &mut String) {
     let Some(mut run) = run.take() else { return };
-    run.close();
+    run.flush_base64();
     match charset_decoder(run.charset.as_bytes()).filter(|_| !is_utf8(run.charset)) {
         Some(decode) => text.push_str(&decode(&run.bytes)),
         None => text.push_str(&String::from_utf8_lossy(&run.bytes)),
@@ -106,21 +108,21 @@ fn is_utf8(charset: &str) -> bool {
 }
 
 /// Decodes quoted-printable (RFC 2045 §6.7). An equals sign that starts no valid escape is kept.
-pub fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
+pub fn decode_quoted_printable(encoded: &[u8]) -> Vec<u8> {
     let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
     let mut decoded = Vec::with_capacity(encoded.len());
     let mut rest = encoded;
-    while let Some((&byte, behind)) = rest.split_first() {
-        rest = behind;
+    while let Some((&byte, after)) = rest.split_first() {
+        rest = after;
         if byte != b'=' {
             decoded.push(byte);
             continue;
         }
-        match behind {
-            [b'\r', b'\n', behind @ ..] | [b'\n', behind @ ..] => rest = behind,
-            [high, low, behind @ ..] if digit(*high).is_some() && digit(*low).is_some() => {
+        match after {
+            [b'\r', b'\n', after @ ..] | [b'\n', after @ ..] => rest = after,
+            [high, low, after @ ..] if digit(*high).is_some() && digit(*low).is_some() => {
                 decoded.push(digit(*high).unwrap_or(0) << 4 | digit(*low).unwrap_or(0));
-                rest = behind;
+                rest = after;
             }
             _ => decoded.push(byte),
         }
@@ -133,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encoded_words_become_text() {
+    fn encoded_words_are_decoded() {
         for (value, text) in [
             ("plain", "plain"),
             ("=?utf-8?q?Gr=C3=BC=C3=9Fe?= aus =?ISO-8859-1?Q?K=F6ln?=", "Grüße aus Köln"),
@@ -158,16 +160,19 @@ mod tests {
     }
 
     #[test]
-    fn quoted_printable_is_decoded_as_far_as_it_is() {
+    fn invalid_quoted_printable_escapes_are_kept() {
         for (encoded, decoded) in
             [("a=3Db=\r\nc=\nd", "a=bcd"), ("1 = 1, =zz =4", "1 = 1, =zz =4"), ("=e2=82=AC", "€")]
         {
-            assert_eq!(String::from_utf8_lossy(&quoted_printable(encoded.as_bytes())), decoded);
+            assert_eq!(
+                String::from_utf8_lossy(&decode_quoted_printable(encoded.as_bytes())),
+                decoded
+            );
         }
     }
 
     #[test]
-    fn many_beginnings_take_no_longer_than_their_length() {
+    fn unterminated_words_are_decoded_in_linear_time() {
         let started = cpu_time::ThreadTime::now();
         for piece in
             ["=?", "=?utf-8?", "=?utf-8?Q?", "=?utf-8?Q?x ", "=?a?b?c?=", "=?a?X?b ", "=?a?b?c "]

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::{MailAddress, addresses, charset::Charset};
+use crate::{MailAddress, charset::HeaderDecoder, parse_addresses};
 
 /// A header field, including its continuation lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,34 +25,34 @@ impl Field<'_> {
 /// The header of a message.
 pub struct Header<'a> {
     bytes: &'a [u8],
-    has_end: bool,
-    charset: Charset<'a>,
+    has_blank_line: bool,
+    charset: HeaderDecoder<'a>,
 }
 
 impl<'a> Header<'a> {
     /// Finds the header of a message. This never fails: a message without a header has an empty
     /// one. The header normally ends at the blank line. If that is missing, the body begins at the
     /// first line that is not a field, or after the last well-known field.
-    pub fn of(message: &'a [u8]) -> Self {
-        let mut lines = HeaderLines::default();
+    pub fn parse(message: &'a [u8]) -> Self {
+        let mut lines = HeaderScanner::default();
         let mut at = 0;
-        let (length, has_end) = loop {
+        let (length, has_blank_line) = loop {
             let next = line_end(message, at);
             let rest = message.get(next..).unwrap_or_default();
             match lines.next(message.get(at..next).unwrap_or_default(), rest) {
-                _ if at == next => break (behind_known(message), false),
-                Line::Blank => break (next, true),
-                Line::Text => break (at, false),
-                Line::Header => at = next,
+                _ if at == next => break (end_of_known_fields(message), false),
+                LineKind::Blank => break (next, true),
+                LineKind::Body => break (at, false),
+                LineKind::Header => at = next,
             }
         };
         let bytes = message.get(..length).unwrap_or(message);
-        Self { bytes, has_end, charset: Charset::of(bytes) }
+        Self { bytes, has_blank_line, charset: HeaderDecoder::new(bytes) }
     }
 
     /// Treats exactly these bytes as the header, for example the range that a part's offsets give.
-    pub fn whole(bytes: &'a [u8]) -> Self {
-        Self { bytes, has_end: true, charset: Charset::of(bytes) }
+    pub fn from_bytes(bytes: &'a [u8]) -> Self {
+        Self { bytes, has_blank_line: true, charset: HeaderDecoder::new(bytes) }
     }
 
     /// Returns the header's bytes, including the blank line. The body follows them.
@@ -61,8 +61,8 @@ impl<'a> Header<'a> {
     }
 
     /// Returns whether a blank line ends the header.
-    pub fn has_end(&self) -> bool {
-        self.has_end
+    pub fn has_blank_line(&self) -> bool {
+        self.has_blank_line
     }
 
     /// Returns the fields in order.
@@ -87,7 +87,7 @@ impl<'a> Header<'a> {
 
     /// Returns the addresses in all fields with this name, in order.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = MailAddress> {
-        self.all(name).flat_map(|field| addresses(&self.text(&field), usize::MAX))
+        self.all(name).flat_map(|field| parse_addresses(&self.text(&field), usize::MAX))
     }
 
     /// Returns the unfolded value of a field, with raw bytes in legacy charsets decoded. Encoded
@@ -104,7 +104,7 @@ pub struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     /// Iterates over the bytes of a header. Use [`Header::parse`] for a whole message.
-    pub fn of(header: &'a [u8]) -> Self {
+    pub fn new(header: &'a [u8]) -> Self {
         Self { rest: header }
     }
 
@@ -114,14 +114,14 @@ impl<'a> Fields<'a> {
         if is_blank(self.rest.get(..end)?) {
             return None;
         }
-        let mut open = is_open(self.rest.get(..end)?);
-        while open || matches!(self.rest.get(end), Some(b' ' | b'\t')) {
+        let mut continues = expects_more_params(self.rest.get(..end)?);
+        while continues || matches!(self.rest.get(end), Some(b' ' | b'\t')) {
             let next = line_end(self.rest, end);
             let line = self.rest.get(end..next)?;
-            if is_blank(line) || (open && !is_folded(line) && name(line).is_some()) {
+            if is_blank(line) || (continues && !is_folded(line) && name(line).is_some()) {
                 break;
             }
-            open = open && ends_open(line);
+            continues = continues && ends_with_semicolon(line);
             end = next;
         }
         let (line, rest) = self.rest.split_at_checked(end)?;
@@ -157,55 +157,55 @@ impl<'a> Fields<'a> {
 
 /// The role of a line that is read while scanning a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Line {
+pub(crate) enum LineKind {
     /// The line is part of the header.
     Header,
     /// The blank line that ends the header.
     Blank,
     /// The first line of the body, where the blank line is missing.
-    Text,
+    Body,
 }
 
 /// Finds the end of a header, line by line.
 #[derive(Default)]
-pub(crate) struct HeaderLines {
+pub(crate) struct HeaderScanner {
     /// At least one field has been seen.
-    any: bool,
+    has_field: bool,
     /// The current value continues on the next line, even if that line is not indented.
-    open: bool,
+    continues: bool,
 }
 
-impl HeaderLines {
+impl HeaderScanner {
     /// Classifies a line. `rest` is the input that follows it.
-    pub(crate) fn next(&mut self, line: &[u8], rest: &[u8]) -> Line {
+    pub(crate) fn next(&mut self, line: &[u8], rest: &[u8]) -> LineKind {
         if is_blank(line) {
-            return Line::Blank;
+            return LineKind::Blank;
         }
-        if self.any && is_folded(line) {
-            self.open = self.open && ends_open(line);
-            return Line::Header;
+        if self.has_field && is_folded(line) {
+            self.continues = self.continues && ends_with_semicolon(line);
+            return LineKind::Header;
         }
         if name(line).is_some() {
-            (self.any, self.open) = (true, is_open(line));
-            return Line::Header;
+            (self.has_field, self.continues) = (true, expects_more_params(line));
+            return LineKind::Header;
         }
-        let goes_on = self.open || is_mbox(line) || {
+        let is_header = self.continues || is_mbox_from_line(line) || {
             // A wrapped but unindented value, or other stray text, belongs to the header if a
             // well-known field follows it.
-            self.any && name(rest).is_some_and(|(name, _)| is_known(name))
+            self.has_field && name(rest).is_some_and(|(name, _)| is_known_field(name))
         };
-        self.open = self.open && ends_open(line);
-        if goes_on { Line::Header } else { Line::Text }
+        self.continues = self.continues && ends_with_semicolon(line);
+        if is_header { LineKind::Header } else { LineKind::Body }
     }
 }
 
 /// Returns the offset after the last well-known field. If a header has no blank line, the body
 /// begins there.
-pub(crate) fn behind_known(header: &[u8]) -> usize {
-    let mut fields = Fields::of(header);
+pub(crate) fn end_of_known_fields(header: &[u8]) -> usize {
+    let mut fields = Fields::new(header);
     let mut end = 0;
     while let Some(field) = fields.next() {
-        if is_known(field.name) {
+        if is_known_field(field.name) {
             end = header.len() - fields.rest.len();
         }
     }
@@ -214,7 +214,7 @@ pub(crate) fn behind_known(header: &[u8]) -> usize {
 
 /// Returns whether the field name is common in headers and unlikely in body text. This matters only
 /// if the blank line is missing.
-fn is_known(name: &str) -> bool {
+fn is_known_field(name: &str) -> bool {
     const NAMES: [&str; 33] = [
         "Return-Path",
         "Delivered-To",
@@ -250,10 +250,10 @@ fn is_known(name: &str) -> bool {
         "Autocrypt",
         "Feedback-ID",
     ];
-    const STARTS: [&str; 6] = ["Content-", "X-", "Resent-", "List-", "ARC-", "MS-"];
+    const PREFIXES: [&str; 6] = ["Content-", "X-", "Resent-", "List-", "ARC-", "MS-"];
     let starts =
         |start: &&str| name.get(..start.len()).is_some_and(|s| s.eq_ignore_ascii_case(start));
-    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || STARTS.iter().any(starts)
+    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name)) || PREFIXES.iter().any(starts)
 }
 
 /// Returns the name of a field and the offset of its colon. The name consists of printable ASCII,
@@ -277,7 +277,7 @@ pub(crate) fn name(line: &[u8]) -> Option<(&str, usize)> {
 
 /// Returns whether the line is an mbox separator such as
 /// `From anna@example.net Mon Nov  2 10:00:00 2026`, optionally quoted with `>`.
-pub fn is_mbox(line: &[u8]) -> bool {
+pub fn is_mbox_from_line(line: &[u8]) -> bool {
     const DAYS: [&[u8]; 7] = [b" Mon ", b" Tue ", b" Wed ", b" Thu ", b" Fri ", b" Sat ", b" Sun "];
     let line = line.strip_prefix(b">").unwrap_or(line);
     let line = line.get(..200).unwrap_or(line);
@@ -291,11 +291,12 @@ pub fn is_mbox(line: &[u8]) -> bool {
 
 /// Returns whether the line is a Content field that ends with `;`. Its parameters then continue on
 /// the next line, whether or not that line is indented.
-fn is_open(line: &[u8]) -> bool {
-    line.get(..8).is_some_and(|start| start.eq_ignore_ascii_case(b"content-")) && ends_open(line)
+fn expects_more_params(line: &[u8]) -> bool {
+    line.get(..8).is_some_and(|start| start.eq_ignore_ascii_case(b"content-"))
+        && ends_with_semicolon(line)
 }
 
-fn ends_open(line: &[u8]) -> bool {
+fn ends_with_semicolon(line: &[u8]) -> bool {
     line.trim_ascii_end().ends_with(b";")
 }
 
@@ -333,14 +334,14 @@ mod tests {
     #[test]
     fn fields_end_at_the_blank_line_and_unfold() {
         let header = b"From: a@b\r\nnonsense\r\nSubject : one\r\n  two\r\n\tthree\r\n: x\r\n\r\nTo: body\r\n";
-        let fields: Vec<_> = Fields::of(header)
+        let fields: Vec<_> = Fields::new(header)
             .map(|field| (field.name, String::from_utf8(unfold(field.value).into()).unwrap()))
             .collect();
         assert_eq!(fields, [("From", "a@b".into()), ("Subject", "one  two\tthree".into())]);
     }
 
     #[test]
-    fn the_text_begins_where_the_fields_end() {
+    fn body_begins_where_the_header_fields_end() {
         // Each case is the message, the field names and the body.
         for (message, names, text) in [
             ("A: 1\r\nB: 2\r\n\r\nbody", &["A", "B"][..], "body"),
@@ -377,7 +378,7 @@ mod tests {
             ("From Monday on the tank is empty\r\n", &[], "From Monday on the tank is empty\r\n"),
             ("To: a@x\n\ntext\n", &["To"], "text\n"),
         ] {
-            let header = Header::of(message.as_bytes());
+            let header = Header::parse(message.as_bytes());
             let found: Vec<&str> = header.fields().map(|field| field.name).collect();
             assert_eq!(
                 (&found[..], &message[header.bytes().len()..]),
@@ -385,7 +386,7 @@ mod tests {
                 "{message:?}"
             );
             assert_eq!(
-                header.has_end(),
+                header.has_blank_line(),
                 header.bytes().ends_with(b"\n\r\n")
                     || header.bytes().ends_with(b"\n\n")
                     || header.bytes() == b"\r\n",
@@ -395,8 +396,8 @@ mod tests {
     }
 
     #[test]
-    fn values_are_text_whatever_their_charset() {
-        let header = Header::of(b"Subject: Gr\xfc\xdfe\r\n aus K\xf6ln\r\n\r\n");
+    fn raw_8bit_values_are_decoded() {
+        let header = Header::parse(b"Subject: Gr\xfc\xdfe\r\n aus K\xf6ln\r\n\r\n");
         let field = header.all("subject").next().unwrap();
         assert_eq!(header.text(&field), "Grüße aus Köln");
     }

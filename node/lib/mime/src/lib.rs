@@ -16,16 +16,16 @@ mod media;
 mod object;
 mod params;
 mod structure;
-mod taken;
+mod tolerances;
 pub mod utf7;
 
 pub use address::{
-    address_list, addresses, encode as encode_words, mailbox_list, write as write_addresses,
+    address_list, encode as encode_words, mailbox_list, parse_addresses, write as write_addresses,
 };
-pub use calendar::{calendar, has_calendar, has_winmail, is_winmail_meeting};
-pub use date::{Date, date_time};
-pub use encoded::{decode_words, quoted_printable};
+pub use calendar::{calendar_part, is_winmail_meeting, may_have_calendar, may_have_winmail};
+pub use date::{Date, format_date};
+pub use encoded::{decode_quoted_printable, decode_words};
 pub use fields::{Field, Fields, Header};
-pub use object::{Facts, ObjectKind};
-pub use structure::{MailAddress, MailEnvelope, Part, Structure, base64};
-pub use taken::{TAKEN, Taken};
+pub use object::{ObjectKind, ObjectMetadata};
+pub use structure::{BodyPart, MailAddress, MailEnvelope, MessageStructure, base64};
+pub use tolerances::{TOLERANCES, Tolerance};

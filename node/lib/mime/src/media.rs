@@ -29,13 +29,13 @@ pub(crate) fn media_type(text: &str, params: &Params) -> Option<(String, String)
 }
 
 /// Returns the media type for a part whose declared type is not recognised.
-pub(crate) fn guess(is_file: bool) -> (String, String) {
+pub(crate) fn default_type(is_file: bool) -> (String, String) {
     let (kind, subtype) = if is_file { ("application", "octet-stream") } else { ("text", "plain") };
     (kind.to_owned(), subtype.to_owned())
 }
 
 /// Returns the normalised Content-Transfer-Encoding, in lower case.
-pub(crate) fn encoding(value: &str) -> String {
+pub(crate) fn transfer_encoding(value: &str) -> String {
     let encoding = params::parse(value).0;
     let letters: String = encoding.chars().filter(char::is_ascii_alphanumeric).collect();
     match letters.as_str() {

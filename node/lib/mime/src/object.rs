@@ -20,7 +20,7 @@ pub enum ObjectKind {
 /// Metadata that is extracted when an object is stored, so that a store can find the object without
 /// parsing it. All replicas therefore have the same values, whatever time zone data they have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Facts {
+pub struct ObjectMetadata {
     /// The iCalendar or vCard UID.
     pub ident: String,
     pub kind: ObjectKind,
@@ -35,7 +35,7 @@ pub struct Facts {
     pub flags: u32,
 }
 
-impl Facts {
+impl ObjectMetadata {
     /// The object has several occurrences.
     pub const RECURRING: u32 = 1;
     /// The object does not block time in free/busy queries.
@@ -47,7 +47,7 @@ impl Facts {
     /// The object has an alarm.
     pub const ALARM: u32 = 16;
     /// The object is a completed or cancelled task, or a cancelled event.
-    pub const OVER: u32 = 32;
+    pub const CLOSED: u32 = 32;
 
     /// Returns whether the object may occur in this range of seconds, which excludes `to`.
     pub fn may_overlap(&self, from: i64, to: i64) -> bool {

@@ -7,10 +7,10 @@ use crate::{address::token, charset};
 const MAX_PARAMS: usize = 64;
 
 /// The number of bytes that are searched for the start of the next parameter.
-const AHEAD: usize = 128;
+const LOOKAHEAD: usize = 128;
 
 /// Common parameter names, which are recognised even where the preceding `;` is missing.
-const KNOWN: [&str; 16] = [
+const KNOWN_PARAMS: [&str; 16] = [
     "boundary",
     "charset",
     "name",
@@ -41,16 +41,17 @@ pub(crate) fn parse(value: &str) -> (String, Params) {
 
 /// Like [`parse`], and also returns whether every parameter was read.
 pub(crate) fn parse_checked(value: &str) -> ((String, Params), bool) {
-    let mut scan = Scan { text: value, at: 0, unclosed: false, unquoted: false };
-    let first = scan.first();
+    let mut scanner =
+        ParamScanner { text: value, at: 0, has_unclosed_comment: false, has_unclosed_quote: false };
+    let first = scanner.main_value();
     let mut params = Vec::new();
     while params.len() < MAX_PARAMS
-        && let Some(param) = scan.param()
+        && let Some(param) = scanner.next_param()
     {
         params.extend(param);
     }
-    let is_complete = params.len() < MAX_PARAMS || scan.param().is_none();
-    ((first, join(params)), is_complete)
+    let is_complete = params.len() < MAX_PARAMS || scanner.next_param().is_none();
+    ((first, join_continuations(params)), is_complete)
 }
 
 /// Returns the decoded value of a parameter in either plain or RFC 2231 form.
@@ -60,17 +61,17 @@ pub(crate) fn find(params: &[(String, String)], name: &str) -> Option<String> {
     extended.and_then(|(_, value)| decode(&[(true, value)])).or_else(plain)
 }
 
-struct Scan<'a> {
+struct ParamScanner<'a> {
     text: &'a str,
     at: usize,
     /// A comment is unterminated, so no further comments are searched for.
-    unclosed: bool,
+    has_unclosed_comment: bool,
     /// A quoted file name is unterminated, so no further closing quotes of file names are searched
     /// for.
-    unquoted: bool,
+    has_unclosed_quote: bool,
 }
 
-impl<'a> Scan<'a> {
+impl<'a> ParamScanner<'a> {
     fn rest(&self) -> &'a str {
         self.text.get(self.at..).unwrap_or_default()
     }
@@ -81,35 +82,35 @@ impl<'a> Scan<'a> {
             let rest = self.rest().as_bytes();
             let gap = rest.iter().position(|byte| !what.contains(byte)).unwrap_or(rest.len());
             let found = rest.get(gap..).filter(|rest| rest.starts_with(b"("));
-            let comment = found.filter(|_| !self.unclosed).map(token::comment);
+            let comment = found.filter(|_| !self.has_unclosed_comment).map(token::comment_length);
             self.at += gap;
             match comment {
                 Some(Some(length)) => self.at += length,
-                Some(None) => self.unclosed = true,
+                Some(None) => self.has_unclosed_comment = true,
                 None => return,
             }
         }
     }
 
     /// Consumes and returns the text up to the first delimiter.
-    fn until(&mut self, ends: &[u8]) -> String {
+    fn take_until(&mut self, delimiters: &[u8]) -> String {
         let rest = self.rest();
-        let length = rest.bytes().position(|byte| ends.contains(&byte)).unwrap_or(rest.len());
+        let length = rest.bytes().position(|byte| delimiters.contains(&byte)).unwrap_or(rest.len());
         let text = rest.get(..length).unwrap_or_default().to_owned();
         self.at += length;
         text
     }
 
     /// Reads the value that precedes the parameters.
-    fn first(&mut self) -> String {
+    fn main_value(&mut self) -> String {
         self.skip(b" \t\"");
         let start = self.at;
-        let mut first = self.until(b"; \t,\"(/");
+        let mut first = self.take_until(b"; \t,\"(/");
         self.skip(b" \t");
         if self.rest().starts_with('/') {
             self.at += 1;
             self.skip(b" \t/");
-            first = format!("{first}/{}", self.until(b"; \t,\"(/"));
+            first = format!("{first}/{}", self.take_until(b"; \t,\"(/"));
         }
         if first.contains('=') {
             // The main value is missing, and this is already a parameter.
@@ -120,12 +121,12 @@ impl<'a> Scan<'a> {
     }
 
     /// Reads the next parameter. Returns `Some(None)` for text that is not a parameter.
-    fn param(&mut self) -> Option<Option<(String, String)>> {
+    fn next_param(&mut self) -> Option<Option<(String, String)>> {
         self.skip(b"; \t,\"");
         if self.rest().is_empty() {
             return None;
         }
-        let name = self.until(b"= \t;,(\"").to_ascii_lowercase();
+        let name = self.take_until(b"= \t;,(\"").to_ascii_lowercase();
         self.skip(b" \t");
         if !self.rest().starts_with('=') {
             self.at += usize::from(name.is_empty() && !self.rest().is_empty());
@@ -135,49 +136,49 @@ impl<'a> Scan<'a> {
         let gap = self.rest().len() - self.rest().trim_start().len();
         self.at += gap;
         let base = name.split('*').next().unwrap_or_default();
-        let is_free = matches!(base, "name" | "filename");
+        let is_file_name = matches!(base, "name" | "filename");
         let value = match self.rest().strip_prefix('"') {
-            Some(_) => self.quoted(is_free),
-            None if is_free || base == "boundary" => self.free(),
-            None => self.until(b"; \t,(\""),
+            Some(_) => self.quoted_value(is_file_name),
+            None if is_file_name || base == "boundary" => self.unquoted_value(),
+            None => self.take_until(b"; \t,(\""),
         };
         Some((!name.is_empty()).then_some((name, value)))
     }
 
     /// Reads a quoted string. File names may contain unescaped quotes and backslashes.
-    fn quoted(&mut self, is_free: bool) -> String {
+    fn quoted_value(&mut self, is_file_name: bool) -> String {
         let rest = self.rest().get(1..).unwrap_or_default();
         let (mut out, mut chars) = (String::new(), rest.char_indices());
-        while !(is_free && self.unquoted)
+        while !(is_file_name && self.has_unclosed_quote)
             && let Some((at, c)) = chars.next()
         {
-            let behind = rest.get(at + 1..).unwrap_or_default();
+            let after = rest.get(at + 1..).unwrap_or_default();
             match c {
-                '"' if !is_free || ends(behind) => {
+                '"' if !is_file_name || is_value_end(after) => {
                     self.at += 1 + at + 1;
                     return out;
                 }
-                '\\' if behind.starts_with(['"', '\\']) || (!is_free && !behind.is_empty()) => {
+                '\\' if after.starts_with(['"', '\\']) || (!is_file_name && !after.is_empty()) => {
                     out.extend(chars.next().map(|(_, c)| c));
                 }
                 c => out.push(c),
             }
         }
         // The string is unterminated.
-        self.unquoted |= is_free;
+        self.has_unclosed_quote |= is_file_name;
         let end = rest
             .char_indices()
-            .find(|(at, c)| *c == ';' && ends(rest.get(*at..).unwrap_or_default()));
+            .find(|(at, c)| *c == ';' && is_value_end(rest.get(*at..).unwrap_or_default()));
         let end = end.map_or(rest.len(), |(at, _)| at);
         self.at += 1 + end;
         rest.get(..end).unwrap_or_default().trim_end_matches(['"', ' ']).to_owned()
     }
 
     /// Reads an unquoted value that may contain whitespace, semicolons and parentheses.
-    fn free(&mut self) -> String {
+    fn unquoted_value(&mut self) -> String {
         let rest = self.rest();
         let is_end = |(at, c): &(usize, char)| match c {
-            ';' => ends(rest.get(*at..).unwrap_or_default()),
+            ';' => is_value_end(rest.get(*at..).unwrap_or_default()),
             ' ' | '\t' | ',' => is_param(rest.get(at + 1..).unwrap_or_default(), true),
             _ => false,
         };
@@ -190,8 +191,8 @@ impl<'a> Scan<'a> {
 }
 
 /// Returns whether a value ends before `rest`, because either nothing or another parameter follows.
-fn ends(rest: &str) -> bool {
-    let rest = rest.get(..rest.floor_char_boundary(AHEAD)).unwrap_or_default();
+fn is_value_end(rest: &str) -> bool {
+    let rest = rest.get(..rest.floor_char_boundary(LOOKAHEAD)).unwrap_or_default();
     let text = rest.trim_start_matches([' ', '\t']);
     match text.chars().next() {
         None | Some('(') => true,
@@ -207,19 +208,19 @@ fn ends(rest: &str) -> bool {
 /// [`KNOWN_PARAMS`].
 fn is_param(text: &str, known: bool) -> bool {
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_*.".contains(byte);
-    let text = text.get(..text.floor_char_boundary(AHEAD)).unwrap_or_default();
+    let text = text.get(..text.floor_char_boundary(LOOKAHEAD)).unwrap_or_default();
     let bytes = text.trim_start_matches([' ', '\t']).as_bytes();
     let length = bytes.iter().take(64).position(|byte| !is_name(byte)).unwrap_or(0);
     let (name, rest) = bytes.split_at(length);
     let base = name.split(|byte| *byte == b'*').next().unwrap_or_default();
     length > 0
         && rest.trim_ascii_start().starts_with(b"=")
-        && (!known || KNOWN.iter().any(|known| base.eq_ignore_ascii_case(known.as_bytes())))
+        && (!known || KNOWN_PARAMS.iter().any(|known| base.eq_ignore_ascii_case(known.as_bytes())))
 }
 
 /// Joins RFC 2231 continuations, and places each joined parameter at the position of its first
 /// section.
-fn join(params: Params) -> Params {
+fn join_continuations(params: Params) -> Params {
     if !params.iter().any(|(name, _)| name.contains('*')) {
         return params;
     }
@@ -236,7 +237,7 @@ fn join(params: Params) -> Params {
             continue;
         }
         done.push(base);
-        let mut pieces: Vec<(Option<u32>, bool, &str)> = params
+        let mut sections: Vec<(Option<u32>, bool, &str)> = params
             .iter()
             .filter_map(|(name, value)| {
                 let rest = name.strip_prefix(base)?.strip_prefix('*')?;
@@ -247,13 +248,13 @@ fn join(params: Params) -> Params {
                 Some((number.parse().ok(), is_encoded, value.as_str()))
             })
             .collect();
-        pieces.sort_by_key(|(number, ..)| *number);
-        if pieces.first().is_some_and(|(number, ..)| number.is_none()) {
-            pieces.truncate(1);
+        sections.sort_by_key(|(number, ..)| *number);
+        if sections.first().is_some_and(|(number, ..)| number.is_none()) {
+            sections.truncate(1);
         }
-        let pieces: Vec<(bool, &str)> =
-            pieces.into_iter().map(|(_, is, value)| (is, value)).collect();
-        let Some(text) = decode(&pieces) else { continue };
+        let sections: Vec<(bool, &str)> =
+            sections.into_iter().map(|(_, is, value)| (is, value)).collect();
+        let Some(text) = decode(&sections) else { continue };
         if text.is_ascii() {
             out.retain(|(known, _)| known != base);
             out.push((base.to_owned(), text));
@@ -266,9 +267,9 @@ fn join(params: Params) -> Params {
 
 /// Decodes and concatenates encoded and plain sections. The first encoded section declares the
 /// charset.
-fn decode(pieces: &[(bool, impl AsRef<str>)]) -> Option<String> {
+fn decode(sections: &[(bool, impl AsRef<str>)]) -> Option<String> {
     let (mut charset, mut bytes) = (None, Vec::new());
-    for (is_encoded, value) in pieces {
+    for (is_encoded, value) in sections {
         let mut value = value.as_ref();
         if !is_encoded {
             bytes.extend_from_slice(value.as_bytes());
@@ -389,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_is_found_whichever_way_it_is_written() {
+    fn parameter_is_found_in_plain_and_rfc2231_form() {
         for (value, name) in [
             ("a; filename=\"x.pdf\"", "x.pdf"),
             ("a; filename=Gr.pdf; filename*=utf-8''Gr%C3%BC.pdf", "Grü.pdf"),
@@ -400,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn hostile_parameters_take_no_longer_than_their_length() {
+    fn hostile_parameters_are_parsed_in_linear_time() {
         for piece in [
             "a=\"b;",
             "name=\"a\"b;",

@@ -1,9 +1,9 @@
 //! The envelope and body structure of a message (RFC 9051 §7.5.2), which are parsed once on append
 //! and cached.
 
-mod content;
 mod decode;
-mod walk;
+mod header_values;
+mod parser;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,10 +12,10 @@ pub use decode::base64;
 
 /// The data for IMAP's ENVELOPE and BODYSTRUCTURE, with the position of each part in the message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Structure {
+pub struct MessageStructure {
     pub envelope: MailEnvelope,
     /// The top-level part.
-    pub root: Part,
+    pub root: BodyPart,
 }
 
 /// The header fields of ENVELOPE, unfolded but not decoded (RFC 2047).
@@ -52,7 +52,7 @@ pub struct MailAddress {
 
 /// A MIME body part.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
+pub struct BodyPart {
     /// The media type, in lower case.
     pub kind: String,
     /// The media subtype, in lower case.
@@ -83,12 +83,12 @@ pub struct Part {
     /// The number of lines in the body.
     pub lines: u32,
     /// The parts of a multipart, in order.
-    pub children: Vec<Part>,
+    pub children: Vec<BodyPart>,
     /// The message of a message/rfc822 part. Its offsets count from the start of the outermost message.
-    pub message: Option<Box<Structure>>,
+    pub message: Option<Box<MessageStructure>>,
 }
 
-impl Part {
+impl BodyPart {
     /// Returns the decoded value of a Content-Type parameter in either plain or RFC 2231 form.
     pub fn param(&self, name: &str) -> Option<String> {
         params::find(&self.params, name)
@@ -103,7 +103,7 @@ impl Part {
     }
 }
 
-impl Structure {
+impl MessageStructure {
     /// Maximum nesting depth of parts. Deeper content is treated as opaque.
     pub const MAX_DEPTH: usize = 64;
     /// Maximum number of parts. Any further content is included in the last part.
@@ -115,14 +115,14 @@ impl Structure {
     /// The time is linear in the length and reaches a second for the largest messages, so do not
     /// call this on the async runtime.
     pub fn parse(message: &[u8]) -> Self {
-        walk::structure(message).0
+        parser::parse_structure(message).0
     }
 
     /// Like [`Self::parse`], and also returns whether the result describes every part. It does not if
     /// the parser skipped a part, or cut short a field that gives a part's type, name or encoding.
     /// A content filter must not report such a message as checked.
     pub fn parse_checked(message: &[u8]) -> (Self, bool) {
-        walk::structure(message)
+        parser::parse_structure(message)
     }
 }
 

@@ -2,26 +2,26 @@
 
 use std::io;
 
-pub type Result<T> = std::result::Result<T, Error>;
+pub type Result<T> = std::result::Result<T, StorageError>;
 
 /// A storage error, displayed with a suggested remedy. It never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what}. {}", .fault.remedy())]
-pub struct Error {
-    pub fault: Fault,
+#[error("{message}. {}", .kind.remedy())]
+pub struct StorageError {
+    pub kind: StorageErrorKind,
     /// A description of the failure, without the remedy.
-    pub what: String,
+    pub message: String,
 }
 
 /// The kinds of errors that callers treat differently.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub enum StorageErrorKind {
     /// The server does not respond, or the file system is not mounted. A retry may succeed.
-    Away,
+    Unavailable,
     /// The storage is full or over quota.
     Full,
     /// Authentication failed, or permission was denied.
-    Refused,
+    AccessDenied,
     /// The file or folder does not exist.
     NotFound,
     /// The server certificate is not trusted.
@@ -37,18 +37,18 @@ pub enum Fault {
     Failed,
 }
 
-impl Fault {
+impl StorageErrorKind {
     /// Creates an error of this kind.
-    pub fn of(self, what: impl Into<String>) -> Error {
-        Error { fault: self, what: what.into() }
+    pub fn error(self, message: impl Into<String>) -> StorageError {
+        StorageError { kind: self, message: message.into() }
     }
 
     /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::Away => "Check that it is running and that every node can reach it",
+            Self::Unavailable => "Check that it is running and that every node can reach it",
             Self::Full => "Make room there, or raise the quota",
-            Self::Refused => "Check the name, the password and the rights there",
+            Self::AccessDenied => "Check the name, the password and the rights there",
             Self::NotFound => "Check the path",
             Self::Untrusted { .. } => {
                 "If that is the fingerprint of the server's certificate, enter it to trust it"
@@ -60,20 +60,20 @@ impl Fault {
     }
 }
 
-impl Error {
+impl StorageError {
     /// Classifies an I/O error that concerns `subject`.
-    pub(crate) fn io(subject: &str, error: &io::Error) -> Self {
+    pub(crate) fn from_io(subject: &str, error: &io::Error) -> Self {
         use io::ErrorKind as K;
-        let fault = match error.kind() {
-            K::NotFound | K::NotADirectory => Fault::NotFound,
-            K::StorageFull | K::QuotaExceeded => Fault::Full,
-            K::PermissionDenied | K::ReadOnlyFilesystem => Fault::Refused,
-            K::InvalidFilename | K::IsADirectory => Fault::Invalid,
+        let kind = match error.kind() {
+            K::NotFound | K::NotADirectory => StorageErrorKind::NotFound,
+            K::StorageFull | K::QuotaExceeded => StorageErrorKind::Full,
+            K::PermissionDenied | K::ReadOnlyFilesystem => StorageErrorKind::AccessDenied,
+            K::InvalidFilename | K::IsADirectory => StorageErrorKind::Invalid,
             K::StaleNetworkFileHandle | K::TimedOut | K::NotConnected | K::HostUnreachable => {
-                Fault::Away
+                StorageErrorKind::Unavailable
             }
-            _ => Fault::Failed,
+            _ => StorageErrorKind::Failed,
         };
-        fault.of(format!("{subject}: {error}"))
+        kind.error(format!("{subject}: {error}"))
     }
 }

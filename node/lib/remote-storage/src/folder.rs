@@ -16,12 +16,15 @@ use bytes::Bytes;
 use nix::fcntl::OFlag;
 use tokio::sync::Semaphore;
 
-use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names};
+use crate::{
+    RemoteStorage, Result, StorageEntry, StorageEntryKind, StorageError, StorageErrorKind,
+    async_trait, paths,
+};
 
 /// The limit on blocking threads. A hung mount blocks every thread that accesses it.
-const THREADS: usize = 16;
+const MAX_THREADS: usize = 16;
 
-pub(crate) struct Folder {
+pub(crate) struct LocalFolder {
     root: PathBuf,
     mount: Option<PathBuf>,
     threads: Arc<Semaphore>,
@@ -33,38 +36,42 @@ fn is_mounted(path: &Path) -> bool {
 }
 
 /// Returns the canonical root path, or an error if the root is missing or not mounted.
-fn present(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
+fn resolve_root(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
     if let Some(mount) = mount.filter(|mount| !is_mounted(mount)) {
-        return Err(Fault::Away.of(format!("nothing is mounted at {}", mount.display())));
+        return Err(StorageErrorKind::Unavailable
+            .error(format!("nothing is mounted at {}", mount.display())));
     }
     root.canonicalize().map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => Error::io("the folder", &error),
-        _ => Fault::Away.of(format!("the folder is not there: {error}")),
+        io::ErrorKind::PermissionDenied => StorageError::from_io("the folder", &error),
+        _ => StorageErrorKind::Unavailable.error(format!("the folder is not there: {error}")),
     })
 }
 
 /// Returns the mount point of a directory's file system, unless that is `/`.
-pub(crate) async fn mount_of(path: &str) -> Result<Option<String>> {
-    let folder = Folder::new(path, None);
-    let looked = folder.work(path, |root, _| {
+pub(crate) async fn find_mount_point(path: &str) -> Result<Option<String>> {
+    let folder = LocalFolder::new(path, None);
+    let lookup = folder.run_blocking(path, |root, _| {
         let mount = root.ancestors().find(|path| is_mounted(path));
         Ok(mount.map(|mount| mount.to_string_lossy().into_owned()))
     });
-    let late = |_| Fault::Away.of("no answer");
-    let found = tokio::time::timeout(crate::net::CONNECTING, looked).await.map_err(late).flatten();
-    found.map_err(|error| error.fault.of(format!("{path}: {}", error.what)))
+    let timed_out = |_| StorageErrorKind::Unavailable.error("no answer");
+    let found = tokio::time::timeout(crate::net::CONNECT_TIMEOUT, lookup)
+        .await
+        .map_err(timed_out)
+        .flatten();
+    found.map_err(|error| error.kind.error(format!("{path}: {}", error.message)))
 }
 
 /// Returns the canonical path, or an error if a symbolic link leads outside `root`.
-fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
+fn resolve_within(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let real = root.join(path).canonicalize()?;
-    let leaves =
+    let escape_error =
         || io::Error::new(io::ErrorKind::PermissionDenied, "a link leads out of the place");
-    if real.starts_with(root) { Ok(real) } else { Err(leaves()) }
+    if real.starts_with(root) { Ok(real) } else { Err(escape_error()) }
 }
 
 /// Creates the directories of `path` and syncs them, so that they survive a power failure.
-fn make_folders(root: &Path, path: &Path) -> io::Result<PathBuf> {
+fn create_dirs(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let mut at = root.to_owned();
     for name in path {
         match DirBuilder::new().mode(0o700).create(at.join(name)) {
@@ -72,63 +79,75 @@ fn make_folders(root: &Path, path: &Path) -> io::Result<PathBuf> {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
-        at = inside(root, &at.join(name))?;
+        at = resolve_within(root, &at.join(name))?;
     }
     Ok(at)
 }
 
-fn parts(path: &Path) -> (&Path, &std::ffi::OsStr) {
+fn split_path(path: &Path) -> (&Path, &std::ffi::OsStr) {
     (path.parent().unwrap_or(Path::new("")), path.file_name().unwrap_or_default())
 }
 
-impl Folder {
+impl LocalFolder {
     pub(crate) fn new(root: &str, mount: Option<&str>) -> Self {
-        let threads = Arc::new(Semaphore::new(THREADS));
+        let threads = Arc::new(Semaphore::new(MAX_THREADS));
         Self { root: root.into(), mount: mount.map(PathBuf::from), threads }
     }
 
     /// Runs `work` with the canonical root and the relative path, if the root is available. The
     /// root is never created, because it could end up on the node's own disk.
-    async fn work<T: Send + 'static>(
+    async fn run_blocking<T: Send + 'static>(
         &self,
         path: &str,
         work: impl FnOnce(&Path, &Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T> {
         let (root, mount, path) = (self.root.clone(), self.mount.clone(), path.to_owned());
-        let turn = self.threads.clone().acquire_owned().await;
+        let permit = self.threads.clone().acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            let real = present(&root, mount.as_deref())?;
-            let below = PathBuf::from(OsString::from_vec(names::bytes(&path)));
-            let subject = if path.is_empty() { "the folder".into() } else { names::shown(&path) };
-            let done = work(&real, &below).map_err(|error| Error::io(&subject, &error));
+            let _permit = permit;
+            let real = resolve_root(&root, mount.as_deref())?;
+            let relative = PathBuf::from(OsString::from_vec(paths::encode_name(&path)));
+            let subject =
+                if path.is_empty() { "the folder".into() } else { paths::display_path(&path) };
+            let done =
+                work(&real, &relative).map_err(|error| StorageError::from_io(&subject, &error));
             // The root is checked again, because a result obtained after the disk disappeared is
             // meaningless.
-            present(&root, mount.as_deref()).and(done)
+            resolve_root(&root, mount.as_deref()).and(done)
         });
-        done.await.map_err(|error| Fault::Failed.of(error.to_string()))?
+        done.await.map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?
     }
 }
 
 #[async_trait]
-impl Place for Folder {
-    async fn list(&self, folder: &str) -> Result<Vec<Entry>> {
-        self.work(folder, |root, path| {
+impl RemoteStorage for LocalFolder {
+    async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>> {
+        self.run_blocking(folder, |root, path| {
             let mut all = Vec::new();
-            for entry in fs::read_dir(inside(root, path)?)? {
+            for entry in fs::read_dir(resolve_within(root, path)?)? {
                 let entry = entry?;
                 let found = match entry.metadata() {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                    Err(error) if Error::io("", &error).fault == Fault::Away => return Err(error),
+                    Err(error)
+                        if StorageError::from_io("", &error).kind
+                            == StorageErrorKind::Unavailable =>
+                    {
+                        return Err(error);
+                    }
                     found => found.ok(),
                 };
                 let (kind, size) = match &found {
-                    Some(found) if found.is_file() => (Kind::File, found.len()),
-                    Some(found) if found.is_dir() => (Kind::Folder, 0),
-                    _ => (Kind::Other, 0),
+                    Some(found) if found.is_file() => (StorageEntryKind::File, found.len()),
+                    Some(found) if found.is_dir() => (StorageEntryKind::Folder, 0),
+                    _ => (StorageEntryKind::Other, 0),
                 };
-                let name = names::text(entry.file_name().as_bytes());
-                all.push(Entry { name, kind, size, modified: found.map(|found| found.mtime()) });
+                let name = paths::decode_name(entry.file_name().as_bytes());
+                all.push(StorageEntry {
+                    name,
+                    kind,
+                    size,
+                    modified: found.map(|found| found.mtime()),
+                });
             }
             Ok(all)
         })
@@ -136,13 +155,13 @@ impl Place for Folder {
     }
 
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
-        self.work(path, move |root, path| {
+        self.run_blocking(path, move |root, path| {
             // Without `O_NONBLOCK`, opening a FIFO would wait for a writer.
             let flags = OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW;
             let mut file = OpenOptions::new()
                 .read(true)
                 .custom_flags(flags.bits())
-                .open(inside(root, path)?)?;
+                .open(resolve_within(root, path)?)?;
             let found = file.metadata()?;
             if !found.is_file() {
                 return Err(io::Error::new(io::ErrorKind::IsADirectory, "it is no file"));
@@ -157,10 +176,10 @@ impl Place for Folder {
     }
 
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
-        self.work(path, move |root, path| {
-            let (folder, name) = parts(path);
-            let folder = make_folders(root, folder)?;
-            let temporary = folder.join(names::temporary());
+        self.run_blocking(path, move |root, path| {
+            let (folder, name) = split_path(path);
+            let folder = create_dirs(root, folder)?;
+            let temporary = folder.join(paths::temporary_name());
             let mut file =
                 OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
             let written = file.write_all(&content).and_then(|()| file.sync_all());
@@ -174,9 +193,9 @@ impl Place for Folder {
     }
 
     async fn remove(&self, path: &str) -> Result<()> {
-        self.work(path, |root, path| {
-            let (folder, name) = parts(path);
-            fs::remove_file(inside(root, folder)?.join(name))
+        self.run_blocking(path, |root, path| {
+            let (folder, name) = split_path(path);
+            fs::remove_file(resolve_within(root, folder)?.join(name))
         })
         .await
     }
@@ -187,12 +206,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_folder_that_goes_during_a_call_is_away() {
-        let root = std::env::temp_dir().join(names::temporary());
+    async fn root_removed_during_a_call_is_unavailable() {
+        let root = std::env::temp_dir().join(paths::temporary_name());
         fs::create_dir(&root).unwrap();
-        let folder = Folder::new(root.to_str().unwrap(), None);
-        assert_eq!(folder.list("points").await.unwrap_err().fault, Fault::NotFound);
-        let goes = |root: &Path, path: &Path| fs::remove_dir(root).and(inside(root, path));
-        assert_eq!(folder.work("points", goes).await.unwrap_err().fault, Fault::Away);
+        let folder = LocalFolder::new(root.to_str().unwrap(), None);
+        assert_eq!(folder.list("points").await.unwrap_err().kind, StorageErrorKind::NotFound);
+        let remove_root =
+            |root: &Path, path: &Path| fs::remove_dir(root).and(resolve_within(root, path));
+        assert_eq!(
+            folder.run_blocking("points", remove_root).await.unwrap_err().kind,
+            StorageErrorKind::Unavailable
+        );
     }
 }

@@ -4,59 +4,65 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::{Entry, Fault, Place, Result, async_trait, names};
+use crate::{RemoteStorage, Result, StorageEntry, StorageErrorKind, async_trait, paths};
 
 /// The timeout of a call that transfers no data.
-const PATIENCE: Duration = Duration::from_secs(60);
+const BASE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of a listing. A Maildir can hold a million files.
-const LISTING: Duration = Duration::from_secs(900);
+const LIST_TIMEOUT: Duration = Duration::from_secs(900);
 /// The lowest transfer rate that timeouts allow for.
-const SLOWEST: u64 = 32 << 10;
+const MIN_BYTES_PER_SECOND: u64 = 32 << 10;
 /// The upper limit of any timeout, regardless of the transfer size.
-const LONGEST: Duration = Duration::from_secs(3600);
+const MAX_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Wraps a backend with validation, timeouts and retries. The backend must drop a connection that
 /// has failed or whose call was cancelled.
-pub(crate) struct Guarded<P> {
-    pub(crate) place: P,
+pub(crate) struct GuardedStorage<P> {
+    pub(crate) backend: P,
     /// The location, for error messages.
     pub(crate) name: String,
 }
 
 /// Returns the timeout for transferring the given number of bytes.
-pub(crate) fn time_for(bytes: u64) -> Duration {
-    (PATIENCE + Duration::from_secs(bytes / SLOWEST)).min(LONGEST)
+pub(crate) fn transfer_timeout(bytes: u64) -> Duration {
+    (BASE_TIMEOUT + Duration::from_secs(bytes / MIN_BYTES_PER_SECOND)).min(MAX_TIMEOUT)
 }
 
 fn check_file(path: &str) -> Result<()> {
-    if path.is_empty() { Err(Fault::Invalid.of("A file needs a name")) } else { names::check(path) }
+    if path.is_empty() {
+        Err(StorageErrorKind::Invalid.error("A file needs a name"))
+    } else {
+        paths::validate(path)
+    }
 }
 
-impl<P> Guarded<P> {
+impl<P> GuardedStorage<P> {
     /// Runs a call with a timeout and one retry. All calls are idempotent, and an idle connection
     /// may have been closed long ago.
     async fn call<T, F>(&self, limit: Duration, call: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
     {
-        let twice = async {
+        let with_retry = async {
             match call().await {
-                Err(error) if error.fault == Fault::Away => {}
+                Err(error) if error.kind == StorageErrorKind::Unavailable => {}
                 other => return other,
             }
             call().await
         };
-        let late = |_| Fault::Away.of(format!("no answer within {} s", limit.as_secs()));
-        let done = tokio::time::timeout(limit, twice).await.map_err(late).flatten();
-        done.map_err(|error| error.fault.of(format!("{}: {}", self.name, error.what)))
+        let timed_out = |_| {
+            StorageErrorKind::Unavailable.error(format!("no answer within {} s", limit.as_secs()))
+        };
+        let done = tokio::time::timeout(limit, with_retry).await.map_err(timed_out).flatten();
+        done.map_err(|error| error.kind.error(format!("{}: {}", self.name, error.message)))
     }
 }
 
 #[async_trait]
-impl<P: Place> Place for Guarded<P> {
-    async fn list(&self, folder: &str) -> Result<Vec<Entry>> {
-        names::check(folder)?;
-        let mut all = self.call(LISTING, || self.place.list(folder)).await?;
+impl<P: RemoteStorage> RemoteStorage for GuardedStorage<P> {
+    async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>> {
+        paths::validate(folder)?;
+        let mut all = self.call(LIST_TIMEOUT, || self.backend.list(folder)).await?;
         all.retain(|entry| !entry.name.contains('/') && check_file(&entry.name).is_ok());
         all.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         all.dedup();
@@ -68,18 +74,21 @@ impl<P: Place> Place for Guarded<P> {
         // Servers use signed offsets.
         let offset = offset.min(i64::MAX as u64 / 2);
         let length = length.min(i64::MAX as u64 / 2);
-        self.call(time_for(length), || self.place.read_range(path, offset, length)).await
+        self.call(transfer_timeout(length), || self.backend.read_range(path, offset, length)).await
     }
 
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
         check_file(path)?;
-        self.call(time_for(content.len() as u64), || self.place.put(path, content.clone())).await
+        self.call(transfer_timeout(content.len() as u64), || {
+            self.backend.put(path, content.clone())
+        })
+        .await
     }
 
     async fn remove(&self, path: &str) -> Result<()> {
         check_file(path)?;
-        match self.call(PATIENCE, || self.place.remove(path)).await {
-            Err(error) if error.fault == Fault::NotFound => Ok(()),
+        match self.call(BASE_TIMEOUT, || self.backend.remove(path)).await {
+            Err(error) if error.kind == StorageErrorKind::NotFound => Ok(()),
             other => other,
         }
     }

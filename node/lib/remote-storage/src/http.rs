@@ -11,33 +11,36 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use crate::{
-    Error, Fault, Result, guarded,
+    Result, StorageError, StorageErrorKind, guarded,
     net::{self, Stream},
 };
 
 /// The maximum time between two frames of a response body.
-const SILENCE: Duration = Duration::from_secs(60);
-const IDLE: usize = 8;
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_IDLE_CONNECTIONS: usize = 8;
 
-type Line = SendRequest<Full<Bytes>>;
+type HttpConnection = SendRequest<Full<Bytes>>;
 
 /// A client for one server, which does not follow redirects. It pools connections, and requests may
 /// run concurrently.
-pub struct Client {
+pub struct HttpClient {
     host: String,
     port: u16,
     secure: bool,
     /// The value of the `Host` header.
     authority: HeaderValue,
     fingerprint: Option<String>,
-    idle: Mutex<Vec<Line>>,
+    idle: Mutex<Vec<HttpConnection>>,
 }
 
-impl Client {
+impl HttpClient {
     /// Creates a client for the server of an `https://` or `http://` URL, ignoring the path. See
     /// [`net::start_tls`] for the fingerprint.
     pub fn new(url: &str, fingerprint: Option<&str>) -> Result<Self> {
-        let bad = || Fault::Invalid.of("A URL is https://host or http://host, without a password");
+        let bad = || {
+            StorageErrorKind::Invalid
+                .error("A URL is https://host or http://host, without a password")
+        };
         let url: Uri = url.parse().map_err(|_| bad())?;
         let secure = match url.scheme_str() {
             Some("https") => true,
@@ -51,7 +54,7 @@ impl Client {
             port: authority.port_u16().unwrap_or(if secure { 443 } else { 80 }),
             secure,
             authority: authority.as_str().parse().map_err(|_| bad())?,
-            fingerprint: net::pinned(fingerprint)?,
+            fingerprint: net::parse_fingerprint(fingerprint)?,
             idle: Mutex::default(),
         })
     }
@@ -60,40 +63,43 @@ impl Client {
     /// its status. Returns [`StorageErrorKind::TooLarge`] if the body exceeds `max_size` bytes. The
     /// request must be idempotent, because it is resent if a pooled connection turns out to be
     /// closed.
-    pub async fn send(&self, request: Request<Bytes>, most: usize) -> Result<Response<Bytes>> {
-        let kept = self.idle.lock().pop();
-        if let Some(line) = kept {
-            match self.exchange(line, &request, most).await {
-                Err(error) if error.fault == Fault::Away => self.idle.lock().clear(),
+    pub async fn send(&self, request: Request<Bytes>, max_size: usize) -> Result<Response<Bytes>> {
+        let pooled = self.idle.lock().pop();
+        if let Some(sender) = pooled {
+            match self.exchange(sender, &request, max_size).await {
+                Err(error) if error.kind == StorageErrorKind::Unavailable => {
+                    self.idle.lock().clear()
+                }
                 other => return other,
             }
         }
-        self.exchange(self.connect().await?, &request, most).await
+        self.exchange(self.connect().await?, &request, max_size).await
     }
 
-    async fn connect(&self) -> Result<Line> {
+    async fn connect(&self) -> Result<HttpConnection> {
         let plain = net::connect(&self.host, self.port).await?;
         let stream: Box<dyn Stream> = match self.secure {
-            true => Box::new(net::secure(plain, &self.host, self.fingerprint.as_deref()).await?),
+            true => Box::new(net::start_tls(plain, &self.host, self.fingerprint.as_deref()).await?),
             false => Box::new(plain),
         };
-        let shaken = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-        let (line, connection) = shaken.map_err(|error| self.broken(&error))?;
+        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+        let (sender, connection) = handshake.map_err(|error| self.connection_error(&error))?;
         // The task ends when `sender` and its response are dropped.
         tokio::spawn(connection);
-        Ok(line)
+        Ok(sender)
     }
 
-    fn broken(&self, error: &hyper::Error) -> Error {
-        let fault = if error.is_parse() { Fault::Failed } else { Fault::Away };
-        fault.of(format!("The talk with {} broke off: {error}", self.host))
+    fn connection_error(&self, error: &hyper::Error) -> StorageError {
+        let fault =
+            if error.is_parse() { StorageErrorKind::Failed } else { StorageErrorKind::Unavailable };
+        fault.error(format!("The talk with {} broke off: {error}", self.host))
     }
 
     async fn exchange(
         &self,
-        mut line: Line,
+        mut sender: HttpConnection,
         request: &Request<Bytes>,
-        most: usize,
+        max_size: usize,
     ) -> Result<Response<Bytes>> {
         let mut sent = request.clone().map(Full::new);
         *sent.uri_mut() =
@@ -104,29 +110,35 @@ impl Client {
             // S3 requires the header even for an empty body.
             sent.headers_mut().insert(header::CONTENT_LENGTH, request.body().len().into());
         }
-        let silent = |_| Fault::Away.of(format!("{} does not answer", self.host));
-        let asked = async {
-            line.ready().await?;
-            line.send_request(sent).await
+        let timed_out =
+            |_| StorageErrorKind::Unavailable.error(format!("{} does not answer", self.host));
+        let sending = async {
+            sender.ready().await?;
+            sender.send_request(sent).await
         };
-        let answer = timeout(guarded::time_for(request.body().len() as u64), asked).await;
-        let (head, mut body) = answer.map_err(silent)?.map_err(|e| self.broken(&e))?.into_parts();
+        let response =
+            timeout(guarded::transfer_timeout(request.body().len() as u64), sending).await;
+        let (head, mut body) =
+            response.map_err(timed_out)?.map_err(|e| self.connection_error(&e))?.into_parts();
         let mut content = Vec::new();
-        let whole = async {
-            while let Some(frame) = timeout(SILENCE, body.frame()).await.map_err(silent)? {
-                let data = frame.map_err(|e| self.broken(&e))?.into_data().unwrap_or_default();
-                if data.len() > most - content.len() {
-                    let what = format!("{} answers with more than {most} bytes", self.host);
-                    return Err(Fault::TooLarge.of(what));
+        let read_body = async {
+            while let Some(frame) = timeout(READ_TIMEOUT, body.frame()).await.map_err(timed_out)? {
+                let data =
+                    frame.map_err(|e| self.connection_error(&e))?.into_data().unwrap_or_default();
+                if data.len() > max_size - content.len() {
+                    let what = format!("{} answers with more than {max_size} bytes", self.host);
+                    return Err(StorageErrorKind::TooLarge.error(what));
                 }
                 content.extend_from_slice(&data);
             }
             Ok(())
         };
-        timeout(guarded::time_for(most as u64), whole).await.map_err(silent)??;
+        timeout(guarded::transfer_timeout(max_size as u64), read_body)
+            .await
+            .map_err(timed_out)??;
         let mut idle = self.idle.lock();
-        if idle.len() < IDLE {
-            idle.push(line);
+        if idle.len() < MAX_IDLE_CONNECTIONS {
+            idle.push(sender);
         }
         Ok(Response::from_parts(head, content.into()))
     }

@@ -11,9 +11,9 @@ mod folder;
 mod guarded;
 pub mod http;
 mod location;
-mod names;
 pub mod net;
 mod nfs;
+mod paths;
 mod pool;
 mod s3;
 mod smb;
@@ -22,9 +22,9 @@ pub use async_trait::async_trait;
 use bytes::Bytes;
 
 pub use self::{
-    error::{Error, Fault, Result},
-    location::Location,
-    names::{is_temporary, join, shown},
+    error::{Result, StorageError, StorageErrorKind},
+    location::StorageLocation,
+    paths::{display_path, is_temporary, join},
 };
 
 /// A file storage backend.
@@ -33,20 +33,21 @@ pub use self::{
 /// and `.` and `..` are rejected. Every call has a timeout and reconnects if necessary. Calls may
 /// run concurrently.
 #[async_trait]
-pub trait Place: Send + Sync {
+pub trait RemoteStorage: Send + Sync {
     /// Lists a folder, sorted by name. Returns [`StorageErrorKind::NotFound`] if the folder does
     /// not exist, or if it is empty on S3, which has no empty folders. The root is never reported
     /// as not found: it is either empty or unavailable.
-    async fn list(&self, folder: &str) -> Result<Vec<Entry>>;
+    async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>>;
 
     /// Reads `length` bytes at `offset`. Returns fewer only at the end of the file.
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes>;
 
     /// Reads a whole file. Returns [`StorageErrorKind::TooLarge`] if it exceeds `max_size` bytes.
-    async fn read(&self, path: &str, most: u64) -> Result<Bytes> {
-        let content = self.read_range(path, 0, most.saturating_add(1)).await?;
-        if content.len() as u64 > most {
-            return Err(Fault::TooLarge.of(format!("{} has more than {most} bytes", shown(path))));
+    async fn read(&self, path: &str, max_size: u64) -> Result<Bytes> {
+        let content = self.read_range(path, 0, max_size.saturating_add(1)).await?;
+        if content.len() as u64 > max_size {
+            return Err(StorageErrorKind::TooLarge
+                .error(format!("{} has more than {max_size} bytes", display_path(path))));
         }
         Ok(content)
     }
@@ -61,11 +62,11 @@ pub trait Place: Send + Sync {
 
 /// An entry in a folder listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct StorageEntry {
     /// The name, usable in paths. Bytes that are not valid UTF-8 are mapped to private-use
     /// characters; use [`display_path`] for output.
     pub name: String,
-    pub kind: Kind,
+    pub kind: StorageEntryKind,
     /// The size of a file in bytes.
     pub size: u64,
     /// The modification time, in seconds since the Unix epoch.
@@ -74,7 +75,7 @@ pub struct Entry {
 
 /// The type of a folder entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum StorageEntryKind {
     /// A regular file.
     File,
     Folder,

@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Fault, Place, Result, folder, guarded::Guarded, names, net, nfs::Nfs, pool::Pool, s3::S3,
-    smb::Smb,
+    RemoteStorage, Result, StorageErrorKind, folder, guarded::GuardedStorage, net, nfs::NfsStorage,
+    paths, pool::ConnectionPool, s3::S3Storage, smb::SmbStorage,
 };
 
 /// The default NFS user and group id.
-const NOBODY: u32 = 65534;
+const NOBODY_ID: u32 = 65534;
 
 /// The location of remote storage. It contains no secret: the share password or S3 secret key is
 /// stored separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
 #[schema(as = PlaceLocation)]
-pub enum Location {
+pub enum StorageLocation {
     /// An existing directory on the node that runs the job.
     Folder {
         /// The absolute path.
@@ -91,7 +91,7 @@ pub enum Location {
     },
 }
 
-impl Location {
+impl StorageLocation {
     /// Returns the location of a local directory.
     pub fn folder(path: impl AsRef<Path>) -> Self {
         Self::Folder { path: path.as_ref().to_string_lossy().into_owned(), mount: None }
@@ -104,47 +104,48 @@ impl Location {
 
     /// Validates the location and returns the form to store, which records the mount point of a
     /// local directory. Call this when an administrator enters the location.
-    pub async fn settled(mut self) -> Result<Self> {
-        self.check()?;
+    pub async fn resolve(mut self) -> Result<Self> {
+        self.validate()?;
         if let Self::Folder { path, mount: mount @ None } = &mut self {
-            *mount = folder::mount_of(path).await?;
+            *mount = folder::find_mount_point(path).await?;
         }
         Ok(self)
     }
 
     /// Returns the backend, which connects on first use. Fails only if the location is invalid.
-    pub fn open(&self, secret: &str) -> Result<Arc<dyn Place>> {
-        self.check()?;
+    pub fn open(&self, secret: &str) -> Result<Arc<dyn RemoteStorage>> {
+        self.validate()?;
         let name = self.to_string();
         let root = |path: &str| path.trim_matches('/').to_owned();
         Ok(match self {
-            Self::Folder { path, mount } => {
-                Arc::new(Guarded { place: folder::Folder::new(path, mount.as_deref()), name })
-            }
+            Self::Folder { path, mount } => Arc::new(GuardedStorage {
+                backend: folder::LocalFolder::new(path, mount.as_deref()),
+                name,
+            }),
             Self::Smb { host, port, share, path, user } => {
-                let place = Smb {
+                let backend = SmbStorage {
                     host: host.clone(),
                     port: port.unwrap_or(445),
                     share: share.clone(),
                     root: root(&path.replace('\\', "/")),
                     user: user.clone(),
                     password: secret.to_owned().into(),
-                    pool: Pool::new(),
+                    pool: ConnectionPool::new(),
                 };
-                Arc::new(Guarded { place, name })
+                Arc::new(GuardedStorage { backend, name })
             }
             Self::Nfs { host, export, path, uid, gid, port, mount_port } => {
-                let place = Nfs {
+                let backend = NfsStorage {
                     host: host.clone(),
                     export: export.clone(),
                     root: root(path),
-                    uid: uid.unwrap_or(NOBODY),
-                    gid: gid.unwrap_or(NOBODY),
+                    uid: uid.unwrap_or(NOBODY_ID),
+                    gid: gid.unwrap_or(NOBODY_ID),
                     port: *port,
                     mount_port: *mount_port,
-                    pool: Pool::new(),
+                    pool: ConnectionPool::new(),
                 };
-                Arc::new(Guarded { place, name })
+                Arc::new(GuardedStorage { backend, name })
             }
             Self::S3 { endpoint, region, bucket, path, access_key, host_style, fingerprint } => {
                 let style = if *host_style { UrlStyle::VirtualHost } else { UrlStyle::Path };
@@ -152,46 +153,49 @@ impl Location {
                 let bucket = endpoint.parse().ok().and_then(|url| {
                     Bucket::new(url, style, bucket.clone(), region.to_owned()).ok()
                 });
-                let bucket =
-                    bucket.ok_or(Fault::Invalid.of("The bucket cannot be asked at this URL"))?;
+                let bucket = bucket.ok_or(
+                    StorageErrorKind::Invalid.error("The bucket cannot be asked at this URL"),
+                )?;
                 let key = Credentials::new(access_key.as_str(), secret);
-                let place = S3::new(bucket, key, root(path), fingerprint.as_deref())?;
-                Arc::new(Guarded { place, name })
+                let backend = S3Storage::new(bucket, key, root(path), fingerprint.as_deref())?;
+                Arc::new(GuardedStorage { backend, name })
             }
         })
     }
 
-    fn check(&self) -> Result<()> {
-        let need = |holds: bool, what: &str| holds.then_some(()).ok_or(Fault::Invalid.of(what));
+    fn validate(&self) -> Result<()> {
+        let require = |condition: bool, what: &str| {
+            condition.then_some(()).ok_or(StorageErrorKind::Invalid.error(what))
+        };
         let is_name = |name: &str| !name.is_empty() && !name.contains(['/', '\\', '\0']);
         match self {
             Self::Folder { path, .. } => {
-                need(path.starts_with('/'), "The path of a folder begins with /")
+                require(path.starts_with('/'), "The path of a folder begins with /")
             }
             Self::Smb { host, share, path, user, .. } => {
                 net::check_host(host)?;
-                need(is_name(share), "The share is one name, without slashes")?;
-                need(!user.is_empty(), "A share needs a user")?;
-                names::check(path.replace('\\', "/").trim_matches('/'))
+                require(is_name(share), "The share is one name, without slashes")?;
+                require(!user.is_empty(), "A share needs a user")?;
+                paths::validate(path.replace('\\', "/").trim_matches('/'))
             }
             Self::Nfs { host, export, path, .. } => {
                 net::check_host(host)?;
-                need(export.starts_with('/'), "The path of an export begins with /")?;
-                names::check(path.trim_matches('/'))
+                require(export.starts_with('/'), "The path of an export begins with /")?;
+                paths::validate(path.trim_matches('/'))
             }
             Self::S3 { endpoint, bucket, path, access_key, fingerprint, .. } => {
-                crate::http::Client::new(endpoint, fingerprint.as_deref())?;
+                crate::http::HttpClient::new(endpoint, fingerprint.as_deref())?;
                 let plain = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
                 let begins = bucket.starts_with(|c: char| c.is_ascii_alphanumeric());
-                need(begins && bucket.chars().all(plain), "That is no name of a bucket")?;
-                need(!access_key.is_empty(), "A bucket needs an access key")?;
-                names::check(path.trim_matches('/'))
+                require(begins && bucket.chars().all(plain), "That is no name of a bucket")?;
+                require(!access_key.is_empty(), "A bucket needs an access key")?;
+                paths::validate(path.trim_matches('/'))
             }
         }
     }
 }
 
-impl fmt::Display for Location {
+impl fmt::Display for StorageLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (top, path) = match self {
             Self::Folder { path, .. } => return f.write_str(path),
@@ -201,6 +205,6 @@ impl fmt::Display for Location {
                 (format!("{}/{bucket}", endpoint.trim_end_matches('/')), path)
             }
         };
-        f.write_str(&names::join(top.trim_end_matches('/'), path.trim_matches('/')))
+        f.write_str(&paths::join(top.trim_end_matches('/'), path.trim_matches('/')))
     }
 }

@@ -24,10 +24,10 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use crate::{Fault, Result};
+use crate::{Result, StorageErrorKind};
 
 /// The timeout for each of DNS resolution, connecting and a handshake.
-pub(crate) const CONNECTING: Duration = Duration::from_secs(20);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
@@ -39,93 +39,100 @@ static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
-fn bare(host: &str) -> &str {
+fn strip_brackets(host: &str) -> &str {
     host.trim_matches(['[', ']'])
 }
 
 /// Rejects anything that is not a host name or IP address.
 pub fn check_host(host: &str) -> Result<()> {
-    if bare(host).parse::<IpAddr>().is_ok() || ServerName::try_from(host).is_ok() {
+    if strip_brackets(host).parse::<IpAddr>().is_ok() || ServerName::try_from(host).is_ok() {
         return Ok(());
     }
-    Err(Fault::Invalid.of("A server is given by its name or address alone"))
+    Err(StorageErrorKind::Invalid.error("A server is given by its name or address alone"))
 }
 
 /// Resolves a host to its addresses.
-pub(crate) async fn find(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
-    match timeout(CONNECTING, tokio::net::lookup_host((bare(host), port))).await {
+pub(crate) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
+    match timeout(CONNECT_TIMEOUT, tokio::net::lookup_host((strip_brackets(host), port))).await {
         Ok(Ok(found)) => Ok(found.collect()),
-        _ => Err(Fault::Away.of(format!("DNS gives no address for {host}"))),
+        _ => Err(StorageErrorKind::Unavailable.error(format!("DNS gives no address for {host}"))),
     }
 }
 
 /// Opens a TCP connection to the first address that accepts it.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
-    let mut why = "it has no address".to_owned();
-    let found = find(host, port).await?;
-    let each = CONNECTING / found.len().clamp(1, 4) as u32;
+    let mut reason = "it has no address".to_owned();
+    let found = resolve(host, port).await?;
+    let per_address = CONNECT_TIMEOUT / found.len().clamp(1, 4) as u32;
     for address in found.into_iter().take(8) {
-        match timeout(each, TcpStream::connect(address)).await {
+        match timeout(per_address, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => {
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);
             }
-            Ok(Err(error)) => why = error.to_string(),
-            Err(_) => why = "no answer".to_owned(),
+            Ok(Err(error)) => reason = error.to_string(),
+            Err(_) => reason = "no answer".to_owned(),
         }
     }
-    Err(Fault::Away.of(format!("{host} cannot be reached at port {port}: {why}")))
+    Err(StorageErrorKind::Unavailable
+        .error(format!("{host} cannot be reached at port {port}: {reason}")))
 }
 
 /// Starts TLS on a connection to `host`. With a fingerprint, only that certificate is trusted,
 /// regardless of its names and validity period. Otherwise the system's CAs are used.
 /// [`StorageErrorKind::Untrusted`] carries the fingerprint of a rejected certificate.
-pub async fn secure<S: Stream>(
+pub async fn start_tls<S: Stream>(
     stream: S,
     host: &str,
     fingerprint: Option<&str>,
 ) -> Result<TlsStream<S>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let judge = Arc::new(Judge {
+    let verifier = Arc::new(CertificateVerifier {
         provider: provider.clone(),
-        pinned: pinned(fingerprint)?,
-        refused: Mutex::default(),
+        pinned: parse_fingerprint(fingerprint)?,
+        rejected: Mutex::default(),
     });
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|error| Fault::Failed.of(error.to_string()))?
+        .map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?
         .dangerous()
-        .with_custom_certificate_verifier(judge.clone())
+        .with_custom_certificate_verifier(verifier.clone())
         .with_no_client_auth();
-    let name = ServerName::try_from(bare(host).to_owned())
-        .map_err(|_| Fault::Invalid.of(format!("{host} is no name of a server")))?;
-    let shaken = timeout(CONNECTING, TlsConnector::from(Arc::new(config)).connect(name, stream));
-    let shaken = shaken.await.map_err(|_| Fault::Away.of(format!("{host} does not start TLS")))?;
-    shaken.map_err(|error| match judge.refused.lock().take() {
+    let name = ServerName::try_from(strip_brackets(host).to_owned())
+        .map_err(|_| StorageErrorKind::Invalid.error(format!("{host} is no name of a server")))?;
+    let handshake =
+        timeout(CONNECT_TIMEOUT, TlsConnector::from(Arc::new(config)).connect(name, stream));
+    let handshake = handshake
+        .await
+        .map_err(|_| StorageErrorKind::Unavailable.error(format!("{host} does not start TLS")))?;
+    handshake.map_err(|error| match verifier.rejected.lock().take() {
         Some(fingerprint) => {
-            let why = match judge.pinned {
+            let reason = match verifier.pinned {
                 Some(_) => "it is not the one that was entered".to_owned(),
                 None => error.to_string(),
             };
             let what = format!(
-                "The certificate of {host} is not trusted ({why}). Its SHA-256 is {fingerprint}"
+                "The certificate of {host} is not trusted ({reason}). Its SHA-256 is {fingerprint}"
             );
-            Fault::Untrusted { fingerprint }.of(what)
+            StorageErrorKind::Untrusted { fingerprint }.error(what)
         }
-        None if error.kind() == std::io::ErrorKind::InvalidData => {
-            Fault::Failed.of(format!("{host} does not speak TLS 1.2 or 1.3 at this port: {error}"))
-        }
-        None => Fault::Away.of(format!("{host} broke off the start of TLS: {error}")),
+        None if error.kind() == std::io::ErrorKind::InvalidData => StorageErrorKind::Failed
+            .error(format!("{host} does not speak TLS 1.2 or 1.3 at this port: {error}")),
+        None => StorageErrorKind::Unavailable
+            .error(format!("{host} broke off the start of TLS: {error}")),
     })
 }
 
 /// Normalises a fingerprint to upper-case hexadecimal digits. An empty fingerprint yields `None`.
-pub fn pinned(fingerprint: Option<&str>) -> Result<Option<String>> {
+pub fn parse_fingerprint(fingerprint: Option<&str>) -> Result<Option<String>> {
     let digits = fingerprint.unwrap_or_default().replace([':', ' '], "").to_ascii_uppercase();
     match digits.len() {
         0 => Ok(None),
         64 if digits.bytes().all(|b| b.is_ascii_hexdigit()) => Ok(Some(digits)),
-        _ => Err(Fault::Invalid.of("A fingerprint (SHA-256) has 64 hexadecimal digits")),
+        _ => {
+            Err(StorageErrorKind::Invalid
+                .error("A fingerprint (SHA-256) has 64 hexadecimal digits"))
+        }
     }
 }
 
@@ -137,14 +144,14 @@ pub fn fingerprint(certificate: &[u8]) -> String {
 
 /// Verifies the server certificate of one connection.
 #[derive(Debug)]
-struct Judge {
+struct CertificateVerifier {
     provider: Arc<CryptoProvider>,
     pinned: Option<String>,
     /// The fingerprint of the rejected certificate.
-    refused: Mutex<Option<String>>,
+    rejected: Mutex<Option<String>>,
 }
 
-impl ServerCertVerifier for Judge {
+impl ServerCertVerifier for CertificateVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -153,9 +160,9 @@ impl ServerCertVerifier for Judge {
         _: &[u8],
         now: UnixTime,
     ) -> std::result::Result<ServerCertVerified, rustls::Error> {
-        let shown = fingerprint(certificate);
+        let presented = fingerprint(certificate);
         let verdict = match &self.pinned {
-            Some(pinned) if *pinned == shown.replace(':', "") => Ok(()),
+            Some(pinned) if *pinned == presented.replace(':', "") => Ok(()),
             Some(_) => Err(rustls::CertificateError::ApplicationVerificationFailure.into()),
             None => ParsedCertificate::try_from(certificate).and_then(|parsed| {
                 let algorithms = self.provider.signature_verification_algorithms.all;
@@ -164,7 +171,7 @@ impl ServerCertVerifier for Judge {
             }),
         };
         if verdict.is_err() {
-            *self.refused.lock() = Some(shown);
+            *self.rejected.lock() = Some(presented);
         }
         verdict.map(|()| ServerCertVerified::assertion())
     }

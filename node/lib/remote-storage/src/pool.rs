@@ -2,15 +2,15 @@
 
 use parking_lot::Mutex;
 
-use crate::{Fault, Result};
+use crate::{Result, StorageErrorKind};
 
-const IDLE: usize = 8;
+const MAX_IDLE_CONNECTIONS: usize = 8;
 
 /// A connection is removed from the pool while in use, so a connection whose call was cancelled is
 /// never reused.
-pub(crate) struct Pool<C>(Mutex<Vec<C>>);
+pub(crate) struct ConnectionPool<C>(Mutex<Vec<C>>);
 
-impl<C> Pool<C> {
+impl<C> ConnectionPool<C> {
     pub(crate) fn new() -> Self {
         Self(Mutex::default())
     }
@@ -20,14 +20,16 @@ impl<C> Pool<C> {
     }
 
     /// Returns a connection to the pool if the result of its call shows that it is healthy.
-    pub(crate) fn after<T>(&self, connection: C, done: Result<T>) -> Result<T> {
+    pub(crate) fn release<T>(&self, connection: C, result: Result<T>) -> Result<T> {
         let mut idle = self.0.lock();
-        match done.as_ref().map_err(|error| &error.fault) {
+        match result.as_ref().map_err(|error| &error.kind) {
             // The other connections are presumed to be broken too.
-            Err(Fault::Away) => idle.clear(),
-            Ok(_) | Err(Fault::NotFound) if idle.len() < IDLE => idle.push(connection),
+            Err(StorageErrorKind::Unavailable) => idle.clear(),
+            Ok(_) | Err(StorageErrorKind::NotFound) if idle.len() < MAX_IDLE_CONNECTIONS => {
+                idle.push(connection)
+            }
             _ => {}
         }
-        done
+        result
     }
 }

@@ -6,57 +6,63 @@ use bytes::Bytes;
 use smb2::{ClientConfig, ErrorKind, RenameOptions, SmbClient, Tree};
 use zeroize::Zeroizing;
 
-use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names, net, pool::Pool};
+use crate::{
+    RemoteStorage, Result, StorageEntry, StorageEntryKind, StorageError, StorageErrorKind,
+    async_trait, net, paths, pool::ConnectionPool,
+};
 
 /// NTSTATUS codes (MS-ERREF §2.3.1) for which the library has no error kind.
 const QUOTA_EXCEEDED: u32 = 0xC000_0044;
 const DISK_QUOTA_EXCEEDED: u32 = 0xC000_0802;
 const WRITE_PROTECTED: u32 = 0xC000_00A2;
 
-pub(crate) struct Smb {
+pub(crate) struct SmbStorage {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) share: String,
     pub(crate) root: String,
     pub(crate) user: String,
     pub(crate) password: Zeroizing<String>,
-    pub(crate) pool: Pool<Line>,
+    pub(crate) pool: ConnectionPool<SmbConnection>,
 }
 
-pub(crate) struct Line {
+pub(crate) struct SmbConnection {
     client: SmbClient,
     tree: Tree,
 }
 
-fn judge(subject: &str, error: &smb2::Error) -> Error {
-    let fault = match (error.kind(), error.status().map(|status| status.0)) {
-        (ErrorKind::DiskFull, _) | (_, Some(QUOTA_EXCEEDED | DISK_QUOTA_EXCEEDED)) => Fault::Full,
-        (ErrorKind::NotFound | ErrorKind::NotADirectory, _) => Fault::NotFound,
+fn map_error(subject: &str, error: &smb2::Error) -> StorageError {
+    let kind = match (error.kind(), error.status().map(|status| status.0)) {
+        (ErrorKind::DiskFull, _) | (_, Some(QUOTA_EXCEEDED | DISK_QUOTA_EXCEEDED)) => {
+            StorageErrorKind::Full
+        }
+        (ErrorKind::NotFound | ErrorKind::NotADirectory, _) => StorageErrorKind::NotFound,
         (ErrorKind::AuthRequired | ErrorKind::AccessDenied | ErrorKind::GuestSessionRefused, _)
-        | (_, Some(WRITE_PROTECTED)) => Fault::Refused,
-        (ErrorKind::InvalidName | ErrorKind::IsADirectory, _) => Fault::Invalid,
+        | (_, Some(WRITE_PROTECTED)) => StorageErrorKind::AccessDenied,
+        (ErrorKind::InvalidName | ErrorKind::IsADirectory, _) => StorageErrorKind::Invalid,
         (ErrorKind::DfsReferral, _) => {
-            return Fault::Invalid.of("it is a link of DFS: name the server that has the files");
+            return StorageErrorKind::Invalid
+                .error("it is a link of DFS: name the server that has the files");
         }
         (ErrorKind::ConnectionLost | ErrorKind::TimedOut | ErrorKind::Io, _)
-        | (ErrorKind::SessionExpired, _) => Fault::Away,
-        _ if error.is_retryable() => Fault::Away,
-        _ => Fault::Failed,
+        | (ErrorKind::SessionExpired, _) => StorageErrorKind::Unavailable,
+        _ if error.is_retryable() => StorageErrorKind::Unavailable,
+        _ => StorageErrorKind::Failed,
     };
-    fault.of(format!("{}: {error}", names::shown(subject)))
+    kind.error(format!("{}: {error}", paths::display_path(subject)))
 }
 
-impl Smb {
-    async fn line(&self) -> Result<Line> {
-        if let Some(line) = self.pool.take() {
-            return Ok(line);
+impl SmbStorage {
+    async fn connection(&self) -> Result<SmbConnection> {
+        if let Some(connection) = self.pool.take() {
+            return Ok(connection);
         }
         let (domain, user) = self.user.split_once('\\').unwrap_or(("", &self.user));
         let host = self.host.trim_matches(['[', ']']);
         let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
         let config = ClientConfig {
             addr: format!("{host}:{}", self.port),
-            timeout: net::CONNECTING,
+            timeout: net::CONNECT_TIMEOUT,
             username: user.to_owned(),
             password: self.password.to_string(),
             domain: domain.to_owned(),
@@ -65,24 +71,27 @@ impl Smb {
             dfs_enabled: false,
             ..ClientConfig::default()
         };
-        let mut client = SmbClient::connect(config).await.map_err(|e| judge("signing on", &e))?;
+        let mut client =
+            SmbClient::connect(config).await.map_err(|e| map_error("signing on", &e))?;
         let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
             // `NotFound` is avoided because callers would take it to refer to the file.
-            ErrorKind::NotFound => Fault::Away.of("the server has no such share"),
-            ErrorKind::AccessDenied => Fault::Refused.of(
+            ErrorKind::NotFound => {
+                StorageErrorKind::Unavailable.error("the server has no such share")
+            }
+            ErrorKind::AccessDenied => StorageErrorKind::AccessDenied.error(
                 "the share is closed to this user, or demands an encryption that was not agreed on",
             ),
-            _ => judge("the share", &error),
+            _ => map_error("the share", &error),
         })?;
-        Ok(Line { client, tree })
+        Ok(SmbConnection { client, tree })
     }
 
     fn path(&self, path: &str) -> String {
-        names::join(&self.root, path)
+        paths::join(&self.root, path)
     }
 }
 
-impl Line {
+impl SmbConnection {
     async fn read(&mut self, path: &str, offset: u64, length: u64) -> smb2::Result<Vec<u8>> {
         let file = self.client.open_file_reader(&self.tree, path).await?;
         let content = file.read_at(offset, length).await;
@@ -90,10 +99,10 @@ impl Line {
         content
     }
 
-    async fn make_folders(&mut self, folder: &str) -> smb2::Result<()> {
+    async fn create_dirs(&mut self, folder: &str) -> smb2::Result<()> {
         let mut at = String::new();
         for name in folder.split('/') {
-            at = names::join(&at, name);
+            at = paths::join(&at, name);
             // Existence is checked first, because the user may not be allowed to create directories
             // above the storage root.
             if self.client.stat(&mut self.tree, &at).await.is_err()
@@ -107,12 +116,12 @@ impl Line {
     }
 
     async fn put(&mut self, path: &str, content: &[u8]) -> smb2::Result<()> {
-        let folder = names::split(path).0;
-        let temporary = names::join(folder, &names::temporary());
+        let folder = paths::split(path).0;
+        let temporary = paths::join(folder, &paths::temporary_name());
         let mut file = match self.client.create_file_writer_exclusive(&self.tree, &temporary).await
         {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                self.make_folders(folder).await?;
+                self.create_dirs(folder).await?;
                 self.client.create_file_writer_exclusive(&self.tree, &temporary).await?
             }
             file => file?,
@@ -140,45 +149,55 @@ impl Line {
     }
 }
 
-fn entry(found: smb2::DirectoryEntry) -> Entry {
+fn entry(found: smb2::DirectoryEntry) -> StorageEntry {
     let (kind, size) = match (found.is_link(), found.is_directory) {
-        (true, _) => (Kind::Other, 0),
-        (_, true) => (Kind::Folder, 0),
-        _ => (Kind::File, found.size),
+        (true, _) => (StorageEntryKind::Other, 0),
+        (_, true) => (StorageEntryKind::Folder, 0),
+        _ => (StorageEntryKind::File, found.size),
     };
     let since = found.modified.to_system_time().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-    Entry { name: found.name, kind, size, modified: since.map(|since| since.as_secs() as i64) }
+    StorageEntry {
+        name: found.name,
+        kind,
+        size,
+        modified: since.map(|since| since.as_secs() as i64),
+    }
 }
 
 #[async_trait]
-impl Place for Smb {
-    async fn list(&self, folder: &str) -> Result<Vec<Entry>> {
-        let mut line = self.line().await?;
-        let done = match line.client.list_directory(&mut line.tree, &self.path(folder)).await {
+impl RemoteStorage for SmbStorage {
+    async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>> {
+        let mut connection = self.connection().await?;
+        let done = match connection
+            .client
+            .list_directory(&mut connection.tree, &self.path(folder))
+            .await
+        {
             Ok(found) => Ok(found.into_iter().map(entry).collect()),
             Err(error) if folder.is_empty() && error.kind() == ErrorKind::NotFound => {
                 Ok(Vec::new())
             }
-            Err(error) => Err(judge(&format!("{folder}/"), &error)),
+            Err(error) => Err(map_error(&format!("{folder}/"), &error)),
         };
-        self.pool.after(line, done)
+        self.pool.release(connection, done)
     }
 
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
-        let mut line = self.line().await?;
-        let done = line.read(&self.path(path), offset, length).await;
-        self.pool.after(line, done.map(Bytes::from).map_err(|error| judge(path, &error)))
+        let mut connection = self.connection().await?;
+        let done = connection.read(&self.path(path), offset, length).await;
+        self.pool
+            .release(connection, done.map(Bytes::from).map_err(|error| map_error(path, &error)))
     }
 
     async fn put(&self, path: &str, content: Bytes) -> Result<()> {
-        let mut line = self.line().await?;
-        let done = line.put(&self.path(path), &content).await;
-        self.pool.after(line, done.map_err(|error| judge(path, &error)))
+        let mut connection = self.connection().await?;
+        let done = connection.put(&self.path(path), &content).await;
+        self.pool.release(connection, done.map_err(|error| map_error(path, &error)))
     }
 
     async fn remove(&self, path: &str) -> Result<()> {
-        let mut line = self.line().await?;
-        let done = line.client.delete_file(&line.tree, &self.path(path)).await;
-        self.pool.after(line, done.map_err(|error| judge(path, &error)))
+        let mut connection = self.connection().await?;
+        let done = connection.client.delete_file(&connection.tree, &self.path(path)).await;
+        self.pool.release(connection, done.map_err(|error| map_error(path, &error)))
     }
 }

@@ -4,10 +4,10 @@
 //! [`Proppatch`], [`Mkcol`], [`Report`] or [`SharingRequest`]. The response is a [`Multistatus`],
 //! or the error body from [`RequestError::body`].
 
-mod conditions;
 mod data;
 mod error;
 mod filter;
+mod headers;
 mod multistatus;
 pub mod name;
 mod path;
@@ -20,17 +20,19 @@ mod value;
 mod writer;
 mod xml;
 
-pub use conditions::{Conditions, Depth, Headers};
-pub use data::{CalendarData, CardData, Dates};
-pub use error::{Condition, Refused};
-pub use filter::moment;
-pub use multistatus::{Answer, Multistatus, schedule_response, search_properties};
-pub use name::Name;
-pub use path::{BadPath, Home, INBOX, OUTBOX, Path, Shelf};
+pub use data::{AddressData, CalendarData, RecurrenceMode};
+pub use error::{FailedCondition, RequestError};
+pub use filter::parse_utc_time;
+pub use headers::{DavHeaders, Depth, Preconditions};
+pub use multistatus::{
+    Multistatus, PropertyResult, principal_search_property_set, schedule_response,
+};
+pub use name::XmlName;
+pub use path::{DavPath, Home, HomeKind, INBOX, OUTBOX, PathError};
 pub use propfind::Propfind;
-pub use proppatch::{Change, Making, Mkcol, Proppatch};
-pub use report::{Expanded, Report, Search, Wanted, Zone};
-pub use share::{Access, Invite, Posted};
-pub use value::{Ace, Sharee, Value, http_date};
-pub use writer::Writer;
-pub use xml::{Element, MAX_BODY, Node};
+pub use proppatch::{CollectionType, Mkcol, PropertyChange, Proppatch};
+pub use report::{ExpandedProperty, PropertySearch, QueryTimeZone, Report, RequestedProperties};
+pub use share::{ShareAccess, ShareChange, SharingRequest};
+pub use value::{Ace, PropertyValue, Sharee, http_date};
+pub use writer::XmlWriter;
+pub use xml::{Element, MAX_BODY_SIZE, Node};

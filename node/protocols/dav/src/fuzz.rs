@@ -1,66 +1,68 @@
 //! Fuzzing entry points. Each one panics if an invariant is violated.
 
-use crate::codec::{Element, Headers, Mkcol, Path, Posted, Propfind, Proppatch, Refused, Report};
+use crate::codec::{
+    DavHeaders, DavPath, Element, Mkcol, Propfind, Proppatch, Report, RequestError, SharingRequest,
+};
 
 /// Parses arbitrary bytes as XML, and checks that a parsed document round-trips.
 pub fn xml(body: &[u8]) {
-    if let Ok(element) = Element::read(body) {
+    if let Ok(element) = Element::parse(body) {
         let text = element.to_xml();
-        assert_eq!(Element::read(text.as_bytes()), Ok(element), "{text}");
+        assert_eq!(Element::parse(text.as_bytes()), Ok(element), "{text}");
     }
 }
 
 /// Parses arbitrary bytes as a PROPFIND body.
 pub fn propfind(body: &[u8]) {
-    refusal(Propfind::parse(body));
+    check_error_body(Propfind::parse(body));
 }
 
 /// Parses arbitrary bytes as a PROPPATCH body.
 pub fn proppatch(body: &[u8]) {
-    refusal(Proppatch::parse(body));
+    check_error_body(Proppatch::parse(body));
 }
 
 /// Parses arbitrary bytes as a MKCOL and a MKCALENDAR body.
 pub fn mkcol(body: &[u8]) {
-    refusal(Mkcol::parse(body, false));
-    refusal(Mkcol::parse(body, true));
+    check_error_body(Mkcol::parse(body, false));
+    check_error_body(Mkcol::parse(body, true));
 }
 
 /// Parses arbitrary bytes as a REPORT body.
 pub fn report(body: &[u8]) {
-    refusal(Report::parse(body));
+    check_error_body(Report::parse(body));
 }
 
 /// Parses arbitrary bytes as the body of a sharing POST.
-pub fn posted(body: &[u8]) {
-    refusal(Posted::parse(body));
+pub fn sharing(body: &[u8]) {
+    check_error_body(SharingRequest::parse(body));
 }
 
 /// Parses arbitrary bytes as an href, and checks that a parsed path round-trips.
 pub fn path(href: &[u8]) {
-    if let Ok(path) = Path::parse(&String::from_utf8_lossy(href)) {
-        assert_eq!(Path::parse(&path.to_string()), Ok(path));
+    if let Ok(path) = DavPath::parse(&String::from_utf8_lossy(href)) {
+        assert_eq!(DavPath::parse(&path.to_string()), Ok(path));
     }
 }
 
 /// Parses arbitrary bytes as the value of each header.
 pub fn headers(value: &[u8]) {
     for name in ["if", "if-match", "if-none-match", "depth", "prefer", "timeout"] {
-        if let Ok(headers) = Headers::read([(name, value)]) {
-            let status = headers.only.check(Some("\"a\""), None, true);
+        if let Ok(headers) = DavHeaders::parse([(name, value)]) {
+            let status = headers.preconditions.check(Some("\"a\""), None, true);
             assert!(matches!(status, Ok(()) | Err(304 | 412)));
         }
     }
 }
 
 /// Checks that an error has a body that states the reason.
-fn refusal<T>(parsed: Result<T, Refused>) {
-    if let Err(refused) = parsed {
-        let (kind, body) = refused.body();
+fn check_error_body<T>(parsed: Result<T, RequestError>) {
+    if let Err(rejection) = parsed {
+        let (kind, body) = rejection.body();
         match kind.starts_with("text/plain") {
             true => assert!(body.len() > 1),
             false => {
-                assert!(Element::read(&body).is_ok_and(|error| error.children().next().is_some()));
+                assert!(Element::parse(&body).is_ok_and(|error| error.children().next().is_some()));
             }
         }
     }
@@ -79,14 +81,14 @@ mod tests {
     use crate::codec::Node;
 
     const PARSERS: [fn(&[u8]); 8] =
-        [xml, propfind, proppatch, mkcol, report, posted, path, headers];
+        [xml, propfind, proppatch, mkcol, report, sharing, path, headers];
 
     fn try_all(body: &[u8]) {
         PARSERS.iter().for_each(|parser| parser(body));
     }
 
     #[test]
-    fn no_bytes_make_it_stumble() {
+    fn mutated_bytes_do_not_panic() {
         let seeds: Vec<&[u8]> = seeds().into_iter().map(str::as_bytes).collect();
         let mut random = StdRng::seed_from_u64(1);
         for _ in 0..3_000 {
@@ -112,34 +114,34 @@ mod tests {
     }
 
     #[test]
-    fn no_elements_make_it_stumble() {
+    fn mutated_elements_do_not_panic() {
         let seeds: Vec<Element> =
-            seeds().into_iter().map(|seed| Element::read(seed.as_bytes()).unwrap()).collect();
+            seeds().into_iter().map(|seed| Element::parse(seed.as_bytes()).unwrap()).collect();
         let mut random = StdRng::seed_from_u64(2);
-        let mut understood = 0;
+        let mut parsed = 0;
         for _ in 0..3_000 {
             let mut root = seeds[random.random_range(0..seeds.len())].clone();
             for _ in 0..random.random_range(1..5) {
                 let other = &seeds[random.random_range(0..seeds.len())];
                 let other = other.nodes[random.random_range(0..other.nodes.len())].clone();
-                change(&mut root, other, &mut random);
+                mutate(&mut root, other, &mut random);
             }
             let body = root.to_xml();
-            assert_eq!(Element::read(body.as_bytes()).unwrap().to_xml(), body);
-            understood += usize::from(Report::parse(body.as_bytes()).is_ok());
+            assert_eq!(Element::parse(body.as_bytes()).unwrap().to_xml(), body);
+            parsed += usize::from(Report::parse(body.as_bytes()).is_ok());
             try_all(body.as_bytes());
         }
         // Some mutations leave the report valid, and others do not.
-        assert!((500..2_500).contains(&understood), "{understood}");
+        assert!((500..2_500).contains(&parsed), "{parsed}");
     }
 
     /// Replaces or removes a random descendant node, or removes an attribute.
-    fn change(element: &mut Element, other: Node, random: &mut StdRng) {
-        let place = random.random_range(0..element.nodes.len().max(1));
-        match element.nodes.get_mut(place) {
-            Some(Node::Element(inside)) if random.random_bool(0.7) => change(inside, other, random),
+    fn mutate(element: &mut Element, other: Node, random: &mut StdRng) {
+        let index = random.random_range(0..element.nodes.len().max(1));
+        match element.nodes.get_mut(index) {
+            Some(Node::Element(inside)) if random.random_bool(0.7) => mutate(inside, other, random),
             Some(node) if random.random_bool(0.5) => *node = other,
-            Some(_) => drop(element.nodes.remove(place)),
+            Some(_) => drop(element.nodes.remove(index)),
             None => drop(element.attributes.pop()),
         }
     }

@@ -7,6 +7,6 @@
 pub mod codec;
 #[doc(hidden)]
 pub mod fuzz;
-mod serve;
+mod server;
 
-pub use serve::{Context, Shared, router};
+pub use server::{DavContext, DavState, router};

@@ -13,7 +13,7 @@ mod it {
 use std::{net::Ipv4Addr, sync::Arc};
 
 use it::support;
-use posthouse_auth::{Gate, ServerTls};
+use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_directory::Rights;
 use posthouse_http::{ConnectionLimits, ServeOptions, serve};
 use tokio::net::TcpListener;
@@ -24,7 +24,7 @@ async fn main() {
     let port = std::env::args().nth(1).and_then(|text| text.parse().ok()).unwrap_or(4040);
     let node = support::TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    *node.cluster.answers.lock().unwrap() = support::three_nodes::answers();
+    *node.cluster.responses.lock().unwrap() = support::three_nodes::responses();
     let key = rcgen::KeyPair::generate().unwrap();
     let certificate = rcgen::CertificateParams::new(vec!["localhost".to_owned()])
         .and_then(|params| params.self_signed(&key))
@@ -38,7 +38,7 @@ async fn main() {
     );
     let options = ServeOptions {
         tls: Some(tls),
-        gate: Gate::new(),
+        limiter: ConnectionLimiter::new(),
         limits: Arc::new(|| ConnectionLimits { total: 1000, per_address: 1000 }),
     };
     let stop = CancellationToken::new();

@@ -10,26 +10,29 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Computer, Identity, Step};
-use posthouse_directory::{Account, Actor, DomainId, Kind, Rights, key};
+use posthouse_auth::{DeviceKind, Identity, Step};
+use posthouse_directory::{Account, AccountKind, Actor, DomainId, Rights, key};
 use serde::Serialize;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
-use crate::{Context, Peer, Problem, api, headers};
+use crate::{HttpContext, Peer, Problem, api, headers};
 
 /// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
 /// and no `Domain`.
-pub(crate) const COOKIE: &str = "__Host-posthouse";
+pub(crate) const SESSION_COOKIE: &str = "__Host-posthouse";
 
 /// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Need {
+#[schema(as = Need)]
+pub enum Permission {
     /// No authentication is required.
-    Nobody,
+    #[serde(rename = "nobody")]
+    Anonymous,
     /// The caller must be signed in. The operation reads or changes only the caller's own data.
-    SignedOn,
+    #[serde(rename = "signed_on")]
+    Authenticated,
     /// Read access to accounts: domain administrators (their own domain), read-only and full
     /// administrators (all domains).
     SeeAccounts,
@@ -44,11 +47,11 @@ pub enum Need {
     SearchArchive,
 }
 
-impl Need {
+impl Permission {
     /// Returns whether `rights` include this permission.
-    pub fn is_met_by(self, rights: Rights) -> bool {
+    pub fn is_granted_by(self, rights: Rights) -> bool {
         match self {
-            Self::Nobody | Self::SignedOn => true,
+            Self::Anonymous | Self::Authenticated => true,
             Self::SeeAccounts => rights >= Rights::OwnDomain,
             Self::ChangeAccounts => matches!(rights, Rights::OwnDomain | Rights::Full),
             Self::Read => rights >= Rights::ReadOnly,
@@ -71,9 +74,9 @@ pub struct Caller {
     pub mechanism: String,
     /// Whether the caller used an app password. Because it is stored on a device, it can neither
     /// administer nor change anything.
-    pub(crate) reads_only: bool,
+    pub(crate) uses_app_password: bool,
     /// Whether the session is on a private or a public computer.
-    pub(crate) computer: Computer,
+    pub(crate) computer: DeviceKind,
 }
 
 impl Caller {
@@ -83,8 +86,8 @@ impl Caller {
             rights: Rights::Full,
             account: None,
             mechanism: "local token".to_owned(),
-            reads_only: false,
-            computer: Computer::Unknown,
+            uses_app_password: false,
+            computer: DeviceKind::Unknown,
         }
     }
 
@@ -94,24 +97,25 @@ impl Caller {
             rights: identity.rights,
             mechanism: identity.mechanism.name().to_owned(),
             account: Some(identity.account),
-            reads_only: false,
-            computer: Computer::Unknown,
+            uses_app_password: false,
+            computer: DeviceKind::Unknown,
         }
     }
 
     /// Returns the owner of the session that the request's cookie identifies.
-    pub(crate) fn by_cookie(context: &Context, peer: &Peer, headers: &HeaderMap) -> Option<Self> {
+    pub(crate) fn from_cookie(
+        context: &HttpContext,
+        peer: &Peer,
+        headers: &HeaderMap,
+    ) -> Option<Self> {
         let token = session_token(headers)?;
         let identity = context.auth.session(token, peer.address())?;
-        Some(Self {
-            computer: context.auth.session_computer(token),
-            ..Self::from_identity(identity)
-        })
+        Some(Self { computer: context.auth.session_device(token), ..Self::from_identity(identity) })
     }
 
     /// Fails unless the caller has the permission `need`.
-    pub fn check(&self, need: Need) -> Result<(), Problem> {
-        if need.is_met_by(self.rights) {
+    pub fn require(&self, need: Permission) -> Result<(), Problem> {
+        if need.is_granted_by(self.rights) {
             return Ok(());
         }
         tracing::warn!(target: "security", actor = ?self.actor, rights = ?self.rights, ?need, "refused: no right");
@@ -120,7 +124,7 @@ impl Caller {
 
     /// Returns the domain to which the caller is restricted, or `None` if the caller can see all
     /// domains.
-    pub(crate) fn only_domain(&self) -> Option<DomainId> {
+    pub(crate) fn domain_scope(&self) -> Option<DomainId> {
         match (self.rights, &self.account) {
             (Rights::OwnDomain, Some(account)) => Some(account.domain),
             _ => None,
@@ -128,23 +132,27 @@ impl Caller {
     }
 
     /// Returns whether the accounts of `domain` are visible to the caller.
-    pub(crate) fn sees(&self, domain: DomainId) -> bool {
-        self.only_domain().is_none_or(|own| own == domain)
+    pub(crate) fn can_see(&self, domain: DomainId) -> bool {
+        self.domain_scope().is_none_or(|own| own == domain)
     }
 
     /// Prevents a domain administrator from modifying an account that has higher rights, directly
     /// or through its groups. `effective` holds the account's effective rights.
-    pub(crate) fn may_change(&self, account: &Account, effective: Rights) -> Result<(), Problem> {
+    pub(crate) fn check_can_modify(
+        &self,
+        account: &Account,
+        effective: Rights,
+    ) -> Result<(), Problem> {
         let own = match &account.kind {
-            Kind::User(user) => user.rights,
-            Kind::Group(group) => group.rights,
+            AccountKind::User(user) => user.rights,
+            AccountKind::Group(group) => group.rights,
             _ => Rights::None,
         };
-        self.may_grant(own.max(effective))
+        self.check_can_grant(own.max(effective))
     }
 
     /// Fails if `rights` exceed the caller's own.
-    pub(crate) fn may_grant(&self, rights: Rights) -> Result<(), Problem> {
+    pub(crate) fn check_can_grant(&self, rights: Rights) -> Result<(), Problem> {
         if rights > self.rights {
             return Err(Problem::forbidden(
                 "administrators of one domain cannot change or make administrators above themselves",
@@ -158,7 +166,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        parts.extensions.get::<Self>().cloned().ok_or_else(Problem::not_signed_on)
+        parts.extensions.get::<Self>().cloned().ok_or_else(Problem::unauthenticated)
     }
 }
 
@@ -173,20 +181,20 @@ impl<S: Send + Sync> FromRequestParts<S> for Peer {
 /// Authenticates and authorises a request before its handler runs. An operation that is not in the
 /// table is rejected.
 pub(crate) async fn enforce(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     request: Request,
     next: Next,
 ) -> Response {
     let (mut parts, body) = request.into_parts();
-    match admit(&context, &parts).await {
+    match authorize(&context, &parts).await {
         Ok(caller) => {
             let account = caller.as_ref().and_then(|caller| caller.account.as_deref());
             let peer = parts.extensions.get::<Peer>();
-            let actor = actor(&context, account, "API", (peer, &parts.headers));
+            let actor = audit_actor(&context, account, "API", (peer, &parts.headers));
             if let Some(caller) = caller {
                 parts.extensions.insert(caller);
             }
-            actor.does(next.run(Request::from_parts(parts, body))).await
+            actor.scope(next.run(Request::from_parts(parts, body))).await
         }
         Err(problem) => problem.into_response(),
     }
@@ -194,8 +202,8 @@ pub(crate) async fn enforce(
 
 /// Returns the actor that the mailbox audit log records for whatever the request moves or deletes.
 /// Only the command line can move or delete without an account.
-pub(crate) fn actor(
-    context: &Context,
+pub(crate) fn audit_actor(
+    context: &HttpContext,
     account: Option<&Account>,
     protocol: &str,
     (peer, headers): (Option<&Peer>, &HeaderMap),
@@ -203,20 +211,20 @@ pub(crate) fn actor(
     let name = |account: &Account| {
         context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
     };
-    let program = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    let user_agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
     posthouse_store::Actor {
         account: account.map(|account| posthouse_store::MailboxId(account.id.0)),
         name: account.map_or_else(|| "command line".to_owned(), name),
         protocol: protocol.to_owned(),
-        program: program.unwrap_or_default().to_owned(),
+        user_agent: user_agent.unwrap_or_default().to_owned(),
         address: peer.map(|peer| peer.address().to_string()).unwrap_or_default(),
-        onward: None,
+        copied_to: None,
     }
 }
 
-async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Problem> {
+async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Caller>, Problem> {
     let path = request.extensions.get::<MatchedPath>().map(MatchedPath::as_str);
-    let need = path.and_then(|path| api::need(&request.method, path)).ok_or_else(|| {
+    let permission = path.and_then(|path| api::need(&request.method, path)).ok_or_else(|| {
         Problem::new(
             StatusCode::METHOD_NOT_ALLOWED,
             "no_such_operation",
@@ -231,19 +239,21 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
     let caller = authenticate(context, request).await?;
     let account = caller.as_ref().and_then(|caller| caller.account.as_ref());
     if let (Some(peer), Some(account)) = (request.extensions.get::<Peer>(), account) {
-        peer.signed_on(account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));
+        peer.mark_authenticated(account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));
     }
-    if need == Need::Nobody {
+    if permission == Permission::Anonymous {
         return Ok(caller);
     }
-    let caller = caller.ok_or_else(Problem::not_signed_on)?;
-    match (need, &caller.account) {
-        (Need::SearchArchive, Some(_)) => drop(api::searcher(context, &caller, None)?),
+    let caller = caller.ok_or_else(Problem::unauthenticated)?;
+    match (permission, &caller.account) {
+        (Permission::SearchArchive, Some(_)) => {
+            drop(api::authorize_search(context, &caller, None)?)
+        }
         // The command line names a user, whose right the handler checks.
-        (Need::SearchArchive, None) => {}
-        _ => caller.check(need)?,
+        (Permission::SearchArchive, None) => {}
+        _ => caller.require(permission)?,
     }
-    if caller.reads_only && !request.method.is_safe() {
+    if caller.uses_app_password && !request.method.is_safe() {
         return Err(Problem::forbidden("an application password changes nothing here")
             .remedy("Use the password of the account."));
     }
@@ -255,7 +265,7 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
         && let (Some(token), Some(peer)) =
             (session_token(&request.headers), request.extensions.get::<Peer>())
     {
-        context.auth.session_used(token, peer.address()).await;
+        context.auth.touch_session(token, peer.address()).await;
     }
     Ok(Some(caller))
 }
@@ -265,38 +275,42 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
 /// `None`. The API never sends a Basic challenge, because browsers would prompt the user and then
 /// attach the credentials to cross-site requests.
 pub(crate) async fn authenticate(
-    context: &Context,
+    context: &HttpContext,
     request: &Parts,
 ) -> Result<Option<Caller>, Problem> {
     let peer = request.extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
     if let Some(token) = credentials(request, "bearer") {
-        if peer.is_this_machine() && context.token.admits(token) {
+        if peer.is_local() && context.token.verify(token) {
             return Ok(Some(Caller::command_line()));
         }
         tracing::warn!(target: "security", from = ?peer.address(), "wrong command line token refused");
-        return Err(Problem::not_signed_on());
+        return Err(Problem::unauthenticated());
     }
     if let Some(token) = credentials(request, "basic") {
-        return basic(context, &peer, token).await.map(Some);
+        return authenticate_basic(context, &peer, token).await.map(Some);
     }
-    Ok(Caller::by_cookie(context, &peer, &request.headers))
+    Ok(Caller::from_cookie(context, &peer, &request.headers))
 }
 
 /// Verifies the Basic credentials of a single request. No session is created.
-async fn basic(context: &Context, peer: &Peer, token: &str) -> Result<Caller, Problem> {
-    let refused = |reason| api::refused(&reason);
+async fn authenticate_basic(
+    context: &HttpContext,
+    peer: &Peer,
+    token: &str,
+) -> Result<Caller, Problem> {
+    let refused = |reason| api::login_error(&reason);
     let mut exchange = context.auth.start("Basic", peer.origin()).map_err(refused)?;
     // Invalid Base64 is rejected and recorded like any other malformed message.
     let message = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
     match exchange.step(&message).await {
         Step::Done { identity, .. } => {
-            let by_program = identity.credential().is_some();
+            let is_app_password = identity.credential().is_some();
             let caller = Caller::from_identity(identity);
-            let rights = if by_program { Rights::None } else { caller.rights };
-            Ok(Caller { rights, reads_only: by_program, ..caller })
+            let rights = if is_app_password { Rights::None } else { caller.rights };
+            Ok(Caller { rights, uses_app_password: is_app_password, ..caller })
         }
         Step::Failed(reason) => Err(refused(reason)),
-        Step::Challenge(_) => Err(Problem::not_signed_on()),
+        Step::Challenge(_) => Err(Problem::unauthenticated()),
     }
 }
 
@@ -315,7 +329,7 @@ pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
         .filter_map(|value| value.to_str().ok())
         .flat_map(|value| value.split(';'))
         .filter_map(|pair| pair.trim().split_once('='))
-        .find(|(name, _)| *name == COOKIE)
+        .find(|(name, _)| *name == SESSION_COOKIE)
         .map(|(_, token)| token)
 }
 
@@ -324,18 +338,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn needs_and_rights_f8_1_3() {
+    fn rights_grant_the_expected_permissions_f8_1_3() {
         use Rights::{Full, None, OwnDomain, ReadOnly};
-        for (need, met_by) in [
-            (Need::Nobody, &[None, OwnDomain, ReadOnly, Full][..]),
-            (Need::SignedOn, &[None, OwnDomain, ReadOnly, Full]),
-            (Need::SeeAccounts, &[OwnDomain, ReadOnly, Full]),
-            (Need::ChangeAccounts, &[OwnDomain, Full]),
-            (Need::Read, &[ReadOnly, Full]),
-            (Need::Full, &[Full]),
+        for (permission, met_by) in [
+            (Permission::Anonymous, &[None, OwnDomain, ReadOnly, Full][..]),
+            (Permission::Authenticated, &[None, OwnDomain, ReadOnly, Full]),
+            (Permission::SeeAccounts, &[OwnDomain, ReadOnly, Full]),
+            (Permission::ChangeAccounts, &[OwnDomain, Full]),
+            (Permission::Read, &[ReadOnly, Full]),
+            (Permission::Full, &[Full]),
         ] {
             for rights in [None, OwnDomain, ReadOnly, Full] {
-                assert_eq!(need.is_met_by(rights), met_by.contains(&rights), "{need:?} {rights:?}");
+                assert_eq!(
+                    permission.is_granted_by(rights),
+                    met_by.contains(&rights),
+                    "{permission:?} {rights:?}"
+                );
             }
         }
     }

@@ -1,7 +1,6 @@
 //! The admin API. The routes, the access checks and the OpenAPI document are all derived from one
 //! table of operations.
 
-mod above;
 mod accounts;
 mod aliases;
 mod appearance;
@@ -9,11 +8,9 @@ mod archive;
 mod audit;
 mod backup_plans;
 mod backups;
-mod bin;
-mod bounds;
+mod bootstrap;
 mod calendars;
-mod certificates;
-mod changes;
+mod client_certificates;
 mod cluster;
 mod contacts;
 mod credentials;
@@ -21,50 +18,53 @@ mod demo;
 mod demo_names;
 mod demo_objects;
 mod devices;
+mod domain_join;
 mod domains;
+mod escalation;
+mod etrn;
 mod exports;
-mod failures;
+mod group_senders;
 mod groups;
 mod imports;
-mod join;
-mod keeping;
-mod kept;
 mod keytab;
 mod leavers;
+mod login_failures;
 mod logos;
+mod mail_rules;
 mod mapping;
-mod messages;
+mod message_tracking;
+mod migration_users;
 mod migrations;
-mod movers;
 pub(crate) mod negotiate;
 mod networks;
-mod order;
-mod people;
 mod photos;
-mod pickups;
-mod places;
-mod proxies;
+mod proxy_auth;
 mod queue;
+mod recoverable_items;
 mod relay;
+mod remote_storage;
 mod removal;
 mod resolve;
 mod resources;
 mod restores;
-mod scripts;
-mod senders;
+mod retained_mailboxes;
+mod retention;
+mod schema_limits;
 mod session;
 mod settings;
 mod setup;
 mod sharing;
+mod sieve;
+mod sort;
 mod sources;
-mod start;
 mod status;
 pub(crate) mod templates;
-mod times;
+mod time_ranges;
 mod tls;
 mod updates;
+mod user_patch;
+mod user_state;
 mod users;
-mod wishes;
 
 use std::{collections::HashMap, sync::Arc, sync::LazyLock};
 
@@ -81,18 +81,18 @@ use futures_util::future::BoxFuture;
 use serde_json::json;
 use utoipa::OpenApi;
 
-use crate::{Context, Need, access};
+use crate::{HttpContext, Permission, access};
 
-pub(crate) use archive::searcher;
+pub(crate) use archive::authorize_search;
+pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
-pub use failures::{FailureList, FailureView};
 #[doc(hidden)]
 pub use imports::fuzz_table;
-pub(crate) use session::refused;
-pub(crate) use start::Start;
+pub use login_failures::{FailureList, FailureView};
+pub(crate) use session::login_error;
 pub use tls::{
-    CERTIFICATE_ORDERS, CLIENT_AUTHORITY, CLIENT_CERTIFICATE, Ending, KeyPair, OrderedNames,
-    Ordering,
+    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
+    SERVER_CERTIFICATE_SECRET,
 };
 
 /// The path prefix of the API.
@@ -106,18 +106,18 @@ pub struct Operation {
     /// Path below [`API_PREFIX`], with `{parameters}`.
     pub path: &'static str,
     /// The permission that the caller must have.
-    pub need: Need,
+    pub need: Permission,
 }
 
 /// A type-erased handler. Without it, axum's service stack is compiled once for each of several
 /// hundred operations, which takes minutes.
 #[derive(Clone, Copy)]
-struct Erased(fn(Request, Arc<Context>) -> BoxFuture<'static, Response>);
+struct ErasedHandler(fn(Request, Arc<HttpContext>) -> BoxFuture<'static, Response>);
 
-impl Handler<(), Arc<Context>> for Erased {
+impl Handler<(), Arc<HttpContext>> for ErasedHandler {
     type Future = BoxFuture<'static, Response>;
 
-    fn call(self, request: Request, context: Arc<Context>) -> Self::Future {
+    fn call(self, request: Request, context: Arc<HttpContext>) -> Self::Future {
         self.0(request, context)
     }
 }
@@ -126,15 +126,15 @@ macro_rules! operations {
     ($($method:ident $path:literal $need:ident $module:ident::$handler:ident $(, up to $limit:expr)?;)*) => {
         /// All operations.
         pub const OPERATIONS: &[Operation] = &[$(
-            Operation { method: stringify!($method), path: $path, need: Need::$need },
+            Operation { method: stringify!($method), path: $path, need: Permission::$need },
         )*];
 
-        fn routes() -> Router<Arc<Context>> {
+        fn routes() -> Router<Arc<HttpContext>> {
             Router::new()$(.route(
                 $path,
                 axum::routing::on(
                     MethodFilter::$method,
-                    Erased(|request, context| Handler::call($module::$handler, request, context)),
+                    ErasedHandler(|request, context| Handler::call($module::$handler, request, context)),
                 )
                     $(.layer(DefaultBodyLimit::max($limit)))?,
             ))*
@@ -156,18 +156,18 @@ macro_rules! operations {
 }
 
 operations! {
-    GET    "/setup"                    Nobody         setup::setup_state;
-    POST   "/session"                  Nobody         session::sign_on;
-    GET    "/session/negotiate"        Nobody         negotiate::negotiate;
-    GET    "/start"                    Nobody         start::start;
-    GET    "/logos/{name}"             Nobody         logos::get_logo;
-    POST   "/session/activity"         SignedOn       session::activity;
-    GET    "/session"                  SignedOn       session::who_am_i;
-    DELETE "/session"                  SignedOn       session::sign_off;
-    GET    "/session/failures"         SignedOn       session::own_failures;
-    GET    "/session/password"         SignedOn       session::own_password;
-    PUT    "/session/password"         SignedOn       session::change_own_password;
-    GET    "/openapi.json"             SignedOn       setup::openapi_document;
+    GET    "/setup"                    Anonymous         setup::setup_state;
+    POST   "/session"                  Anonymous         session::login;
+    GET    "/session/negotiate"        Anonymous         negotiate::negotiate;
+    GET    "/start"                    Anonymous         bootstrap::start;
+    GET    "/logos/{name}"             Anonymous         logos::get_logo;
+    POST   "/session/activity"         Authenticated       session::activity;
+    GET    "/session"                  Authenticated       session::who_am_i;
+    DELETE "/session"                  Authenticated       session::logout;
+    GET    "/session/failures"         Authenticated       session::own_failures;
+    GET    "/session/password"         Authenticated       session::own_password;
+    PUT    "/session/password"         Authenticated       session::change_own_password;
+    GET    "/openapi.json"             Authenticated       setup::openapi_document;
     GET    "/domains"                  SeeAccounts    domains::list_domains;
     POST   "/domains"                  Full           domains::create_domain;
     GET    "/domains/{id}"             SeeAccounts    domains::get_domain;
@@ -175,24 +175,24 @@ operations! {
     DELETE "/domains/{id}"             Full           domains::remove_domain;
     GET    "/domains/{id}/leaver-mail" SeeAccounts    leavers::get_domain_leaver_mail;
     PUT    "/domains/{id}/leaver-mail" Full           leavers::set_domain_leaver_mail;
-    GET    "/keeping"                  SeeAccounts    keeping::get_keeping;
-    PUT    "/keeping"                  Full           keeping::put_keeping;
-    GET    "/domains/{id}/keeping"     SeeAccounts    keeping::get_domain_keeping;
-    PUT    "/domains/{id}/keeping"     Full           keeping::put_domain_keeping;
-    GET    "/users/{id}/keeping"       SeeAccounts    keeping::get_user_keeping;
-    PUT    "/users/{id}/keeping"       ChangeAccounts keeping::put_user_keeping;
-    GET    "/session/keeping"          SignedOn       keeping::own_keeping;
-    GET    "/clean-out"                Read           keeping::last_clean_out;
-    POST   "/clean-out"                Full           keeping::begin_clean_out;
-    GET    "/kept-mailboxes"           SeeAccounts    kept::list_kept;
-    GET    "/kept-mailboxes/{id}"      SeeAccounts    kept::get_kept;
-    DELETE "/kept-mailboxes/{id}"      ChangeAccounts kept::erase_kept;
-    POST   "/kept-mailboxes/{id}/give" ChangeAccounts kept::give_kept;
-    POST   "/kept-mailboxes/{id}/user" ChangeAccounts kept::revive_kept;
-    GET    "/kept-mailboxes/{id}/folders" ChangeAccounts kept::kept_folders;
-    GET    "/kept-mailboxes/{id}/folders/{folder}" ChangeAccounts kept::kept_messages;
-    GET    "/kept-mailboxes/{id}/folders/{folder}/{uid}" ChangeAccounts kept::kept_message;
-    GET    "/kept-mailboxes/{id}/folders/{folder}/{uid}/file" ChangeAccounts kept::kept_file;
+    GET    "/keeping"                  SeeAccounts    retention::get_retention;
+    PUT    "/keeping"                  Full           retention::put_retention;
+    GET    "/domains/{id}/keeping"     SeeAccounts    retention::get_domain_retention;
+    PUT    "/domains/{id}/keeping"     Full           retention::put_domain_retention;
+    GET    "/users/{id}/keeping"       SeeAccounts    retention::get_user_retention;
+    PUT    "/users/{id}/keeping"       ChangeAccounts retention::put_user_retention;
+    GET    "/session/keeping"          Authenticated       retention::own_retention;
+    GET    "/clean-out"                Read           retention::last_retention_run;
+    POST   "/clean-out"                Full           retention::start_retention_run;
+    GET    "/kept-mailboxes"           SeeAccounts    retained_mailboxes::list_retained_mailboxes;
+    GET    "/kept-mailboxes/{id}"      SeeAccounts    retained_mailboxes::get_retained_mailbox;
+    DELETE "/kept-mailboxes/{id}"      ChangeAccounts retained_mailboxes::erase_retained_mailbox;
+    POST   "/kept-mailboxes/{id}/give" ChangeAccounts retained_mailboxes::transfer_retained_mailbox;
+    POST   "/kept-mailboxes/{id}/user" ChangeAccounts retained_mailboxes::reconnect_retained_mailbox;
+    GET    "/kept-mailboxes/{id}/folders" ChangeAccounts retained_mailboxes::list_retained_folders;
+    GET    "/kept-mailboxes/{id}/folders/{folder}" ChangeAccounts retained_mailboxes::list_retained_messages;
+    GET    "/kept-mailboxes/{id}/folders/{folder}/{uid}" ChangeAccounts retained_mailboxes::get_retained_message;
+    GET    "/kept-mailboxes/{id}/folders/{folder}/{uid}/file" ChangeAccounts retained_mailboxes::download_retained_message;
     GET    "/domains/{id}/relay"       Full           relay::get_domain_relay;
     PUT    "/domains/{id}/relay"       Full           relay::set_domain_relay;
     GET    "/migrations"               Full           migrations::list_migrations;
@@ -203,33 +203,33 @@ operations! {
     POST   "/migrations/{id}/start"    Full           migrations::start_migration;
     POST   "/migrations/{id}/stop"     Full           migrations::stop_migration;
     POST   "/migrations/{id}/finish"   Full           migrations::finish_migration;
-    GET    "/migrations/{id}/found"    Full           movers::find_movers;
-    GET    "/migrations/{id}/people"   Full           movers::list_movers;
-    POST   "/migrations/{id}/people"   Full           movers::add_movers;
-    DELETE "/migrations/{id}/people/{user}" Full           movers::remove_mover;
-    GET    "/migrations/{id}/people/{user}/report" Full           movers::mover_report;
-    POST   "/migrations/{id}/runs"     Full           movers::run_movers;
-    POST   "/migrations/{id}/switch"   Full           movers::switch_movers;
-    GET    "/domains/{id}/elsewhere"   Full           relay::get_elsewhere;
-    PUT    "/domains/{id}/elsewhere"   Full           relay::set_elsewhere;
-    GET    "/domains/{id}/records"     SeeAccounts    messages::domain_records;
-    GET    "/domains/{id}/senders"     SeeAccounts    wishes::get_domain_senders;
-    PUT    "/domains/{id}/senders"     ChangeAccounts wishes::put_domain_senders;
+    GET    "/migrations/{id}/found"    Full           migration_users::discover_migration_users;
+    GET    "/migrations/{id}/people"   Full           migration_users::list_migration_users;
+    POST   "/migrations/{id}/people"   Full           migration_users::add_migration_users;
+    DELETE "/migrations/{id}/people/{user}" Full           migration_users::remove_migration_user;
+    GET    "/migrations/{id}/people/{user}/report" Full           migration_users::migration_user_report;
+    POST   "/migrations/{id}/runs"     Full           migration_users::run_migration;
+    POST   "/migrations/{id}/switch"   Full           migration_users::cut_over_migration_users;
+    GET    "/domains/{id}/elsewhere"   Full           relay::get_split_domain_host;
+    PUT    "/domains/{id}/elsewhere"   Full           relay::set_split_domain_host;
+    GET    "/domains/{id}/records"     SeeAccounts    message_tracking::domain_records;
+    GET    "/domains/{id}/senders"     SeeAccounts    mail_rules::get_domain_senders;
+    PUT    "/domains/{id}/senders"     ChangeAccounts mail_rules::put_domain_senders;
     GET    "/domains/{id}/appearance"  SeeAccounts    appearance::get_domain_appearance;
     PUT    "/domains/{id}/appearance"  ChangeAccounts appearance::put_domain_appearance;
     PUT    "/domains/{id}/appearance/logo" ChangeAccounts logos::put_domain_logo;
     GET    "/appearance"               SeeAccounts    appearance::get_appearance;
     PUT    "/appearance"               Full           appearance::put_appearance;
     PUT    "/appearance/logo"          Full           logos::put_logo;
-    GET    "/senders"                  Read           wishes::get_senders;
-    PUT    "/senders"                  Full           wishes::put_senders;
-    GET    "/mail-rules"               Read           wishes::get_mail_rules;
-    PUT    "/mail-rules"               Full           wishes::put_mail_rules;
-    GET    "/messages"                 Read           messages::list_messages;
-    GET    "/messages/counts"          Read           messages::mail_counts;
-    POST   "/messages/{id}/wrong"      Full           messages::correct_message;
-    GET    "/logs"                     Read           messages::list_log;
-    GET    "/reports"                  Read           messages::mail_reports;
+    GET    "/senders"                  Read           mail_rules::get_senders;
+    PUT    "/senders"                  Full           mail_rules::put_senders;
+    GET    "/mail-rules"               Read           mail_rules::get_mail_rules;
+    PUT    "/mail-rules"               Full           mail_rules::put_mail_rules;
+    GET    "/messages"                 Read           message_tracking::list_messages;
+    GET    "/messages/counts"          Read           message_tracking::mail_counts;
+    POST   "/messages/{id}/wrong"      Full           message_tracking::correct_message;
+    GET    "/logs"                     Read           message_tracking::list_log;
+    GET    "/reports"                  Read           message_tracking::mail_reports;
     GET    "/archive/rules"            Read           archive::get_archive_rules;
     PUT    "/archive/rules"            Full           archive::put_archive_rules;
     GET    "/archive/holds"            Read           archive::list_holds;
@@ -247,69 +247,69 @@ operations! {
     GET    "/networks"                 Read           networks::list_networks;
     PUT    "/networks/{name}"          Full           networks::put_networks;
     DELETE "/networks/{name}"          Full           networks::remove_networks;
-    GET    "/times"                    Read           times::list_times;
-    PUT    "/times/{name}"             Full           times::put_times;
-    DELETE "/times/{name}"             Full           times::remove_times;
-    GET    "/pickups"                  Read           pickups::list_pickups;
-    POST   "/pickups"                  Full           pickups::create_pickup;
-    PUT    "/pickups/{id}"             Full           pickups::update_pickup;
-    DELETE "/pickups/{id}"             Full           pickups::remove_pickup;
-    POST   "/pickups/{id}/ask"         Full           pickups::ask_pickup;
-    GET    "/script"                   Read           scripts::get_script;
-    PUT    "/script"                   Full           scripts::put_script;
-    GET    "/domains/{id}/script"      SeeAccounts    scripts::get_domain_script;
-    PUT    "/domains/{id}/script"      Full           scripts::put_domain_script;
-    GET    "/session/apple-profile"    SignedOn       devices::apple_profile;
-    GET    "/session/calendars"        SignedOn       calendars::own_calendars;
-    POST   "/session/calendars"        SignedOn       calendars::make_own_calendar;
-    PUT    "/session/calendars/{calendar}" SignedOn   calendars::rename_own_calendar;
-    DELETE "/session/calendars/{calendar}" SignedOn   calendars::remove_own_calendar;
-    POST   "/session/calendars/{calendar}/import" SignedOn calendars::import_own_calendar, up to calendars::MAX_IMPORT;
-    GET    "/session/calendars/{calendar}/export" SignedOn calendars::export_own_calendar;
+    GET    "/times"                    Read           time_ranges::list_times;
+    PUT    "/times/{name}"             Full           time_ranges::put_times;
+    DELETE "/times/{name}"             Full           time_ranges::remove_times;
+    GET    "/pickups"                  Read           etrn::list_etrn_servers;
+    POST   "/pickups"                  Full           etrn::create_etrn_server;
+    PUT    "/pickups/{id}"             Full           etrn::update_etrn_server;
+    DELETE "/pickups/{id}"             Full           etrn::remove_etrn_server;
+    POST   "/pickups/{id}/ask"         Full           etrn::poll_etrn_server;
+    GET    "/script"                   Read           sieve::get_script;
+    PUT    "/script"                   Full           sieve::put_script;
+    GET    "/domains/{id}/script"      SeeAccounts    sieve::get_domain_script;
+    PUT    "/domains/{id}/script"      Full           sieve::put_domain_script;
+    GET    "/session/apple-profile"    Authenticated       devices::apple_profile;
+    GET    "/session/calendars"        Authenticated       calendars::own_calendars;
+    POST   "/session/calendars"        Authenticated       calendars::make_own_calendar;
+    PUT    "/session/calendars/{calendar}" Authenticated   calendars::rename_own_calendar;
+    DELETE "/session/calendars/{calendar}" Authenticated   calendars::remove_own_calendar;
+    POST   "/session/calendars/{calendar}/import" Authenticated calendars::import_own_calendar, up to calendars::MAX_IMPORT_BYTES;
+    GET    "/session/calendars/{calendar}/export" Authenticated calendars::export_own_calendar;
     GET    "/users/{id}/calendars"     SeeAccounts    calendars::user_calendars;
     POST   "/users/{id}/calendars"     ChangeAccounts calendars::make_user_calendar;
     PUT    "/users/{id}/calendars/{calendar}" ChangeAccounts calendars::rename_user_calendar;
     DELETE "/users/{id}/calendars/{calendar}" ChangeAccounts calendars::remove_user_calendar;
-    POST   "/users/{id}/calendars/{calendar}/import" ChangeAccounts calendars::import_user_calendar, up to calendars::MAX_IMPORT;
+    POST   "/users/{id}/calendars/{calendar}/import" ChangeAccounts calendars::import_user_calendar, up to calendars::MAX_IMPORT_BYTES;
     GET    "/users/{id}/calendars/{calendar}/export" ChangeAccounts calendars::export_user_calendar;
-    PUT    "/session/calendars/{calendar}/publication" SignedOn calendars::publish_own_calendar;
-    DELETE "/session/calendars/{calendar}/publication" SignedOn calendars::withdraw_own_calendar;
+    PUT    "/session/calendars/{calendar}/publication" Authenticated calendars::publish_own_calendar;
+    DELETE "/session/calendars/{calendar}/publication" Authenticated calendars::withdraw_own_calendar;
     PUT    "/users/{id}/calendars/{calendar}/publication" ChangeAccounts calendars::publish_user_calendar;
     DELETE "/users/{id}/calendars/{calendar}/publication" ChangeAccounts calendars::withdraw_user_calendar;
-    GET    "/session/bin"              SignedOn       bin::own_bin;
-    GET    "/session/bin/folders"      SignedOn       bin::own_bin_folders;
-    POST   "/session/bin/recover"      SignedOn       bin::own_bin_recover;
-    GET    "/session/trail"            SignedOn       bin::own_trail;
-    GET    "/users/{id}/bin"           ChangeAccounts bin::user_bin;
-    GET    "/users/{id}/bin/folders"   ChangeAccounts bin::user_bin_folders;
-    POST   "/users/{id}/bin/recover"   ChangeAccounts bin::user_bin_recover;
-    POST   "/users/{id}/bin/erase"     ChangeAccounts bin::user_bin_erase;
-    GET    "/users/{id}/trail"         ChangeAccounts bin::user_trail;
-    GET    "/session/folders"          SignedOn       sharing::own_folders;
-    POST   "/session/folders/{folder}/shares" SignedOn sharing::share_own_folder;
-    DELETE "/session/folders/{folder}/shares/{who}" SignedOn sharing::unshare_own_folder;
-    POST   "/session/deputies"         SignedOn       sharing::name_own_deputy;
-    DELETE "/session/deputies/{who}"   SignedOn       sharing::dismiss_own_deputy;
-    GET    "/session/rooms"            SignedOn       sharing::own_rooms;
-    PUT    "/session/subscriptions/{owner}/{folder}" SignedOn sharing::subscribe;
+    GET    "/session/bin"              Authenticated       recoverable_items::own_recoverable_items;
+    GET    "/session/bin/folders"      Authenticated       recoverable_items::own_recoverable_folders;
+    POST   "/session/bin/recover"      Authenticated       recoverable_items::recover_own_items;
+    GET    "/session/trail"            Authenticated       recoverable_items::own_mailbox_audit_log;
+    GET    "/users/{id}/bin"           ChangeAccounts recoverable_items::user_recoverable_items;
+    GET    "/users/{id}/bin/folders"   ChangeAccounts recoverable_items::user_recoverable_folders;
+    POST   "/users/{id}/bin/recover"   ChangeAccounts recoverable_items::recover_user_items;
+    POST   "/users/{id}/bin/erase"     ChangeAccounts recoverable_items::erase_user_items;
+    GET    "/users/{id}/trail"         ChangeAccounts recoverable_items::user_mailbox_audit_log;
+    GET    "/session/folders"          Authenticated       sharing::own_folders;
+    POST   "/session/folders/{folder}/shares" Authenticated sharing::share_own_folder;
+    DELETE "/session/folders/{folder}/shares/{who}" Authenticated sharing::unshare_own_folder;
+    POST   "/session/deputies"         Authenticated       sharing::add_own_delegate;
+    DELETE "/session/deputies/{who}"   Authenticated       sharing::remove_own_delegate;
+    GET    "/session/rooms"            Authenticated       sharing::own_rooms;
+    PUT    "/session/subscriptions/{owner}/{folder}" Authenticated sharing::subscribe;
     GET    "/users/{id}/folders"       SeeAccounts    sharing::user_folders;
     POST   "/users/{id}/folders"       ChangeAccounts sharing::make_public_folder;
     PUT    "/users/{id}/folders/{folder}" ChangeAccounts sharing::rename_public_folder;
     DELETE "/users/{id}/folders/{folder}" ChangeAccounts sharing::remove_public_folder;
     POST   "/users/{id}/folders/{folder}/shares" ChangeAccounts sharing::share_user_folder;
     DELETE "/users/{id}/folders/{folder}/shares/{who}" ChangeAccounts sharing::unshare_user_folder;
-    POST   "/users/{id}/deputies"      ChangeAccounts sharing::name_user_deputy;
-    DELETE "/users/{id}/deputies/{who}" ChangeAccounts sharing::dismiss_user_deputy;
+    POST   "/users/{id}/deputies"      ChangeAccounts sharing::add_user_delegate;
+    DELETE "/users/{id}/deputies/{who}" ChangeAccounts sharing::remove_user_delegate;
     GET    "/shared-mailboxes"         SeeAccounts    sharing::list_shared_mailboxes;
     POST   "/shared-mailboxes"         ChangeAccounts sharing::create_shared_mailbox;
     GET    "/domains/{id}/public-folders" SeeAccounts sharing::get_public_folders;
     POST   "/domains/{id}/public-folders" ChangeAccounts sharing::begin_public_folders;
-    GET    "/session/senders"          SignedOn       wishes::own_senders;
-    PUT    "/session/senders"          SignedOn       wishes::put_own_senders;
-    GET    "/session/rules"            SignedOn       wishes::own_rules;
-    PUT    "/session/rules"            SignedOn       wishes::put_own_rules;
-    GET    "/users/{id}/rules"         SeeAccounts    wishes::user_rules;
-    PUT    "/users/{id}/rules"         ChangeAccounts wishes::put_user_rules;
+    GET    "/session/senders"          Authenticated       mail_rules::own_senders;
+    PUT    "/session/senders"          Authenticated       mail_rules::put_own_senders;
+    GET    "/session/rules"            Authenticated       mail_rules::own_rules;
+    PUT    "/session/rules"            Authenticated       mail_rules::put_own_rules;
+    GET    "/users/{id}/rules"         SeeAccounts    mail_rules::user_rules;
+    PUT    "/users/{id}/rules"         ChangeAccounts mail_rules::put_user_rules;
     POST   "/relay/test"               Full           relay::test_relay;
     GET    "/relay"                    Full           relay::get_relay;
     PUT    "/relay"                    Full           relay::set_relay;
@@ -317,24 +317,24 @@ operations! {
     POST   "/users"                    ChangeAccounts users::create_user;
     GET    "/users/{id}"               SeeAccounts    users::get_user;
     PUT    "/users/{id}"               ChangeAccounts users::update_user;
-    PATCH  "/users/{id}"               ChangeAccounts changes::change_user;
+    PATCH  "/users/{id}"               ChangeAccounts user_patch::change_user;
     DELETE "/users/{id}"               ChangeAccounts removal::remove_user;
-    PUT    "/users/{id}/password"      ChangeAccounts people::set_password;
-    PUT    "/users/{id}/must-change-password" ChangeAccounts people::set_must_change;
-    PUT    "/users/{id}/state"         ChangeAccounts people::set_state;
+    PUT    "/users/{id}/password"      ChangeAccounts user_state::set_password;
+    PUT    "/users/{id}/must-change-password" ChangeAccounts user_state::set_must_change;
+    PUT    "/users/{id}/state"         ChangeAccounts user_state::set_state;
     GET    "/users/{id}/photo"         SeeAccounts    photos::get_photo;
     PUT    "/users/{id}/photo"         ChangeAccounts photos::put_photo;
     DELETE "/users/{id}/photo"         ChangeAccounts photos::remove_photo;
     GET    "/users/{id}/leaver-mail"   SeeAccounts    leavers::get_user_leaver_mail;
     PUT    "/users/{id}/leaver-mail"   ChangeAccounts leavers::set_user_leaver_mail;
-    POST   "/users/{id}/unlock"        ChangeAccounts people::unlock_user;
+    POST   "/users/{id}/unlock"        ChangeAccounts user_state::unlock_user;
     GET    "/groups"                   SeeAccounts    groups::list_groups;
     POST   "/groups"                   ChangeAccounts groups::create_group;
-    GET    "/session/export"           SignedOn       exports::export_own_mailbox;
+    GET    "/session/export"           Authenticated       exports::export_own_mailbox;
     GET    "/mailboxes/{id}/export"    ChangeAccounts exports::export_mailbox;
     GET    "/domains/{id}/export"      ChangeAccounts exports::export_domain;
     GET    "/users/export"             SeeAccounts    imports::export_users;
-    POST   "/users/import"             ChangeAccounts imports::import_users, up to imports::MAX_TABLE;
+    POST   "/users/import"             ChangeAccounts imports::import_users, up to imports::MAX_TABLE_BYTES;
     POST   "/users/import/text"        ChangeAccounts imports::table_text;
     POST   "/users/import/directory"   Full           imports::directory_table;
     GET    "/templates"                SeeAccounts    templates::list_templates;
@@ -364,7 +364,7 @@ operations! {
     GET    "/resolve"                  SeeAccounts    resolve::resolve_address;
     GET    "/status"                   Read           status::status;
     GET    "/cluster"                  Read           cluster::cluster_status;
-    GET    "/cluster/writable"         SignedOn       cluster::cluster_writable;
+    GET    "/cluster/writable"         Authenticated       cluster::cluster_writable;
     GET    "/cluster/invites"          Read           cluster::list_invites;
     POST   "/cluster/invites"          Full           cluster::create_invite;
     DELETE "/cluster/invites/{id}"     Full           cluster::revoke_invite;
@@ -376,7 +376,7 @@ operations! {
     GET    "/tls"                      Read           tls::get_tls;
     PUT    "/tls"                      Full           tls::put_tls;
     DELETE "/tls"                      Full           tls::remove_tls;
-    GET    "/tls/authority"            SignedOn       tls::get_tls_authority;
+    GET    "/tls/authority"            Authenticated       tls::get_tls_authority;
     GET    "/sources"                  Read           sources::list_sources;
     POST   "/sources"                  Full           sources::create_source;
     POST   "/sources/preview"          Full           sources::preview_source;
@@ -390,35 +390,35 @@ operations! {
     POST   "/sources/{id}/sync"        Full           sources::sync_source;
     POST   "/sources/{id}/confirm"     Full           sources::confirm_source;
     POST   "/sources/{id}/keys"        Full           keytab::make_keys;
-    GET    "/directories"              Read           join::list_directories;
-    POST   "/directories"              Full           join::join_directory;
-    POST   "/directories/look"         Full           join::look_at_directory;
-    GET    "/directories/commands"     Read           join::directory_commands;
-    POST   "/directories/{id}/rotate"  Full           join::rotate_directory_key;
-    POST   "/directories/{id}/names"   Full           join::set_directory_names;
-    POST   "/directories/{id}/leave"   Full           join::leave_directory;
-    GET    "/doctor"                   Read           join::doctor;
+    GET    "/directories"              Read           domain_join::list_directories;
+    POST   "/directories"              Full           domain_join::join_directory;
+    POST   "/directories/look"         Full           domain_join::probe_directory;
+    GET    "/directories/commands"     Read           domain_join::directory_commands;
+    POST   "/directories/{id}/rotate"  Full           domain_join::rotate_directory_key;
+    POST   "/directories/{id}/names"   Full           domain_join::set_directory_names;
+    POST   "/directories/{id}/leave"   Full           domain_join::leave_directory;
+    GET    "/doctor"                   Read           domain_join::doctor;
     GET    "/keytab"                   Read           keytab::list_keytab;
     PUT    "/keytab"                   Full           keytab::put_keytab;
-    GET    "/proxies"                  Read           proxies::list_proxies;
-    PUT    "/proxies/{id}"             Full           proxies::grant_proxy;
-    DELETE "/proxies/{id}"             Full           proxies::revoke_proxy;
-    GET    "/users/{id}/certificates"  SeeAccounts    certificates::list_certificates;
-    POST   "/users/{id}/certificates"  ChangeAccounts certificates::register_certificate;
-    DELETE "/users/{id}/certificates"  ChangeAccounts certificates::remove_certificate;
-    GET    "/session/certificates"     SignedOn       certificates::own_certificates;
-    POST   "/session/certificates"     SignedOn       certificates::register_own_certificate;
-    DELETE "/session/certificates"     SignedOn       certificates::remove_own_certificate;
-    GET    "/client-certificates"      Read           certificates::client_certificates;
-    POST   "/client-certificates/authorities" Full    certificates::trust_authority;
-    DELETE "/client-certificates/authorities" Full    certificates::distrust_authority;
-    GET    "/session/credentials"      SignedOn       credentials::own_credentials;
-    POST   "/session/app-passwords"    SignedOn       credentials::make_own_app_password;
-    DELETE "/session/app-passwords/{id}" SignedOn     credentials::revoke_own_app_password;
-    POST   "/session/totp"             SignedOn       credentials::begin_totp;
-    PUT    "/session/totp"             SignedOn       credentials::confirm_totp;
-    POST   "/session/totp/off"         SignedOn       credentials::remove_own_totp;
-    POST   "/session/sign-out"         SignedOn       credentials::sign_out_everywhere;
+    GET    "/proxies"                  Read           proxy_auth::list_proxies;
+    PUT    "/proxies/{id}"             Full           proxy_auth::grant_proxy;
+    DELETE "/proxies/{id}"             Full           proxy_auth::revoke_proxy;
+    GET    "/users/{id}/certificates"  SeeAccounts    client_certificates::list_certificates;
+    POST   "/users/{id}/certificates"  ChangeAccounts client_certificates::register_certificate;
+    DELETE "/users/{id}/certificates"  ChangeAccounts client_certificates::remove_certificate;
+    GET    "/session/certificates"     Authenticated       client_certificates::own_certificates;
+    POST   "/session/certificates"     Authenticated       client_certificates::register_own_certificate;
+    DELETE "/session/certificates"     Authenticated       client_certificates::remove_own_certificate;
+    GET    "/client-certificates"      Read           client_certificates::client_certificates;
+    POST   "/client-certificates/authorities" Full    client_certificates::trust_authority;
+    DELETE "/client-certificates/authorities" Full    client_certificates::distrust_authority;
+    GET    "/session/credentials"      Authenticated       credentials::own_credentials;
+    POST   "/session/app-passwords"    Authenticated       credentials::make_own_app_password;
+    DELETE "/session/app-passwords/{id}" Authenticated     credentials::revoke_own_app_password;
+    POST   "/session/totp"             Authenticated       credentials::begin_totp;
+    PUT    "/session/totp"             Authenticated       credentials::confirm_totp;
+    POST   "/session/totp/off"         Authenticated       credentials::remove_own_totp;
+    POST   "/session/sign-out"         Authenticated       credentials::sign_out_everywhere;
     GET    "/users/{id}/credentials"   SeeAccounts    credentials::list_credentials;
     POST   "/users/{id}/app-passwords" ChangeAccounts credentials::make_app_password;
     DELETE "/users/{id}/app-passwords/{credential}" ChangeAccounts credentials::revoke_app_password;
@@ -429,7 +429,7 @@ operations! {
     POST   "/access-rules"             Full           credentials::create_access_rule;
     PUT    "/access-rules/{id}"        Full           credentials::update_access_rule;
     DELETE "/access-rules/{id}"        Full           credentials::remove_access_rule;
-    GET    "/failures"                 Read           failures::list_failures;
+    GET    "/failures"                 Read           login_failures::list_failures;
     GET    "/queue"                    Read           queue::list_queue;
     POST   "/queue/retry"              Full           queue::retry_queue;
     POST   "/queue/{id}/retry"         Full           queue::retry_entry;
@@ -449,7 +449,7 @@ operations! {
     PUT    "/backup-plans/{id}"        Full           backup_plans::change_backup_plan;
     DELETE "/backup-plans/{id}"        Full           backup_plans::remove_backup_plan;
     POST   "/backup-plans/{id}/runs"   Full           backup_plans::run_backup_plan;
-    POST   "/backup-plans/{id}/rehearsals" Full       backup_plans::rehearse_backup_plan;
+    POST   "/backup-plans/{id}/rehearsals" Full       backup_plans::run_restore_test;
     POST   "/backup-plans/{id}/take-over" Full        backup_plans::take_backup_plan_over;
     GET    "/backup-plans/{id}/points" Read           backup_plans::list_restore_points;
     GET    "/backup-plans/{id}/points/{point}/mailboxes" Full restores::saved_mailboxes;
@@ -461,22 +461,23 @@ operations! {
     GET    "/restores/{id}/changes"    Full           restores::restore_changes;
     POST   "/restores/{id}/start"      Full           restores::start_restore;
     POST   "/restores/{id}/cancel"     Full           restores::cancel_restore;
-    POST   "/places/trial"             Full           places::try_place;
+    POST   "/places/trial"             Full           remote_storage::test_storage;
     GET    "/audit"                    Read           audit::list_audit;
     POST   "/demo/users"               Full           demo::make_demo_users;
 }
 
-static NEEDS: LazyLock<HashMap<(&'static str, &'static str), Need>> = LazyLock::new(|| {
-    OPERATIONS
-        .iter()
-        .map(|operation| ((operation.method, operation.path), operation.need))
-        .collect()
-});
+static PERMISSIONS: LazyLock<HashMap<(&'static str, &'static str), Permission>> =
+    LazyLock::new(|| {
+        OPERATIONS
+            .iter()
+            .map(|operation| ((operation.method, operation.path), operation.need))
+            .collect()
+    });
 
 /// Write operations that do not change settings, or that restore a lost quorum. They work on a node
 /// that is cut off from the quorum, which rejects all other writes immediately and gives the
 /// reason.
-const WITHOUT_MAJORITY: &[(&str, &str)] = &[
+const ALLOWED_WITHOUT_QUORUM: &[(&str, &str)] = &[
     ("POST", "/sources/preview"),
     ("POST", "/users/import/text"),
     ("POST", "/users/import/directory"),
@@ -499,19 +500,19 @@ const WITHOUT_MAJORITY: &[(&str, &str)] = &[
 /// Returns whether an operation changes settings.
 pub(crate) fn changes_settings(method: &Method, matched_path: &str) -> bool {
     let path = matched_path.strip_prefix(API_PREFIX).unwrap_or_default();
-    !method.is_safe() && !WITHOUT_MAJORITY.contains(&(method.as_str(), path))
+    !method.is_safe() && !ALLOWED_WITHOUT_QUORUM.contains(&(method.as_str(), path))
 }
 
 /// Returns the permission that an operation requires, or `None` if no operation has this method and
 /// path.
-pub(crate) fn need(method: &Method, matched_path: &str) -> Option<Need> {
+pub(crate) fn need(method: &Method, matched_path: &str) -> Option<Permission> {
     let path = matched_path.strip_prefix(API_PREFIX)?;
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-    NEEDS.iter().find(|((m, p), _)| *m == method && *p == path).map(|(_, need)| *need)
+    PERMISSIONS.iter().find(|((m, p), _)| *m == method && *p == path).map(|(_, need)| *need)
 }
 
 /// Builds the API routes, each guarded by [`access::enforce`].
-pub(crate) fn router(context: Arc<Context>) -> Router {
+pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let routes =
         routes().route_layer(middleware::from_fn_with_state(context.clone(), access::enforce));
     Router::new().nest(API_PREFIX, routes).with_state(context)
@@ -530,6 +531,6 @@ pub fn openapi() -> String {
         entry["x-need"] = json!(operation.need);
         entry["responses"]["default"] = problem.clone();
     }
-    bounds::add(&mut document);
+    schema_limits::add(&mut document);
     serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"
 }

@@ -29,21 +29,20 @@ use tower_http::{
 };
 
 use crate::{
-    API_PREFIX, Caller, Context, Peer, Problem,
-    api::Start,
-    headers,
-    places::{AdminPort, Place},
-    problem,
+    API_PREFIX, Caller, HttpContext, Peer, Problem,
+    api::BootstrapData,
+    headers, problem,
+    ui_routing::{AdminPort, UiRoute},
 };
 
 /// Largest request body in bytes.
 pub const MAX_BODY: usize = 1 << 20;
 
 /// The maximum time until a response starts.
-const ANSWER: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The maximum time between two reads of a request body.
-const BODY_SILENCE: Duration = Duration::from_secs(20);
+const BODY_READ_TIMEOUT: Duration = Duration::from_secs(20);
 
 // The build script determines which of these applies.
 #[cfg(pages = "checkout")]
@@ -54,24 +53,24 @@ struct Files;
 include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
 /// Whether the web UI is embedded in the binary. If not, a placeholder page explains how to get it.
-pub const HAS_PAGES: bool = cfg!(not(pages = "missing"));
+pub const HAS_WEB_UI: bool = cfg!(not(pages = "missing"));
 
 /// The placeholder for the CSP nonce in a page. It is replaced in every response.
-const NONCE: &str = "posthouse-nonce";
+const NONCE_PLACEHOLDER: &str = "posthouse-nonce";
 
 /// The placeholder for [`BootstrapData`] in a page.
-const START: &str = "posthouse-start";
+const BOOTSTRAP_PLACEHOLDER: &str = "posthouse-start";
 
-static ADMINISTRATION: LazyLock<String> = LazyLock::new(|| {
+static ADMIN_HTML: LazyLock<String> = LazyLock::new(|| {
     text_of("index.html").unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned())
 });
 
 // A binary without the web UI has only the placeholder page.
-static WEBMAIL: LazyLock<String> =
-    LazyLock::new(|| text_of("mail.html").unwrap_or_else(|| ADMINISTRATION.clone()));
+static WEBMAIL_HTML: LazyLock<String> =
+    LazyLock::new(|| text_of("mail.html").unwrap_or_else(|| ADMIN_HTML.clone()));
 
 /// Compressed files by name, so that each file is compressed only once.
-static PACKED: LazyLock<Mutex<HashMap<String, Bytes>>> = LazyLock::new(Mutex::default);
+static GZIP_CACHE: LazyLock<Mutex<HashMap<String, Bytes>>> = LazyLock::new(Mutex::default);
 
 fn text_of(name: &str) -> Option<String> {
     String::from_utf8(Files::get(name)?.data.into_owned()).ok()
@@ -79,26 +78,26 @@ fn text_of(name: &str) -> Option<String> {
 
 /// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
 /// not know serves a static file, or else the start page, which routes on the client.
-pub fn pages(api: Router) -> Router {
-    around(api, None)
+pub fn with_web_ui(api: Router) -> Router {
+    with_common_layers(api, None)
 }
 
 /// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
 /// console and webmail.
-pub(crate) fn around(api: Router, context: Option<Arc<Context>>) -> Router {
+pub(crate) fn with_common_layers(api: Router, context: Option<Arc<HttpContext>>) -> Router {
     let compress =
         DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
     api.fallback(move |request: Parts| file(context.clone(), request))
         .layer(DefaultBodyLimit::max(MAX_BODY))
-        .layer(RequestBodyTimeoutLayer::new(BODY_SILENCE))
-        .layer(TimeoutLayer::with_status_code(StatusCode::SERVICE_UNAVAILABLE, ANSWER))
-        .layer(middleware::from_fn(problem::always))
+        .layer(RequestBodyTimeoutLayer::new(BODY_READ_TIMEOUT))
+        .layer(TimeoutLayer::with_status_code(StatusCode::SERVICE_UNAVAILABLE, RESPONSE_TIMEOUT))
+        .layer(middleware::from_fn(problem::wrap_errors))
         .layer(CompressionLayer::new().compress_when(compress))
         .layer(middleware::from_fn(headers::add))
-        .layer(middleware::from_fn(count))
+        .layer(middleware::from_fn(count_responses))
 }
 
-async fn count(request: Request, next: middleware::Next) -> Response {
+async fn count_responses(request: Request, next: middleware::Next) -> Response {
     let response = next.run(request).await;
     let class = match response.status().as_u16() {
         ..300 => "2xx",
@@ -110,7 +109,7 @@ async fn count(request: Request, next: middleware::Next) -> Response {
     response
 }
 
-async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
+async fn file(context: Option<Arc<HttpContext>>, request: Parts) -> Response {
     let path = request.uri.path();
     if path.starts_with(API_PREFIX) {
         return Problem::not_found("operation").into_response();
@@ -119,7 +118,7 @@ async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
         return StatusCode::METHOD_NOT_ALLOWED.into_response();
     }
     let name = path.trim_start_matches('/');
-    if is_for_programs(name) {
+    if is_protocol_path(name) {
         return StatusCode::NOT_FOUND.into_response();
     }
     match (Files::get(name).filter(|_| !name.ends_with(".html")), context) {
@@ -129,52 +128,54 @@ async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
         }
         (Some(file), _) => asset(name, file, &request.headers).await,
         (None, _) if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
-        (None, Some(context)) => placed(&context, &request),
-        (None, None) => page(&ADMINISTRATION, None),
+        (None, Some(context)) => serve_app(&context, &request),
+        (None, None) => page(&ADMIN_HTML, None),
     }
 }
 
 /// Serves the admin console or webmail, depending on the path, or redirects to the right one.
-fn placed(context: &Context, request: &Parts) -> Response {
-    let Parts { uri, headers: sent, extensions, .. } = request;
-    let host = headers::host(uri, sent);
+fn serve_app(context: &HttpContext, request: &Parts) -> Response {
+    let Parts { uri, headers: request_headers, extensions, .. } = request;
+    let host = headers::host(uri, request_headers);
     let port = extensions.get::<AdminPort>().copied();
-    let text = match Place::of(uri.path(), port, host.as_deref().unwrap_or(&context.host)) {
-        Place::Administration => &ADMINISTRATION,
-        Place::Webmail => &WEBMAIL,
-        Place::Moved(place) => {
+    let text = match UiRoute::from_path(uri.path(), port, host.as_deref().unwrap_or(&context.host))
+    {
+        UiRoute::AdminConsole => &ADMIN_HTML,
+        UiRoute::Webmail => &WEBMAIL_HTML,
+        UiRoute::Redirect(location) => {
             let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
             // The redirect is temporary, because an update can be reverted.
-            return (StatusCode::FOUND, [(header::LOCATION, place + &query)]).into_response();
+            return (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response();
         }
     };
     let peer = extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
-    let caller = Caller::by_cookie(context, &peer, sent);
-    page(text, Some(Start::of(context, caller.as_ref(), &peer, host.as_deref())))
+    let caller = Caller::from_cookie(context, &peer, request_headers);
+    page(text, Some(BootstrapData::new(context, caller.as_ref(), &peer, host.as_deref())))
 }
 
 /// Returns whether a path belongs to a client protocol, for which an HTML page would be the wrong
 /// response.
-fn is_for_programs(name: &str) -> bool {
+fn is_protocol_path(name: &str) -> bool {
     let first = name.split('/').next().unwrap_or_default().to_ascii_lowercase();
     [".well-known", "autodiscover", "microsoft-server-activesync", "ews", "jmap"]
         .contains(&first.as_str())
 }
 
-fn page(text: &str, start: Option<Start>) -> Response {
+fn page(text: &str, start: Option<BootstrapData>) -> Response {
     let nonce = STANDARD.encode(rand::random::<[u8; 18]>());
     let Ok(policy) = HeaderValue::from_str(&headers::page_policy(&nonce)) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     let headers = [(header::CONTENT_TYPE, kind), (header::CONTENT_SECURITY_POLICY, policy)];
-    let start = escaped(&serde_json::to_string(&start).unwrap_or_default());
+    let start = escape_attribute(&serde_json::to_string(&start).unwrap_or_default());
     // Replace the nonce first, so that it is never inserted into user-supplied text.
-    (headers, text.replace(NONCE, &nonce).replacen(START, &start, 1)).into_response()
+    (headers, text.replace(NONCE_PLACEHOLDER, &nonce).replacen(BOOTSTRAP_PLACEHOLDER, &start, 1))
+        .into_response()
 }
 
 /// Escapes text for use as an HTML attribute value.
-fn escaped(text: &str) -> String {
+fn escape_attribute(text: &str) -> String {
     let special = [('&', "&amp;"), ('"', "&quot;"), ('\'', "&#39;"), ('<', "&lt;"), ('>', "&gt;")];
     special.into_iter().fold(text.to_owned(), |text, (one, written)| text.replace(one, written))
 }
@@ -183,7 +184,7 @@ fn escaped(text: &str) -> String {
 /// indefinitely.
 async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", STANDARD.encode(file.metadata.sha256_hash()));
-    let keep = if name.starts_with("assets/") {
+    let cache_control = if name.starts_with("assets/") {
         "public, max-age=31536000, immutable"
     } else if name == "sw.js" || name.contains("manifest") {
         // Browsers must notice an update immediately.
@@ -196,7 +197,7 @@ async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response 
         .iter()
         .filter_map(|value| value.to_str().ok())
         .any(|value| value.split(',').any(|one| one.trim().trim_start_matches("W/") == tag));
-    let fixed = [(header::ETAG, tag), (header::CACHE_CONTROL, keep.to_owned())];
+    let fixed = [(header::ETAG, tag), (header::CACHE_CONTROL, cache_control.to_owned())];
     if same {
         return (StatusCode::NOT_MODIFIED, fixed).into_response();
     }
@@ -205,31 +206,31 @@ async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response 
         kind.type_() == "text" || kind.subtype() == "javascript" || kind.subtype() == "svg";
     let kind = [(header::CONTENT_TYPE, kind.to_string())];
     if is_text
-        && takes_gzip(request)
-        && let Some(packed) = packed(name, file.data.clone()).await
+        && accepts_gzip(request)
+        && let Some(compressed) = gzip_cached(name, file.data.clone()).await
     {
-        let how = [(header::CONTENT_ENCODING, "gzip"), (header::VARY, "accept-encoding")];
-        return (fixed, kind, how, packed).into_response();
+        let encoding = [(header::CONTENT_ENCODING, "gzip"), (header::VARY, "accept-encoding")];
+        return (fixed, kind, encoding, compressed).into_response();
     }
     (fixed, kind, file.data).into_response()
 }
 
 /// Returns whether `Accept-Encoding` lists plain `gzip`, as browsers send it. The compression layer
 /// handles headers with q-values.
-fn takes_gzip(request: &HeaderMap) -> bool {
-    let taken = request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
-    taken.is_some_and(|taken| taken.split(',').any(|one| one.trim() == "gzip"))
+fn accepts_gzip(request: &HeaderMap) -> bool {
+    let accepted = request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
+    accepted.is_some_and(|accepted| accepted.split(',').any(|one| one.trim() == "gzip"))
 }
 
-async fn packed(name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
-    if let Some(known) = PACKED.lock().get(name) {
+async fn gzip_cached(name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
+    if let Some(known) = GZIP_CACHE.lock().get(name) {
         return Some(known.clone());
     }
-    let pack = move || {
+    let compress = move || {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
         encoder.write_all(&data).and_then(|()| encoder.finish())
     };
-    let packed = Bytes::from(tokio::task::spawn_blocking(pack).await.ok()?.ok()?);
-    PACKED.lock().insert(name.to_owned(), packed.clone());
-    Some(packed)
+    let compressed = Bytes::from(tokio::task::spawn_blocking(compress).await.ok()?.ok()?);
+    GZIP_CACHE.lock().insert(name.to_owned(), compressed.clone());
+    Some(compressed)
 }

@@ -16,7 +16,7 @@ use posthouse_store::Stores;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-pub use backups::{BackupBytes, BackupControl, Backups, LastBackup, NoBackups, WantedBackup};
+pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups, LastBackup, NoBackups};
 pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHealth};
 pub use cluster_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
@@ -36,7 +36,7 @@ pub use updates::{
 use crate::LocalToken;
 
 /// The services that the HTTP listener uses. It is created once at start-up.
-pub struct Context {
+pub struct HttpContext {
     /// Accounts, domains and settings.
     pub directory: Directory,
     pub auth: Authenticator,
@@ -51,7 +51,7 @@ pub struct Context {
     /// The server version.
     pub version: String,
     /// The directory whose free space the status reports.
-    pub data_folder: PathBuf,
+    pub data_dir: PathBuf,
     /// When the node started.
     pub started: Timestamp,
     /// Authenticates the local command line.
@@ -72,12 +72,12 @@ pub struct Context {
     /// Returns whether the node can serve requests, or the reason why it cannot.
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
     /// Returns the ports that the node has failed to bind.
-    pub silent: Arc<dyn Fn() -> Vec<SilentPort> + Send + Sync>,
+    pub unbound_ports: Arc<dyn Fn() -> Vec<UnboundPort> + Send + Sync>,
 }
 
 /// A port that the node has failed to bind. The node keeps retrying.
 #[derive(Clone, Debug)]
-pub struct SilentPort {
+pub struct UnboundPort {
     /// The name of the service in `node.toml`.
     pub service: &'static str,
     /// The configured listen address.
@@ -88,7 +88,7 @@ pub struct SilentPort {
     pub remedy: String,
 }
 
-impl std::fmt::Display for SilentPort {
+impl std::fmt::Display for UnboundPort {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} does not listen on {}: {}", self.service, self.address, self.reason)
     }

@@ -11,7 +11,7 @@ use crate::Problem;
 
 /// The header that every cookie-authenticated write request must carry. A page of another origin
 /// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
-pub const REQUEST_HEADER: &str = "x-posthouse-request";
+pub const CSRF_HEADER: &str = "x-posthouse-request";
 
 /// The content security policy for everything other than pages. It allows nothing.
 const API_POLICY: &str =
@@ -23,7 +23,7 @@ pub(crate) const WORKER_POLICY: &str =
     "default-src 'none'; connect-src 'self'; frame-ancestors 'none'";
 
 /// The headers of every response. HSTS excludes subdomains, because they may be operated by others.
-const FIXED: [(HeaderName, &str); 7] = [
+const SECURITY_HEADERS: [(HeaderName, &str); 7] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "no-referrer"),
     (header::X_FRAME_OPTIONS, "DENY"),
@@ -50,7 +50,7 @@ pub(crate) fn page_policy(nonce: &str) -> String {
 pub(crate) async fn add(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
-    for (name, value) in FIXED {
+    for (name, value) in SECURITY_HEADERS {
         headers.entry(name).or_insert(HeaderValue::from_static(value));
     }
     headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(HeaderValue::from_static(API_POLICY));
@@ -78,7 +78,7 @@ pub(crate) fn check_same_origin(
     });
     let changes = !matches!(*method, Method::GET | Method::HEAD);
     let refused = matches!(site, Some("cross-site" | "same-site"))
-        || (changes && (foreign_origin || text(REQUEST_HEADER).is_none()));
+        || (changes && (foreign_origin || text(CSRF_HEADER).is_none()));
     if refused {
         tracing::warn!(target: "security", %method, path = ?uri.path(), "request of another origin refused");
         return Err(Problem::forbidden("the request does not come from these pages")
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_of_other_origins_are_refused() {
+    fn cross_origin_requests_are_rejected() {
         let ok = &[("x-posthouse-request", "1"), ("origin", "https://mail.example.test")][..];
         for (method, extra, allowed) in [
             ("GET", &[][..], true),

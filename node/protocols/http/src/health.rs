@@ -11,10 +11,10 @@ use axum::{
 };
 use posthouse_cluster::GroupStatus;
 
-use crate::{Context, Need, Peer, PeerHealth, Problem, access};
+use crate::{HttpContext, Peer, PeerHealth, Permission, Problem, access};
 
 /// Builds the monitoring routes, which are outside the API.
-pub(crate) fn router(context: Arc<Context>) -> Router {
+pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
@@ -23,9 +23,9 @@ pub(crate) fn router(context: Arc<Context>) -> Router {
 }
 
 /// Describes the effect of a full disk on this node; `None` if the disk is not full.
-pub(crate) fn disk_full(context: &Context) -> Option<&'static str> {
+pub(crate) fn disk_full(context: &HttpContext) -> Option<&'static str> {
     let is_full = (context.groups)().iter().any(GroupStatus::is_disk_full);
-    is_full.then(|| match context.directory.is_alone() {
+    is_full.then(|| match context.directory.is_single_node() {
         true => "the disk is full: new mail is being refused",
         false => "the disk of this node is full: new mail is being refused unless another node can store it",
     })
@@ -37,43 +37,45 @@ pub(crate) fn disk_full(context: &Context) -> Option<&'static str> {
 ///
 /// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the
 /// capacity of its host.
-async fn ready(State(context): State<Arc<Context>>, request: Request) -> (StatusCode, String) {
-    let (ready, silent) = ((context.ready)(), (context.silent)());
+async fn ready(State(context): State<Arc<HttpContext>>, request: Request) -> (StatusCode, String) {
+    let (ready, unbound) = ((context.ready)(), (context.unbound_ports)());
     let checks_disk = request.uri().query() != Some("exclude=disk");
     let disk_full = disk_full(&context).filter(|_| checks_disk);
-    if ready.is_ok() && silent.is_empty() && disk_full.is_none() {
+    if ready.is_ok() && unbound.is_empty() && disk_full.is_none() {
         return (StatusCode::OK, "ready\n".to_owned());
     }
     let mut text = "not ready\n".to_owned();
-    if let Some(reason) = disk_full.filter(|_| is_local(&request) || context.directory.is_alone()) {
+    if let Some(reason) =
+        disk_full.filter(|_| is_local(&request) || context.directory.is_single_node())
+    {
         text += &format!("{reason}\n");
     }
     if !is_local(&request) {
-        for port in silent {
+        for port in unbound {
             text += &format!("{} does not listen on port {}\n", port.service, port.address.port());
         }
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
-    let reasons = ready.err().into_iter().chain(silent.iter().map(ToString::to_string));
+    let reasons = ready.err().into_iter().chain(unbound.iter().map(ToString::to_string));
     reasons.for_each(|reason| text += &format!("{reason}\n"));
     (StatusCode::SERVICE_UNAVAILABLE, text)
 }
 
 fn is_local(request: &Request) -> bool {
-    request.extensions().get::<Peer>().is_some_and(Peer::is_this_machine)
+    request.extensions().get::<Peer>().is_some_and(Peer::is_local)
 }
 
 /// Serves the metrics to local processes and to administrators with read access to everything.
 async fn metrics(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     request: Request,
 ) -> Result<Response, Problem> {
     if !is_local(&request) {
         let (parts, _) = request.into_parts();
         access::authenticate(&context, &parts)
             .await?
-            .ok_or_else(Problem::not_signed_on)?
-            .check(Need::Read)?;
+            .ok_or_else(Problem::unauthenticated)?
+            .require(Permission::Read)?;
     }
     let kind = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
     Ok((kind, (context.metrics)() + &health_metrics(&context)).into_response())
@@ -81,7 +83,7 @@ async fn metrics(
 
 /// Renders the gauges for disk and peer health. They bypass the metrics recorder, which would keep the series of a removed node
 /// forever.
-fn health_metrics(context: &Context) -> String {
+fn health_metrics(context: &HttpContext) -> String {
     let own = u8::from(disk_full(context).is_some());
     let mut text = format!("# TYPE posthouse_disk_full gauge\nposthouse_disk_full {own}\n");
     let peers = context.cluster.peers();

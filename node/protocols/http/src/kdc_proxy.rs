@@ -16,61 +16,63 @@ use axum::{
     routing::post,
 };
 use parking_lot::Mutex;
-use posthouse_auth::{Gate, KdcRequest, KdcService, MAX_KDC_MESSAGE, encode_kdc_reply, network};
+use posthouse_auth::{
+    ConnectionLimiter, KdcRequest, KdcService, MAX_KDC_MESSAGE, client_network, encode_kdc_reply,
+};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{SourceSpec, Space, key};
-use posthouse_sources::{SourceOptions, ask_kdc};
+use posthouse_directory::{DocumentSpace, SourceSpec, key};
+use posthouse_sources::{SourceOptions, send_to_kdc};
 
-use crate::{Context, Peer};
+use crate::{HttpContext, Peer};
 
 /// The path of the proxy (MS-KKDCP §2.1).
 const PATH: &str = "/KdcProxy";
 /// The timeout for a reply, across all controllers that are tried.
-const PATIENCE: Duration = Duration::from_secs(8);
+const KDC_TIMEOUT: Duration = Duration::from_secs(8);
 /// The maximum number of requests in flight, in total and per client address.
-const AT_ONCE: (u64, u64) = (64, 8);
+const MAX_CONCURRENT_REQUESTS: (u64, u64) = (64, 8);
 /// The length of the rate limit window.
-const WINDOW: u64 = 60_000;
+const RATE_WINDOW_MILLIS: u64 = 60_000;
 /// The maximum number of requests per address and window. A login takes three or four, and many
 /// computers can share one address.
-const PER_WINDOW: u32 = 600;
+const MAX_REQUESTS_PER_WINDOW: u32 = 600;
 /// The maximum number of addresses that the rate limit tracks.
 const MAX_ADDRESSES: usize = 20_000;
 
-struct Proxy {
-    context: Arc<Context>,
-    places: Gate,
+struct KdcProxy {
+    context: Arc<HttpContext>,
+    limiter: ConnectionLimiter,
     senders: Mutex<HashMap<IpAddr, (Timestamp, u32)>>,
 }
 
 /// Builds the route, which returns 404 while the proxy is disabled.
-pub(crate) fn router(context: Arc<Context>) -> Router {
-    let (places, senders) = (Gate::new(), Mutex::default());
+pub(crate) fn router(context: Arc<HttpContext>) -> Router {
+    let (limiter, senders) = (ConnectionLimiter::new(), Mutex::default());
     Router::new()
-        .route(PATH, post(pass_on))
+        .route(PATH, post(handle_request))
         .layer(DefaultBodyLimit::max(MAX_KDC_MESSAGE + 1024))
-        .with_state(Arc::new(Proxy { context, places, senders }))
+        .with_state(Arc::new(KdcProxy { context, limiter, senders }))
 }
 
-async fn pass_on(
-    State(proxy): State<Arc<Proxy>>,
+async fn handle_request(
+    State(proxy): State<Arc<KdcProxy>>,
     peer: Option<Extension<Peer>>,
     body: Bytes,
 ) -> Response {
     let address = peer.map_or_else(|| Peer::unknown().address(), |Extension(peer)| peer.address());
-    match proxy.answer(address, &body).await {
+    match proxy.forward(address, &body).await {
         Ok(reply) => ([(header::CONTENT_TYPE, "application/kerberos")], reply).into_response(),
         Err(status) => status.into_response(),
     }
 }
 
-impl Proxy {
-    async fn answer(&self, address: IpAddr, body: &[u8]) -> Result<Vec<u8>, StatusCode> {
+impl KdcProxy {
+    async fn forward(&self, address: IpAddr, body: &[u8]) -> Result<Vec<u8>, StatusCode> {
         let directory = &self.context.directory;
         if directory.setting(key::KDC_PROXY).as_deref() != Some("true") {
             return Err(StatusCode::NOT_FOUND);
         }
-        if !self.may_send(network(address), self.context.env.clock.now()) {
+        if !self.within_rate_limit(client_network(address), self.context.env.clock.now()) {
             return Err(StatusCode::TOO_MANY_REQUESTS);
         }
         let request = KdcRequest::decode(body).map_err(|error| {
@@ -82,19 +84,19 @@ impl Proxy {
             tracing::warn!(target: "security", %address, realm, "the KDC proxy knows no such realm");
             StatusCode::FORBIDDEN
         })?;
-        let (total, each) = AT_ONCE;
-        let place = self.places.enter(address, total, each);
-        let _place = place.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+        let (total, per_address) = MAX_CONCURRENT_REQUESTS;
+        let permit = self.limiter.try_acquire(address, total, per_address);
+        let _permit = permit.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
         let port = match request.service {
             KdcService::Kerberos => 88,
             KdcService::ChangePassword => 464,
         };
-        let asked = ask_kdc(&source, port, &request.message, MAX_KDC_MESSAGE);
-        let Ok(answer) = tokio::time::timeout(PATIENCE, asked).await else {
+        let exchange = send_to_kdc(&source, port, &request.message, MAX_KDC_MESSAGE);
+        let Ok(result) = tokio::time::timeout(KDC_TIMEOUT, exchange).await else {
             tracing::warn!(target: "warning", source = source.name, "no controller answers the KDC proxy in time");
             return Err(StatusCode::GATEWAY_TIMEOUT);
         };
-        match answer {
+        match result {
             Ok(reply) => {
                 metrics::counter!("posthouse_kdc_proxy_total", "outcome" => "answered")
                     .increment(1);
@@ -109,25 +111,26 @@ impl Proxy {
         }
     }
 
-    fn may_send(&self, address: IpAddr, now: Timestamp) -> bool {
+    fn within_rate_limit(&self, address: IpAddr, now: Timestamp) -> bool {
         let mut senders = self.senders.lock();
-        let over = |begun: Timestamp| now.0.saturating_sub(begun.0) >= WINDOW;
+        let has_elapsed =
+            |window_start: Timestamp| now.0.saturating_sub(window_start.0) >= RATE_WINDOW_MILLIS;
         if senders.len() >= MAX_ADDRESSES && !senders.contains_key(&address) {
-            senders.retain(|_, (begun, _)| !over(*begun));
+            senders.retain(|_, (window_start, _)| !has_elapsed(*window_start));
             if senders.len() >= MAX_ADDRESSES {
                 return false;
             }
         }
-        let (begun, count) = senders.entry(address).or_insert((now, 0));
-        if over(*begun) {
-            (*begun, *count) = (now, 0);
+        let (window_start, count) = senders.entry(address).or_insert((now, 0));
+        if has_elapsed(*window_start) {
+            (*window_start, *count) = (now, 0);
         }
         *count += 1;
-        if *count == PER_WINDOW + 1 {
+        if *count == MAX_REQUESTS_PER_WINDOW + 1 {
             // Log only once per window, so that a client cannot flood the log.
             tracing::warn!(target: "security", %address, "too many messages for the KDC proxy");
         }
-        *count <= PER_WINDOW
+        *count <= MAX_REQUESTS_PER_WINDOW
     }
 
     /// Returns the enabled source with this realm or, without a realm, the only enabled source.
@@ -144,7 +147,8 @@ impl Proxy {
 
     /// Returns the realm configured for a source, or else its domain name.
     fn realm(&self, source: &SourceSpec) -> String {
-        let given = self.context.directory.document(Space::SourceOptions, source.id.0.as_bytes());
+        let given =
+            self.context.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes());
         let given: Option<SourceOptions> = given.and_then(|text| serde_json::from_str(&text).ok());
         match given.map(|options| options.realm.trim().to_owned()) {
             Some(realm) if !realm.is_empty() => realm,

@@ -9,54 +9,54 @@
 mod access;
 mod api;
 mod assets;
+mod autodiscover;
 mod context;
-mod discovery;
+mod dav;
 mod headers;
 mod health;
+mod idle_timeout;
+mod jmap;
 mod kdc_proxy;
+mod mta_sts;
 mod peer;
-mod places;
 mod problem;
 mod profile;
-mod programs;
 mod redirect;
 mod serve;
-mod stall_limit;
-mod sts;
 mod token;
+mod ui_routing;
 mod validate;
-mod webmail;
 
-pub use access::{Caller, Need};
+pub use access::{Caller, Permission};
 #[doc(hidden)]
 pub use api::fuzz_table;
 pub use api::{
-    API_PREFIX, CERTIFICATE_ORDERS, CLIENT_AUTHORITY, CLIENT_CERTIFICATE, Ending, FailureList,
-    FailureView, KeyPair, OPERATIONS, Operation, OrderedNames, Ordering, openapi,
+    ACME_STATE_SECRET, API_PREFIX, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
+    INTERNAL_CA_SECRET, KeyPair, OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, openapi,
 };
-pub use assets::{HAS_PAGES, MAX_BODY, pages};
+pub use assets::{HAS_WEB_UI, MAX_BODY, with_web_ui};
+pub use autodiscover::autodiscover_router;
 pub use context::{
-    AuthorityView, BackupBytes, BackupControl, Backups, ClusterControl, ClusterError, ClusterLink,
-    ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterReplica,
-    ClusterResult, ClusterStatus, ClusterStore, Context, Correction, DnsRecordView,
-    DomainGroupView, InstalledRelease, InviteState, InviteView, LastBackup, LogLine, LogLines,
-    LogSearch, MailControl, MailCount, MailReport, MembershipChange, MessageEvent, MessageList,
-    MessageReason, MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail,
-    NoUpdates, NodeUpdate, OfferedUpdate, PeerHealth, PlannedAction, RelayTest, RoundState,
-    SilentPort, SourceControl, SourceEntryPreview, SourceFieldPreview, SourceFinding,
-    SourcePreview, SourcePreviewEntry, SourceReport, UpdateControl, UpdateRound, UpdateStatus,
-    WaitingNode, WantedBackup,
+    AuthorityView, BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl,
+    ClusterError, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
+    ClusterPlan, ClusterReplica, ClusterResult, ClusterStatus, ClusterStore, Correction,
+    DnsRecordView, DomainGroupView, HttpContext, InstalledRelease, InviteState, InviteView,
+    LastBackup, LogLine, LogLines, LogSearch, MailControl, MailCount, MailReport, MembershipChange,
+    MessageEvent, MessageList, MessageReason, MessageSearch, MoveState, MoveView, NewInvite,
+    NoBackups, NoCluster, NoMail, NoUpdates, NodeUpdate, OfferedUpdate, PeerHealth, PlannedAction,
+    RelayTest, RoundState, SourceControl, SourceEntryPreview, SourceFieldPreview, SourceFinding,
+    SourcePreview, SourcePreviewEntry, SourceReport, UnboundPort, UpdateControl, UpdateRound,
+    UpdateStatus, WaitingNode,
 };
-pub use discovery::discovery;
-pub use headers::REQUEST_HEADER;
+pub use dav::with_dav;
+pub use headers::CSRF_HEADER;
+pub use jmap::with_jmap;
 pub use peer::Peer;
-pub use places::for_administration;
 pub use problem::{Input, Problem};
-pub use programs::beside;
 pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
 pub use token::LocalToken;
-pub use webmail::with_jmap;
+pub use ui_routing::for_admin_port;
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
@@ -70,12 +70,12 @@ use axum::Router;
 
 /// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
 /// `/readyz`.
-pub fn router(context: Arc<Context>) -> Router {
-    assets::around(
+pub fn router(context: Arc<HttpContext>) -> Router {
+    assets::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
-            .merge(sts::router(context.clone()))
-            .merge(discovery(&context.host))
+            .merge(mta_sts::router(context.clone()))
+            .merge(autodiscover_router(&context.host))
             .merge(kdc_proxy::router(context.clone())),
         Some(context),
     )

@@ -6,7 +6,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_auth::{Origin, Pass, Service, TlsFacts};
+use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, TlsSessionInfo};
 use posthouse_directory::AccountId;
 
 use crate::api::negotiate::Negotiation;
@@ -19,29 +19,29 @@ pub struct Peer {
     /// The server's socket address.
     pub local: SocketAddr,
     /// The TLS details, or `None` for a plaintext connection.
-    pub tls: Option<TlsFacts>,
+    pub tls: Option<TlsSessionInfo>,
     /// A Negotiate or NTLM exchange that needs another leg; it belongs to the connection (RFC 4559 §6).
     pub(crate) negotiation: Arc<Mutex<Option<Negotiation>>>,
     /// The connection's permit from the connection limiter.
-    pass: Option<Arc<Mutex<Pass>>>,
+    permit: Option<Arc<Mutex<ConnectionPermit>>>,
 }
 
 impl Peer {
-    pub fn new(remote: SocketAddr, local: SocketAddr, tls: Option<TlsFacts>) -> Self {
-        Self { remote, local, tls, negotiation: Arc::default(), pass: None }
+    pub fn new(remote: SocketAddr, local: SocketAddr, tls: Option<TlsSessionInfo>) -> Self {
+        Self { remote, local, tls, negotiation: Arc::default(), permit: None }
     }
 
     /// Attaches the permit from the connection limiter.
-    pub(crate) fn with_pass(self, pass: Arc<Mutex<Pass>>) -> Self {
-        Self { pass: Some(pass), ..self }
+    pub(crate) fn with_permit(self, permit: Arc<Mutex<ConnectionPermit>>) -> Self {
+        Self { permit: Some(permit), ..self }
     }
 
     /// Counts the connection towards the limit of `user`. A user who already has `per_user`
     /// connections is still served, and the connection keeps counting towards the limit of its
     /// address.
-    pub(crate) fn signed_on(&self, user: AccountId, per_user: u64) {
-        if let Some(pass) = &self.pass {
-            let _ = pass.lock().signed_on(user, per_user);
+    pub(crate) fn mark_authenticated(&self, user: AccountId, per_user: u64) {
+        if let Some(permit) = &self.permit {
+            let _ = permit.lock().assign_to_user(user, per_user);
         }
     }
 
@@ -57,18 +57,19 @@ impl Peer {
     }
 
     /// Returns whether the client is a process on this machine.
-    pub fn is_this_machine(&self) -> bool {
+    pub fn is_local(&self) -> bool {
         let address = self.address();
         address.is_loopback()
             || (!address.is_unspecified() && address == self.local.ip().to_canonical())
     }
 
     /// Describes the connection for the authenticator.
-    pub(crate) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self) -> LoginOrigin {
         self.origin_for(Service::Http)
     }
 
-    pub(crate) fn origin_for(&self, service: Service) -> Origin {
-        Origin::over(service, self.address(), self.tls.as_ref()).to(Some(self.local.ip()))
+    pub(crate) fn origin_for(&self, service: Service) -> LoginOrigin {
+        LoginOrigin::from_connection(service, self.address(), self.tls.as_ref())
+            .with_local_address(Some(self.local.ip()))
     }
 }

@@ -11,7 +11,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{ChangeError, ChangeRefusal};
+use posthouse_directory::{ChangeError, ChangeRefusedError};
 use posthouse_store::{Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -73,7 +73,7 @@ impl Problem {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", message).field(field)
     }
 
-    pub(crate) fn not_signed_on() -> Self {
+    pub(crate) fn unauthenticated() -> Self {
         Self::new(StatusCode::UNAUTHORIZED, "not_signed_on", "you are not signed on")
             .remedy("Sign on and try again.")
     }
@@ -108,9 +108,9 @@ impl From<ChangeError> for Problem {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
                     .remedy("Nothing was changed. Try again in a moment.")
             }
-            ChangeError::Storage(text) => storage(&text),
-            ChangeError::DiskFull => storage("the disk is full"),
-            read_only @ ChangeError::NoMajority(_) => {
+            ChangeError::Storage(text) => storage_error(&text),
+            ChangeError::DiskFull => storage_error("the disk is full"),
+            read_only @ ChangeError::NoQuorum(_) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", read_only.to_string())
                     .remedy("Wait until the other nodes can be reached, or change it there.")
             }
@@ -118,50 +118,50 @@ impl From<ChangeError> for Problem {
     }
 }
 
-impl From<ChangeRefusal> for Problem {
-    fn from(refusal: ChangeRefusal) -> Self {
+impl From<ChangeRefusedError> for Problem {
+    fn from(refusal: ChangeRefusedError) -> Self {
         let message = refusal.to_string();
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match refusal {
-            ChangeRefusal::AddressTaken { address, .. } => {
+            ChangeRefusedError::AddressTaken { address, .. } => {
                 Self { taken_address: Some(address.into()), ..conflict("address_taken") }
                     .remedy("Choose another name or address, or take it from its owner first.")
             }
-            ChangeRefusal::DomainTaken(_) => conflict("domain_taken").field("name"),
-            ChangeRefusal::BadName(_) => {
+            ChangeRefusedError::DomainTaken(_) => conflict("domain_taken").field("name"),
+            ChangeRefusedError::BadName(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_name", message)
                     .remedy("Use lower-case letters, digits, dots, hyphens and underscores.")
                     .field("name")
             }
-            ChangeRefusal::NotFound(what) => Self::not_found(&what),
-            ChangeRefusal::DomainInUse(_) => conflict("domain_in_use")
+            ChangeRefusedError::NotFound(what) => Self::not_found(&what),
+            ChangeRefusedError::DomainInUse(_) => conflict("domain_in_use")
                 .remedy("Remove its users, groups, aliases and contacts first."),
-            ChangeRefusal::LastAdministrator => {
+            ChangeRefusedError::LastAdministrator => {
                 conflict("last_administrator").remedy("Give another user full rights first.")
             }
-            ChangeRefusal::PrimaryDomain => conflict("primary_domain"),
-            ChangeRefusal::Exists => conflict("exists"),
-            ChangeRefusal::Invalid(_) => {
+            ChangeRefusedError::PrimaryDomain => conflict("primary_domain"),
+            ChangeRefusedError::Exists => conflict("exists"),
+            ChangeRefusedError::Invalid(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", message)
             }
-            ChangeRefusal::InviteUnknown => conflict("invite_unknown"),
-            ChangeRefusal::InviteUsed(_) => conflict("invite_used"),
-            ChangeRefusal::InviteExpired => conflict("invite_expired"),
-            ChangeRefusal::InviteRevoked => conflict("invite_revoked"),
-            ChangeRefusal::InviteHost(_) => conflict("invite_host"),
-            ChangeRefusal::HostTaken { .. } => conflict("host_taken"),
-            ChangeRefusal::KeyTaken(_) => conflict("key_taken"),
-            ChangeRefusal::NodeRemoved(_) => conflict("node_removed"),
-            ChangeRefusal::WouldLose(_) => {
+            ChangeRefusedError::InviteUnknown => conflict("invite_unknown"),
+            ChangeRefusedError::InviteUsed(_) => conflict("invite_used"),
+            ChangeRefusedError::InviteExpired => conflict("invite_expired"),
+            ChangeRefusedError::InviteRevoked => conflict("invite_revoked"),
+            ChangeRefusedError::InviteHost(_) => conflict("invite_host"),
+            ChangeRefusedError::HostTaken { .. } => conflict("host_taken"),
+            ChangeRefusedError::KeyTaken(_) => conflict("key_taken"),
+            ChangeRefusedError::NodeRemoved(_) => conflict("node_removed"),
+            ChangeRefusedError::WouldLoseMailboxes(_) => {
                 conflict("would_lose").remedy("Move the mailboxes or add a replica first.")
             }
-            ChangeRefusal::LastNode => conflict("last_node"),
-            ChangeRefusal::LevelTooLow { .. } => conflict("level_too_low"),
-            ChangeRefusal::BadLevel { .. } => conflict("bad_level"),
-            ChangeRefusal::StoreInUse(_) => conflict("store_in_use"),
-            ChangeRefusal::MoveOpen(_) => conflict("move_open"),
-            ChangeRefusal::MoveStep { .. } => conflict("move_step"),
-            ChangeRefusal::ChangedMeanwhile => {
+            ChangeRefusedError::LastNode => conflict("last_node"),
+            ChangeRefusedError::LevelTooLow { .. } => conflict("level_too_low"),
+            ChangeRefusedError::BadLevel { .. } => conflict("bad_level"),
+            ChangeRefusedError::StoreInUse(_) => conflict("store_in_use"),
+            ChangeRefusedError::MoveInProgress(_) => conflict("move_open"),
+            ChangeRefusedError::InvalidMoveTransition { .. } => conflict("move_step"),
+            ChangeRefusedError::ConcurrentModification => {
                 conflict("changed_meanwhile").remedy("Load it again and repeat your change.")
             }
         }
@@ -171,11 +171,11 @@ impl From<ChangeRefusal> for Problem {
 impl From<StoreError> for Problem {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Unavailable(text) | StoreError::OutOfReach(text) => {
+            StoreError::Unavailable(text) | StoreError::Unreachable(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
                     .remedy("Try again in a moment.")
             }
-            StoreError::Storage(text) => storage(&text),
+            StoreError::Storage(text) => storage_error(&text),
             StoreError::Damaged(text) => Self::internal(&text),
         }
     }
@@ -192,11 +192,11 @@ impl From<Refusal> for Problem {
             }
             Refusal::BadName | Refusal::Limit(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Refusal::Moving(_) | Refusal::Moved { .. } => StatusCode::SERVICE_UNAVAILABLE,
-            Refusal::OutOfStep(_)
-            | Refusal::MoveOver
-            | Refusal::Changed
-            | Refusal::SameIdent(_)
-            | Refusal::Forgotten => StatusCode::CONFLICT,
+            Refusal::OutOfSequence(_)
+            | Refusal::MoveFinished
+            | Refusal::PreconditionFailed
+            | Refusal::UidConflict(_)
+            | Refusal::StateTooOld => StatusCode::CONFLICT,
         };
         Self::new(status, "refused", refusal.to_string())
     }
@@ -204,26 +204,29 @@ impl From<Refusal> for Problem {
 
 /// Converts API error responses in any other format to a [`Problem`]. These come from requests that
 /// are rejected before they reach a handler.
-pub(crate) async fn always(request: Request, next: Next) -> Response {
-    const KIND: &[u8] = b"application/problem+json";
-    let of_api = request.uri().path().starts_with(API_PREFIX);
+pub(crate) async fn wrap_errors(request: Request, next: Next) -> Response {
+    const PROBLEM_MEDIA_TYPE: &[u8] = b"application/problem+json";
+    let is_api = request.uri().path().starts_with(API_PREFIX);
     let response = next.run(request).await;
     let (status, kind) = (response.status(), response.headers().get(header::CONTENT_TYPE));
     let is_error = status.is_client_error() || status.is_server_error();
-    if !of_api || !is_error || kind.is_some_and(|kind| kind.as_bytes().starts_with(KIND)) {
+    if !is_api
+        || !is_error
+        || kind.is_some_and(|kind| kind.as_bytes().starts_with(PROBLEM_MEDIA_TYPE))
+    {
         return response;
     }
     let (mut parts, body) = response.into_parts();
     let text = to_bytes(body, 4096).await.unwrap_or_default();
     let text = String::from_utf8_lossy(&text).trim().to_owned();
-    let (code, usual) = match status {
+    let (code, default_message) = match status {
         StatusCode::METHOD_NOT_ALLOWED => ("no_such_operation", "there is no such operation"),
         StatusCode::PAYLOAD_TOO_LARGE => ("too_large", "the request is too large"),
         StatusCode::REQUEST_TIMEOUT => ("too_slow", "the request did not come in time"),
         _ if status.is_server_error() => ("unavailable", "there was no answer in time"),
         _ => ("bad_request", "the request is malformed"),
     };
-    let message = if text.is_empty() { usual.to_owned() } else { text };
+    let message = if text.is_empty() { default_message.to_owned() } else { text };
     let mut response = Problem::new(status, code, message).into_response();
     parts.headers.remove(header::CONTENT_TYPE);
     parts.headers.remove(header::CONTENT_LENGTH);
@@ -231,7 +234,7 @@ pub(crate) async fn always(request: Request, next: Next) -> Response {
     response
 }
 
-fn storage(text: &str) -> Problem {
+fn storage_error(text: &str) -> Problem {
     tracing::error!(target: "error", cause = ?text, "storage failed");
     Problem::new(StatusCode::INSUFFICIENT_STORAGE, "storage", "the node's disk failed or is full")
         .remedy("Free some space or replace the disk; the error log of the node says more.")
@@ -263,7 +266,7 @@ pub struct Input<T>(pub T);
 /// Extracts path parameters.
 #[derive(axum::extract::FromRequestParts)]
 #[from_request(via(axum::extract::Path), rejection(Problem))]
-pub(crate) struct At<T>(pub(crate) T);
+pub(crate) struct PathParams<T>(pub(crate) T);
 
 /// Extracts query parameters.
 #[derive(axum::extract::FromRequestParts)]

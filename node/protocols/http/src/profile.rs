@@ -10,14 +10,14 @@ use uuid::Builder;
 
 use self::plist::Dict;
 pub(crate) use self::sign::{SignError, sign};
-use crate::discovery;
+use crate::autodiscover;
 
 /// The media type that makes devices offer to install a profile, whether it is signed or not.
 pub(crate) const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 
 /// The settings in a profile. They include no password, because the device prompts for it.
 #[derive(Clone, Debug)]
-pub(crate) struct Profile<'a> {
+pub(crate) struct AppleProfile<'a> {
     /// The server's host name, as devices reach it.
     pub(crate) host: &'a str,
     /// The name of the organisation. If it is empty, the domain is shown instead.
@@ -38,7 +38,7 @@ pub(crate) struct Profile<'a> {
     /// The ports of the other services.
     pub(crate) ports: Ports,
     /// The CA of the server's certificate, if devices do not already trust it.
-    pub(crate) authority: Option<CertificateDer<'a>>,
+    pub(crate) ca: Option<CertificateDer<'a>>,
 }
 
 /// The ports of the services, all with implicit TLS.
@@ -52,16 +52,16 @@ pub(crate) struct Ports {
 
 impl Default for Ports {
     fn default() -> Self {
-        Self { imap: discovery::IMAP, smtp: discovery::SMTP, https: 443 }
+        Self { imap: autodiscover::IMAPS_PORT, smtp: autodiscover::SUBMISSIONS_PORT, https: 443 }
     }
 }
 
-impl Profile<'_> {
+impl AppleProfile<'_> {
     /// Returns the unsigned profile.
     pub(crate) fn plist(&self) -> String {
         // The CA comes first, because the accounts depend on it.
         let payloads = [
-            self.authority.as_ref().map(|authority| self.root(authority)),
+            self.ca.as_ref().map(|ca| self.root(ca)),
             Some(self.mail()),
             Some(self.calendars()),
             Some(self.contacts()),
@@ -79,11 +79,11 @@ impl Profile<'_> {
             .document()
     }
 
-    fn root(&self, authority: &CertificateDer<'_>) -> Dict {
+    fn root(&self, ca: &CertificateDer<'_>) -> Dict {
         let description = "Lets this device trust the server. On an iPhone or iPad, also turn it on in Settings, General, \
                            About, Certificate Trust Settings.";
         self.payload("com.apple.security.root", "authority", "Certificate authority", description)
-            .data("PayloadContent", authority)
+            .data("PayloadContent", ca)
     }
 
     fn mail(&self) -> Dict {
@@ -181,7 +181,7 @@ mod tests {
 
     use super::*;
 
-    const PROFILE: Profile<'_> = Profile {
+    const PROFILE: AppleProfile<'_> = AppleProfile {
         host: "mail.example.test",
         organization: "Müller & <Söhne> \"GmbH\"",
         domain: "example.test",
@@ -191,7 +191,7 @@ mod tests {
         ldap: true,
         dav: "/dav/",
         ports: Ports { imap: 993, smtp: 465, https: 8443 },
-        authority: None,
+        ca: None,
     };
 
     /// Returns all values by payload type and key. Panics on malformed XML or a duplicate key.
@@ -238,9 +238,9 @@ mod tests {
     }
 
     #[test]
-    fn a_device_learns_everything_but_the_password() {
-        let authority = Some(CertificateDer::from(&b"\x30\x00"[..]));
-        let found = read(&Profile { authority, ..PROFILE }.plist());
+    fn profile_contains_all_settings_but_no_password() {
+        let ca = Some(CertificateDer::from(&b"\x30\x00"[..]));
+        let found = read(&AppleProfile { ca, ..PROFILE }.plist());
         for (kind, key, value) in [
             ("Configuration", "PayloadRemovalDisallowed", "false"),
             ("com.apple.security.root", "PayloadContent", "MAA="),
@@ -273,24 +273,25 @@ mod tests {
         assert!(all(&plist, "PayloadOrganization").iter().all(|name| name == PROFILE.organization));
         // The control character cannot be represented in XML and is dropped.
         assert_eq!(all(&plist, "EmailAccountName"), ["Änne Müller"]);
-        let plist = Profile { organization: "", ..PROFILE }.plist();
+        let plist = AppleProfile { organization: "", ..PROFILE }.plist();
         assert!(all(&plist, "PayloadOrganization").iter().all(|name| name == "example.test"));
     }
 
     #[test]
     fn a_newer_profile_replaces_the_older_one_of_the_same_address() {
-        let ids = |profile: Profile<'_>| {
+        let ids = |profile: AppleProfile<'_>| {
             let plist = profile.plist();
             [all(&plist, "PayloadIdentifier"), all(&plist, "PayloadUUID")].concat()
         };
         let first = ids(PROFILE);
         assert_eq!(first.iter().collect::<BTreeSet<_>>().len(), 10, "{first:?}");
         assert!(first.iter().take(5).all(|id| id.starts_with("test.example.posthouse.")));
-        let newer = Profile { host: "mx.example.test", address: "Anna@example.test", ..PROFILE };
+        let newer =
+            AppleProfile { host: "mx.example.test", address: "Anna@example.test", ..PROFILE };
         assert_eq!(ids(newer), first);
-        let without = ids(Profile { ldap: false, ..PROFILE });
+        let without = ids(AppleProfile { ldap: false, ..PROFILE });
         assert!(without.len() == 8 && without.iter().all(|id| first.contains(id)));
-        let other = ids(Profile { address: "info@example.test", ..PROFILE });
+        let other = ids(AppleProfile { address: "info@example.test", ..PROFILE });
         assert!(other.iter().all(|id| !first.contains(id)));
     }
 }

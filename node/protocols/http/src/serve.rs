@@ -17,7 +17,7 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use parking_lot::Mutex;
-use posthouse_auth::{Gate, Pass, ServerTls};
+use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
@@ -26,29 +26,29 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tower::ServiceExt;
 
-use crate::{Peer, stall_limit::StallLimit};
+use crate::{Peer, idle_timeout::TimeoutStream};
 
-const HANDSHAKE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for receiving the request headers, including idle time before them.
-const HEAD: Duration = Duration::from_secs(60);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum size of the request headers, excluding a Kerberos ticket.
-const MAX_HEAD: usize = 32 * 1024;
+const MAX_HEADER_BYTES: usize = 32 * 1024;
 /// The extra header space for a Kerberos ticket. Windows tickets have up to 48,000 bytes, and
 /// Base64 adds a third.
-const MAX_TICKET: usize = 72 * 1024;
+const MAX_TICKET_BYTES: usize = 72 * 1024;
 /// The path to which browsers send tickets.
-const TICKETS_AT: &str = "/api/v1/session/negotiate";
-const MAX_FIELDS: usize = 100;
+const NEGOTIATE_PATH: &str = "/api/v1/session/negotiate";
+const MAX_HEADER_FIELDS: usize = 100;
 /// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_STREAMS: u32 = 64;
 /// How long an HTTP/2 client may be silent before it is pinged. Each ping wakes a phone's radio,
 /// and [`TimeoutStream`] closes a fully idle connection much earlier.
-const PING: Duration = Duration::from_secs(15 * 60);
-const PONG: Duration = Duration::from_secs(30);
+const PING_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests in progress may continue after shutdown starts.
-const DRAIN: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay after `accept` fails, for example because file descriptors are exhausted.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The maximum numbers of concurrent connections.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +65,7 @@ pub struct ServeOptions {
     /// The TLS configuration, or `None` for a listener that only redirects.
     pub tls: Option<ServerTls>,
     /// The connection limiter, which the listeners of one service share.
-    pub gate: Gate,
+    pub limiter: ConnectionLimiter,
     /// Returns the current limits. It is called for every connection, so that changed settings take
     /// effect immediately.
     pub limits: Arc<dyn Fn() -> ConnectionLimits + Send + Sync>,
@@ -80,7 +80,7 @@ pub async fn serve(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let local = listener.local_addr()?;
-    let router = router.layer(from_fn(bounded_head));
+    let router = router.layer(from_fn(limit_header_size));
     let tasks = TaskTracker::new();
     loop {
         let accepted = tokio::select! {
@@ -89,7 +89,7 @@ pub async fn serve(
         };
         match accepted {
             Ok((stream, remote)) => {
-                let Some(pass) = admit(&options, remote) else { continue };
+                let Some(permit) = admit(&options, remote) else { continue };
                 let local = stream.local_addr().unwrap_or(local);
                 let connection = Connection {
                     remote,
@@ -97,25 +97,25 @@ pub async fn serve(
                     tls: options.tls.clone(),
                     router: router.clone(),
                     stop: stop.clone(),
-                    pass: Arc::new(Mutex::new(pass)),
+                    permit: Arc::new(Mutex::new(permit)),
                 };
                 tasks.spawn(connection.run(stream));
             }
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "no new web connection can be taken");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
     tasks.close();
-    let _ = timeout(DRAIN, tasks.wait()).await;
+    let _ = timeout(DRAIN_TIMEOUT, tasks.wait()).await;
     Ok(())
 }
 
-fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<Pass> {
+fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<ConnectionPermit> {
     let limits = (options.limits)();
-    match options.gate.enter(remote.ip(), limits.total, limits.per_address) {
-        Ok(pass) => Some(pass),
+    match options.limiter.try_acquire(remote.ip(), limits.total, limits.per_address) {
+        Ok(permit) => Some(permit),
         Err(refused) => {
             metrics::counter!("posthouse_http_refused_connections_total").increment(1);
             tracing::warn!(target: "security", %remote, %refused, "web connection refused");
@@ -130,7 +130,7 @@ struct Connection {
     tls: Option<ServerTls>,
     router: Router,
     stop: CancellationToken,
-    pass: Arc<Mutex<Pass>>,
+    permit: Arc<Mutex<ConnectionPermit>>,
 }
 
 impl Connection {
@@ -138,13 +138,13 @@ impl Connection {
         let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else {
             let peer = Peer::new(self.remote, self.local, None);
-            return self.answer(stream, peer).await;
+            return self.serve_http(stream, peer).await;
         };
-        match timeout(HANDSHAKE, tls.accept_web(stream, self.remote.ip())).await {
+        match timeout(HANDSHAKE_TIMEOUT, tls.accept_web(stream, self.remote.ip())).await {
             Ok(Ok(None)) => {}
-            Ok(Ok(Some((stream, facts)))) => {
-                let peer = Peer::new(self.remote, self.local, Some(facts));
-                self.answer(stream, peer).await;
+            Ok(Ok(Some((stream, tls_info)))) => {
+                let peer = Peer::new(self.remote, self.local, Some(tls_info));
+                self.serve_http(stream, peer).await;
             }
             Ok(Err(error)) => {
                 tracing::debug!(target: "debug", remote = %self.remote, %error, "TLS handshake failed");
@@ -155,12 +155,12 @@ impl Connection {
         }
     }
 
-    async fn answer<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    async fn serve_http<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         &self,
         stream: S,
         peer: Peer,
     ) {
-        let peer = peer.with_pass(self.pass.clone());
+        let peer = peer.with_permit(self.permit.clone());
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
             let mut request = request.map(Body::new);
             request.extensions_mut().insert(peer.clone());
@@ -168,7 +168,7 @@ impl Connection {
         });
         let builder = builder();
         let connection = builder.serve_connection(
-            TokioIo::new(StallLimit::new(stream)),
+            TokioIo::new(TimeoutStream::new(stream)),
             TowerToHyperService::new(service),
         );
         tokio::pin!(connection);
@@ -176,7 +176,7 @@ impl Connection {
             result = connection.as_mut() => result,
             () = self.stop.cancelled() => {
                 connection.as_mut().graceful_shutdown();
-                match timeout(DRAIN, connection).await { Ok(result) => result, Err(_) => return }
+                match timeout(DRAIN_TIMEOUT, connection).await { Ok(result) => result, Err(_) => return }
             }
         };
         if let Err(error) = result {
@@ -188,11 +188,11 @@ impl Connection {
 /// Rejects oversized headers on every path except [`NEGOTIATE_PATH`]. Space for a ticket must be
 /// allowed before the path is known, so other requests that use it are rejected before any further
 /// work. This keeps an HTTP/2 connection from holding many large header blocks.
-async fn bounded_head(request: Request, next: Next) -> Response {
+async fn limit_header_size(request: Request, next: Next) -> Response {
     let fields = request.headers().iter();
     let size: usize = fields.map(|(name, value)| name.as_str().len() + value.len()).sum();
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
-    if size + target > MAX_HEAD && request.uri().path() != TICKETS_AT {
+    if size + target > MAX_HEADER_BYTES && request.uri().path() != NEGOTIATE_PATH {
         let mut refused = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response();
         if request.version() <= Version::HTTP_11 {
             // Closing the connection frees its enlarged buffer.
@@ -208,16 +208,16 @@ fn builder() -> auto::Builder<TokioExecutor> {
     builder
         .http1()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD)
-        .max_buf_size(MAX_HEAD + MAX_TICKET)
-        .max_headers(MAX_FIELDS);
+        .header_read_timeout(HEADER_TIMEOUT)
+        .max_buf_size(MAX_HEADER_BYTES + MAX_TICKET_BYTES)
+        .max_headers(MAX_HEADER_FIELDS);
     builder
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(MAX_STREAMS)
-        .max_header_list_size((MAX_HEAD + MAX_TICKET) as u32)
+        .max_header_list_size((MAX_HEADER_BYTES + MAX_TICKET_BYTES) as u32)
         .max_pending_accept_reset_streams(MAX_STREAMS as usize)
-        .keep_alive_interval(PING)
-        .keep_alive_timeout(PONG);
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT);
     builder
 }

@@ -55,7 +55,7 @@ impl LocalToken {
 
     /// Returns whether `token` matches. Hashes are compared, so the timing reveals nothing about
     /// the token.
-    pub(crate) fn admits(&self, token: &str) -> bool {
+    pub(crate) fn verify(&self, token: &str) -> bool {
         hash(token) == self.hash
     }
 
@@ -77,15 +77,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_owner_can_read_it_and_a_new_start_replaces_it() {
+    fn token_is_owner_only_and_replaced_at_each_start() {
         let folder = tempfile::tempdir().unwrap();
         let first = LocalToken::create(folder.path()).unwrap();
         let old = LocalToken::read(folder.path()).unwrap();
-        assert!(first.admits(&old));
+        assert!(first.verify(&old));
         let mode = fs::metadata(LocalToken::path(folder.path())).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
         let second = LocalToken::create(folder.path()).unwrap();
-        assert!(!second.admits(&old));
-        assert!(second.admits(&LocalToken::read(folder.path()).unwrap()));
+        assert!(!second.verify(&old));
+        assert!(second.verify(&LocalToken::read(folder.path()).unwrap()));
     }
 }

@@ -3,28 +3,28 @@
 use crate::Problem;
 
 /// The maximum size of a single-line value.
-pub(crate) const LINE: usize = 256;
+pub(crate) const MAX_LINE_BYTES: usize = 256;
 
 /// The maximum size of a multi-line value.
-pub(crate) const TEXT: usize = 4096;
+pub(crate) const MAX_TEXT_BYTES: usize = 4096;
 
 /// The maximum number of addresses of an account, targets of an alias or controllers of a source.
-pub(crate) const LIST: usize = 1000;
+pub(crate) const MAX_LIST_LEN: usize = 1000;
 
 /// Validates a single line of at most [`MAX_LINE_BYTES`] bytes without control characters.
 pub(crate) fn line(field: &str, value: &str) -> Result<String, Problem> {
-    bounded(field, value, LINE, false)
+    bounded(field, value, MAX_LINE_BYTES, false)
 }
 
 /// Validates text of at most [`MAX_TEXT_BYTES`] bytes. Line breaks are allowed.
 pub(crate) fn text(field: &str, value: &str) -> Result<String, Problem> {
-    bounded(field, value, TEXT, true)
+    bounded(field, value, MAX_TEXT_BYTES, true)
 }
 
 /// Validates a list of at most [`MAX_LIST_LEN`] lines and drops the empty ones.
 pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Problem> {
-    if values.len() > LIST {
-        return Err(Problem::invalid(field, format!("more than {LIST} entries")));
+    if values.len() > MAX_LIST_LEN {
+        return Err(Problem::invalid(field, format!("more than {MAX_LIST_LEN} entries")));
     }
     values
         .iter()
@@ -39,13 +39,14 @@ pub(crate) fn bounded(
     field: &str,
     value: &str,
     max: usize,
-    breaks: bool,
+    allow_line_breaks: bool,
 ) -> Result<String, Problem> {
     let value = value.trim();
     if value.len() > max {
         return Err(Problem::invalid(field, format!("longer than {max} bytes")));
     }
-    let control = |c: char| c.is_control() && !(breaks && matches!(c, '\n' | '\r' | '\t'));
+    let control =
+        |c: char| c.is_control() && !(allow_line_breaks && matches!(c, '\n' | '\r' | '\t'));
     if value.chars().any(control) {
         return Err(Problem::invalid(field, "control characters are not allowed"));
     }
@@ -68,6 +69,6 @@ mod tests {
             assert_eq!(line("display_name", value).is_ok(), good, "{value:?}");
         }
         assert!(text("description", "two\nlines").is_ok());
-        assert!(line("name", &"x".repeat(LINE + 1)).is_err());
+        assert!(line("name", &"x".repeat(MAX_LINE_BYTES + 1)).is_err());
     }
 }

@@ -2,12 +2,12 @@
 
 /// The connection states in which a capability is advertised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum When {
+pub enum Availability {
     Always,
     /// Only before login on a connection without TLS.
-    Clear,
-    Before,
-    After,
+    Plaintext,
+    BeforeLogin,
+    AfterLogin,
 }
 
 /// An entry of the capability table.
@@ -15,7 +15,7 @@ pub enum When {
 pub struct CapabilitySpec {
     /// The name as it is sent to the client.
     pub name: &'static str,
-    pub when: When,
+    pub availability: Availability,
     /// Whether ENABLE accepts the capability (RFC 5161).
     pub can_enable: bool,
     /// The specification that defines the capability.
@@ -24,58 +24,58 @@ pub struct CapabilitySpec {
 
 const fn row(
     name: &'static str,
-    when: When,
+    availability: Availability,
     can_enable: bool,
     rfc: &'static str,
 ) -> CapabilitySpec {
-    CapabilitySpec { name, when, can_enable, rfc }
+    CapabilitySpec { name, availability, can_enable, rfc }
 }
 
 /// All capabilities except `AUTH=` and `APPENDLIMIT=`, which depend on settings.
 pub const CAPABILITIES: &[CapabilitySpec] = &[
-    row("IMAP4rev2", When::Always, true, "RFC 9051"),
-    row("IMAP4rev1", When::Always, false, "RFC 3501"),
-    row("STARTTLS", When::Clear, false, "RFC 9051 §6.2.1"),
-    row("LOGINDISABLED", When::Clear, false, "RFC 9051 §6.2.3"),
-    row("SASL-IR", When::Before, false, "RFC 4959"),
-    row("LITERAL+", When::Always, false, "RFC 7888"),
-    row("ID", When::Always, false, "RFC 2971"),
-    row("ENABLE", When::Always, false, "RFC 5161"),
-    row("IDLE", When::After, false, "RFC 2177"),
-    row("NAMESPACE", When::After, false, "RFC 2342"),
-    row("UIDPLUS", When::After, false, "RFC 4315"),
-    row("MOVE", When::After, false, "RFC 6851"),
-    row("UNSELECT", When::After, false, "RFC 3691"),
-    row("CHILDREN", When::After, false, "RFC 3348"),
-    row("SPECIAL-USE", When::After, false, "RFC 6154"),
-    row("CREATE-SPECIAL-USE", When::After, false, "RFC 6154"),
-    row("LIST-EXTENDED", When::After, false, "RFC 5258"),
-    row("LIST-STATUS", When::After, false, "RFC 5819"),
-    row("STATUS=SIZE", When::After, false, "RFC 8438"),
-    row("ESEARCH", When::After, false, "RFC 4731"),
-    row("SEARCHRES", When::After, false, "RFC 5182"),
-    row("CONDSTORE", When::After, true, "RFC 7162"),
-    row("QRESYNC", When::After, true, "RFC 7162"),
-    row("BINARY", When::After, false, "RFC 3516"),
-    row("UTF8=ACCEPT", When::After, true, "RFC 6855"),
-    row("COMPRESS=DEFLATE", When::After, false, "RFC 4978"),
-    row("QUOTA", When::After, false, "RFC 9208"),
-    row("QUOTA=RES-STORAGE", When::After, false, "RFC 9208"),
-    row("QUOTA=RES-MESSAGE", When::After, false, "RFC 9208"),
-    row("SORT", When::After, false, "RFC 5256"),
-    row("SORT=DISPLAY", When::After, false, "RFC 5957"),
-    row("ESORT", When::After, false, "RFC 5267"),
-    row("THREAD=ORDEREDSUBJECT", When::After, false, "RFC 5256"),
-    row("THREAD=REFERENCES", When::After, false, "RFC 5256"),
-    row("ACL", When::After, false, "RFC 4314"),
-    row("RIGHTS=texk", When::After, false, "RFC 4314"),
+    row("IMAP4rev2", Availability::Always, true, "RFC 9051"),
+    row("IMAP4rev1", Availability::Always, false, "RFC 3501"),
+    row("STARTTLS", Availability::Plaintext, false, "RFC 9051 §6.2.1"),
+    row("LOGINDISABLED", Availability::Plaintext, false, "RFC 9051 §6.2.3"),
+    row("SASL-IR", Availability::BeforeLogin, false, "RFC 4959"),
+    row("LITERAL+", Availability::Always, false, "RFC 7888"),
+    row("ID", Availability::Always, false, "RFC 2971"),
+    row("ENABLE", Availability::Always, false, "RFC 5161"),
+    row("IDLE", Availability::AfterLogin, false, "RFC 2177"),
+    row("NAMESPACE", Availability::AfterLogin, false, "RFC 2342"),
+    row("UIDPLUS", Availability::AfterLogin, false, "RFC 4315"),
+    row("MOVE", Availability::AfterLogin, false, "RFC 6851"),
+    row("UNSELECT", Availability::AfterLogin, false, "RFC 3691"),
+    row("CHILDREN", Availability::AfterLogin, false, "RFC 3348"),
+    row("SPECIAL-USE", Availability::AfterLogin, false, "RFC 6154"),
+    row("CREATE-SPECIAL-USE", Availability::AfterLogin, false, "RFC 6154"),
+    row("LIST-EXTENDED", Availability::AfterLogin, false, "RFC 5258"),
+    row("LIST-STATUS", Availability::AfterLogin, false, "RFC 5819"),
+    row("STATUS=SIZE", Availability::AfterLogin, false, "RFC 8438"),
+    row("ESEARCH", Availability::AfterLogin, false, "RFC 4731"),
+    row("SEARCHRES", Availability::AfterLogin, false, "RFC 5182"),
+    row("CONDSTORE", Availability::AfterLogin, true, "RFC 7162"),
+    row("QRESYNC", Availability::AfterLogin, true, "RFC 7162"),
+    row("BINARY", Availability::AfterLogin, false, "RFC 3516"),
+    row("UTF8=ACCEPT", Availability::AfterLogin, true, "RFC 6855"),
+    row("COMPRESS=DEFLATE", Availability::AfterLogin, false, "RFC 4978"),
+    row("QUOTA", Availability::AfterLogin, false, "RFC 9208"),
+    row("QUOTA=RES-STORAGE", Availability::AfterLogin, false, "RFC 9208"),
+    row("QUOTA=RES-MESSAGE", Availability::AfterLogin, false, "RFC 9208"),
+    row("SORT", Availability::AfterLogin, false, "RFC 5256"),
+    row("SORT=DISPLAY", Availability::AfterLogin, false, "RFC 5957"),
+    row("ESORT", Availability::AfterLogin, false, "RFC 5267"),
+    row("THREAD=ORDEREDSUBJECT", Availability::AfterLogin, false, "RFC 5256"),
+    row("THREAD=REFERENCES", Availability::AfterLogin, false, "RFC 5256"),
+    row("ACL", Availability::AfterLogin, false, "RFC 4314"),
+    row("RIGHTS=texk", Availability::AfterLogin, false, "RFC 4314"),
 ];
 
 /// Capabilities that are advertised only when all nodes support shared folders.
-const SHARING: [&str; 2] = ["ACL", "RIGHTS=texk"];
+const ACL_CAPABILITIES: [&str; 2] = ["ACL", "RIGHTS=texk"];
 
 /// Capabilities that are advertised only when all nodes support sorting.
-const SORTING: [&str; 5] =
+const SORT_CAPABILITIES: [&str; 5] =
     ["SORT", "SORT=DISPLAY", "ESORT", "THREAD=ORDEREDSUBJECT", "THREAD=REFERENCES"];
 
 /// The connection state that determines which capabilities are advertised.
@@ -83,30 +83,32 @@ const SORTING: [&str; 5] =
 pub struct Capabilities {
     /// Whether the connection uses TLS.
     pub tls: bool,
-    pub signed_on: bool,
+    pub authenticated: bool,
     /// The SASL mechanisms that are currently offered.
     pub mechanisms: Vec<&'static str>,
     /// The maximum message size in bytes.
     pub append_limit: u64,
     /// Whether all nodes support sorting.
-    pub sorts: bool,
+    pub supports_sort: bool,
     /// Whether all nodes support shared folders.
-    pub shares: bool,
+    pub supports_acl: bool,
 }
 
 impl Capabilities {
     /// Returns the advertised capabilities, separated by spaces.
     pub fn text(&self) -> String {
-        let told = CAPABILITIES.iter().filter(|spec| match spec.when {
-            When::Always => true,
-            When::Clear => !self.tls && !self.signed_on,
-            When::Before => !self.signed_on,
-            When::After => self.signed_on,
+        let advertised = CAPABILITIES.iter().filter(|spec| match spec.availability {
+            Availability::Always => true,
+            Availability::Plaintext => !self.tls && !self.authenticated,
+            Availability::BeforeLogin => !self.authenticated,
+            Availability::AfterLogin => self.authenticated,
         });
-        let told = told.filter(|spec| self.sorts || !SORTING.contains(&spec.name));
-        let told = told.filter(|spec| self.shares || !SHARING.contains(&spec.name));
-        let mut names: Vec<String> = told.map(|spec| spec.name.to_owned()).collect();
-        if self.signed_on {
+        let advertised =
+            advertised.filter(|spec| self.supports_sort || !SORT_CAPABILITIES.contains(&spec.name));
+        let advertised =
+            advertised.filter(|spec| self.supports_acl || !ACL_CAPABILITIES.contains(&spec.name));
+        let mut names: Vec<String> = advertised.map(|spec| spec.name.to_owned()).collect();
+        if self.authenticated {
             names.push(format!("APPENDLIMIT={}", self.append_limit));
         } else {
             names.extend(self.mechanisms.iter().map(|name| format!("AUTH={name}")));
@@ -120,8 +122,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_password_is_invited_before_tls_and_no_mechanism_after_sign_on() {
-        for (tls, signed_on, has, has_not) in [
+    fn login_is_disabled_before_tls_and_auth_is_hidden_after_login() {
+        for (tls, authenticated, has, has_not) in [
             (false, false, vec!["STARTTLS", "LOGINDISABLED", "AUTH=GSSAPI"], vec!["IDLE"]),
             (true, false, vec!["SASL-IR", "AUTH=GSSAPI"], vec!["STARTTLS", "LOGINDISABLED"]),
             (
@@ -138,12 +140,22 @@ mod tests {
             ),
         ] {
             let mechanisms = vec!["GSSAPI"];
-            let (sorts, shares) = (tls, tls);
-            let text =
-                Capabilities { tls, signed_on, mechanisms, append_limit: 9, sorts, shares }.text();
+            let (supports_sort, supports_acl) = (tls, tls);
+            let text = Capabilities {
+                tls,
+                authenticated,
+                mechanisms,
+                append_limit: 9,
+                supports_sort,
+                supports_acl,
+            }
+            .text();
             let names: Vec<&str> = text.split(' ').collect();
-            assert!(has.iter().all(|name| names.contains(name)), "{tls} {signed_on} {text}");
-            assert!(!has_not.iter().any(|name| names.contains(name)), "{tls} {signed_on} {text}");
+            assert!(has.iter().all(|name| names.contains(name)), "{tls} {authenticated} {text}");
+            assert!(
+                !has_not.iter().any(|name| names.contains(name)),
+                "{tls} {authenticated} {text}"
+            );
         }
     }
 }

@@ -11,7 +11,7 @@ pub mod limits;
 mod list;
 mod parse;
 mod search;
-mod set;
+mod sequence_set;
 mod sort;
 pub mod structure;
 #[cfg(test)]
@@ -21,18 +21,19 @@ mod write;
 
 pub use command::*;
 pub use cursor::ParseError;
-pub use frame::{Frame, Framer, RawCommand, Refusal};
-pub use limits::Limits;
+pub use frame::{Frame, FrameError, Framer, RawCommand};
+pub use limits::CommandLimits;
 pub use list::SPECIAL_USES;
-pub use parse::{BadCommand, parse};
-pub use set::{Ranges, SeqNumber, SequenceSet};
-pub use write::{Code, Writer};
+pub use parse::{InvalidCommandError, parse};
+pub use sequence_set::{RangeSet, SeqNumber, SequenceSet};
+pub use write::{ResponseCode, ResponseWriter};
 
 /// Fuzzer entry point: treats arbitrary bytes as client input and parses every command in them.
 /// Panics if the framer buffers more than its limits allow.
 pub fn fuzz_command(bytes: &[u8]) {
-    let limits = Limits::after(256 * 1024);
-    let most = limits.line + limits.message + limits::LITERALS * limits::LITERAL_AFTER;
+    let limits = CommandLimits::authenticated(256 * 1024);
+    let max_bytes =
+        limits.line + limits.message + limits::MAX_LITERALS_PER_COMMAND * limits::MAX_LITERAL;
     let mut framer = Framer::default();
     for chunk in bytes.chunks(4096) {
         framer.input().extend_from_slice(chunk);
@@ -40,16 +41,20 @@ pub fn fuzz_command(bytes: &[u8]) {
             match framer.next(limits) {
                 Frame::Incomplete => break,
                 Frame::Continue => {}
-                Frame::WantsMemory { .. } => {
-                    framer.grant();
+                Frame::NeedsMemory { .. } => {
+                    framer.grant_memory();
                 }
                 Frame::Command(raw) => {
                     let _ = parse(&raw);
                 }
-                Frame::Refused { close: true, .. } => return,
-                Frame::Refused { .. } => {}
+                Frame::Rejected { close: true, .. } => return,
+                Frame::Rejected { .. } => {}
             }
-            assert!(framer.held() <= 2 * most + 4 * 4096, "{} bytes are held", framer.held());
+            assert!(
+                framer.buffered_bytes() <= 2 * max_bytes + 4 * 4096,
+                "{} bytes are held",
+                framer.buffered_bytes()
+            );
         }
     }
 }

@@ -6,7 +6,7 @@
 
 pub mod capability;
 pub mod codec;
-pub mod serve;
+pub mod server;
 pub mod session;
 
-pub use serve::{Context, Mode, Services, serve};
+pub use server::{ImapContext, ImapServices, TlsMode, serve};

@@ -5,16 +5,16 @@
 //! Tests substitute an in-memory store and a vector.
 
 mod acl;
-mod carry;
-mod deeds;
+mod audit;
+mod cross_mailbox;
 mod fetch;
+mod fetch_flags;
 mod flags;
 mod folders;
 mod list;
-mod marks;
 mod messages;
-mod mounts;
-mod out;
+mod namespaces;
+mod output;
 mod query;
 mod reply;
 mod search;
@@ -30,29 +30,31 @@ use std::future::Future;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
-use posthouse_store::{Deed, FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, StoreError};
+use posthouse_store::{
+    FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, SharedMailboxAuditEntry, StoreError,
+};
 
-pub use out::{Closed, Out, Wire};
-pub(crate) use reply::Fail;
-use reply::Reply;
-use view::View;
+pub use output::{ClosedError, ResponseOutput, ResponseStream};
+pub(crate) use reply::CommandError;
+use reply::OkResponse;
+use view::FolderView;
 
 use crate::{
     capability::{CAPABILITIES, Capabilities},
-    codec::{Code, Command, StatusItem, Tagged},
+    codec::{Command, ResponseCode, StatusItem, TaggedCommand},
 };
 
 /// The mailbox that always exists. Its name is case-insensitive.
 const INBOX: &str = "INBOX";
 
 /// The services that a session depends on.
-pub trait Port: Send + Sync {
+pub trait SessionBackend: Send + Sync {
     /// Sends a request to the store.
     fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
     /// Returns the current time, for INTERNALDATE.
     fn now(&self) -> Timestamp;
     /// Sends a request that the session can do without, and waits only briefly for a new leader.
-    fn call_briefly(
+    fn call_with_short_timeout(
         &self,
         request: Request,
     ) -> impl Future<Output = Result<Response, StoreError>> + Send {
@@ -60,7 +62,7 @@ pub trait Port: Send + Sync {
     }
     /// Sends a request that removes messages which were just copied to the named folder of another
     /// mailbox.
-    fn call_moved(
+    fn remove_after_move(
         &self,
         request: Request,
         _to: String,
@@ -68,21 +70,25 @@ pub trait Port: Send + Sync {
         self.call(request)
     }
     /// Records the client name and version from the ID command.
-    fn is_called(&self, _program: String) {}
+    fn set_client_id(&self, _client_id: String) {}
     /// Returns the directory, which records who shares which folders. Without a directory, nothing
     /// is shared.
     fn directory(&self) -> Option<&Directory> {
         None
     }
     /// Records an action by a member of a shared mailbox.
-    fn note(&self, _: MailboxId, _: Deed) -> impl Future<Output = ()> + Send {
+    fn record_audit_entry(
+        &self,
+        _: MailboxId,
+        _: SharedMailboxAuditEntry,
+    ) -> impl Future<Output = ()> + Send {
         async {}
     }
 }
 
 /// The arguments of a login attempt.
 #[derive(PartialEq)]
-pub enum SignOn {
+pub enum LoginRequest {
     /// LOGIN.
     Password { user: String, password: String },
     /// AUTHENTICATE.
@@ -94,16 +100,16 @@ pub enum SignOn {
 }
 
 /// The action that the connection must take after a command.
-pub enum Flow {
+pub enum NextAction {
     /// Read the next command.
-    Next,
+    ReadCommand,
     /// Perform the TLS handshake.
     StartTls,
     /// Enable compression.
     Compress,
     /// Authenticate the client, call [`ImapSession::set_authenticated`] and send the tagged
     /// response.
-    SignOn { tag: String, how: SignOn },
+    Login { tag: String, request: LoginRequest },
     /// Report changes until the client sends DONE, then send the tagged response.
     Idle { tag: String },
     /// Close the connection.
@@ -112,15 +118,15 @@ pub enum Flow {
 
 /// The information about the server that a session reports to the client.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct ServerInfo {
     /// The URL of this server's source code (AGPL-3.0 §13).
-    pub source: String,
+    pub source_url: String,
     /// The capabilities in the current state.
     pub capabilities: Capabilities,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Enabled {
+struct EnabledExtensions {
     rev2: bool,
     utf8: bool,
     condstore: bool,
@@ -128,31 +134,33 @@ struct Enabled {
 }
 
 /// The protocol state of one IMAP client.
-pub struct Session<P> {
-    port: P,
-    facts: Facts,
+pub struct ImapSession<P> {
+    backend: P,
+    server_info: ServerInfo,
     mailbox: Option<MailboxId>,
     /// The user who logged in, if the mailbox belongs to another account.
-    acting: Option<AccountId>,
-    selected: Option<View>,
-    enabled: Enabled,
+    acting_user: Option<AccountId>,
+    selected: Option<FolderView>,
+    enabled: EnabledExtensions,
     compressed: bool,
 }
 
 /// The state in which a command is valid (RFC 9051 §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Need {
-    Nothing,
-    NotSignedOn,
-    SignedOn,
+enum RequiredState {
+    Any,
+    NotAuthenticated,
+    Authenticated,
     Selected,
 }
 
-const fn need(command: &Command) -> Need {
+const fn required_state(command: &Command) -> RequiredState {
     match command {
-        Command::Capability | Command::Noop | Command::Logout | Command::Id(_) => Need::Nothing,
+        Command::Capability | Command::Noop | Command::Logout | Command::Id(_) => {
+            RequiredState::Any
+        }
         Command::StartTls | Command::Authenticate { .. } | Command::Login { .. } => {
-            Need::NotSignedOn
+            RequiredState::NotAuthenticated
         }
         Command::Check
         | Command::Close
@@ -164,14 +172,14 @@ const fn need(command: &Command) -> Need {
         | Command::Fetch { .. }
         | Command::Store { .. }
         | Command::Copy { .. }
-        | Command::Move { .. } => Need::Selected,
-        _ => Need::SignedOn,
+        | Command::Move { .. } => RequiredState::Selected,
+        _ => RequiredState::Authenticated,
     }
 }
 
 /// Returns whether mailbox updates may precede the tagged response. EXPUNGE must not be sent while
 /// the client relies on sequence numbers (RFC 9051 §7.5.1).
-const fn may_sync(command: &Command) -> bool {
+const fn allows_updates(command: &Command) -> bool {
     !matches!(
         command,
         Command::Fetch { uid: false, .. }
@@ -185,22 +193,22 @@ const fn may_sync(command: &Command) -> bool {
 }
 
 /// Converts a refusal by the store into an error.
-fn answered(response: Response) -> Result<Response, Fail> {
+fn check_refusal(response: Response) -> Result<Response, CommandError> {
     match response {
         Response::Refused(refusal) => Err(refusal.into()),
         response => Ok(response),
     }
 }
 
-impl<P: Port> Session<P> {
+impl<P: SessionBackend> ImapSession<P> {
     /// Creates a session in the not authenticated state.
-    pub fn new(port: P, facts: Facts) -> Self {
-        let enabled = Enabled::default();
+    pub fn new(backend: P, server_info: ServerInfo) -> Self {
+        let enabled = EnabledExtensions::default();
         Self {
-            port,
-            facts,
+            backend,
+            server_info,
             mailbox: None,
-            acting: None,
+            acting_user: None,
             selected: None,
             enabled,
             compressed: false,
@@ -209,11 +217,11 @@ impl<P: Port> Session<P> {
 
     /// Returns the capabilities, which the connection keeps up to date.
     pub fn capabilities(&mut self) -> &mut Capabilities {
-        &mut self.facts.capabilities
+        &mut self.server_info.capabilities
     }
 
-    pub fn port(&self) -> &P {
-        &self.port
+    pub fn backend(&self) -> &P {
+        &self.backend
     }
 
     /// Returns the mailbox that the client is logged in to, if any.
@@ -227,94 +235,104 @@ impl<P: Port> Session<P> {
     }
 
     /// Notes that the selected folder may have changed.
-    pub fn touch(&mut self) {
+    pub fn mark_dirty(&mut self) {
         if let Some(view) = &mut self.selected {
             view.dirty = true;
         }
     }
 
     /// Moves the session to the authenticated state.
-    pub fn signed_on(&mut self, mailbox: MailboxId) {
+    pub fn set_authenticated(&mut self, mailbox: MailboxId) {
         self.mailbox = Some(mailbox);
-        self.facts.capabilities.signed_on = true;
+        self.server_info.capabilities.authenticated = true;
     }
 
     /// Records that a user other than the owner logged in to this mailbox.
-    pub fn acted_by(&mut self, person: AccountId) {
-        self.acting = Some(person);
+    pub fn set_acting_user(&mut self, user: AccountId) {
+        self.acting_user = Some(user);
     }
 
     /// Executes a command and writes its response, unless the returned action leaves the response
     /// to the connection.
-    pub async fn run<W: Wire>(&mut self, tagged: Tagged, out: &mut Out<W>) -> Result<Flow, Closed> {
-        let Tagged { tag, command } = tagged;
-        let sync = may_sync(&command);
+    pub async fn run<W: ResponseStream>(
+        &mut self,
+        tagged: TaggedCommand,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<NextAction, ClosedError> {
+        let TaggedCommand { tag, command } = tagged;
+        let sync = allows_updates(&command);
         let expunges = matches!(&command, Command::Expunge { .. } | Command::Move { .. });
-        let tells_modseq = self.enabled.condstore || matches!(&command, Command::Select(_));
-        let mut flow = Flow::Next;
-        let done = match self.allowed(&command) {
-            Ok(()) => self.perform(&tag, command, out, &mut flow).await,
-            Err(fail) => Err(fail),
+        let reports_modseq = self.enabled.condstore || matches!(&command, Command::Select(_));
+        let mut action = NextAction::ReadCommand;
+        let result = match self.check_state(&command) {
+            Ok(()) => self.execute(&tag, command, out, &mut action).await,
+            Err(error) => Err(error),
         };
-        if matches!(flow, Flow::SignOn { .. } | Flow::Idle { .. }) && done.is_ok() {
-            return Ok(flow);
+        if matches!(action, NextAction::Login { .. } | NextAction::Idle { .. }) && result.is_ok() {
+            return Ok(action);
         }
         // A command that took effect gets OK even if reporting the changes fails, because a client
         // repeats a command after NO.
-        let (done, told) = match done {
+        let (result, sync_result) = match result {
             Ok(reply) if sync => (Ok(reply), self.sync(out).await),
             other => (other, Ok(())),
         };
-        let fail = match done {
+        let error = match result {
             Ok(mut reply) => {
                 // The first command that enables CONDSTORE reports the HIGHESTMODSEQ of the
                 // selected mailbox (RFC 7162 §3.1).
-                if let Some(code) = self.told_up_to()
+                if let Some(code) = self.highest_modseq_code()
                     && self.enabled.condstore
-                    && !tells_modseq
+                    && !reports_modseq
                 {
                     out.writer.untagged(format_args!("OK [{code}] the highest modseq"));
                 }
-                if expunges && told.is_ok() && self.enabled.qresync {
-                    reply.code = reply.code.or(self.told_up_to());
+                if expunges && sync_result.is_ok() && self.enabled.qresync {
+                    reply.code = reply.code.or(self.highest_modseq_code());
                 }
                 out.writer.status(&tag, "OK", reply.code.as_deref(), &reply.text);
-                told.err().filter(|fail| !self.can_wait(fail))
+                sync_result.err().filter(|error| !self.try_defer_sync(error))
             }
-            Err(fail) => Some(fail),
+            Err(error) => Some(error),
         };
-        if let Some(fail) = fail
-            && !fail.answer(&tag, &mut out.writer)?
+        if let Some(error) = error
+            && !error.write_response(&tag, &mut out.writer)?
         {
-            flow = Flow::Close;
+            action = NextAction::Close;
         }
-        Ok(flow)
+        Ok(action)
     }
 
     /// Returns the HIGHESTMODSEQ code with the modseq up to which all changes have been reported.
     /// The client resynchronises from that value (RFC 7162 §3.2.7, RFC 6851 §4.4).
-    fn told_up_to(&self) -> Option<String> {
+    fn highest_modseq_code(&self) -> Option<String> {
         self.selected.as_ref().map(|view| format!("HIGHESTMODSEQ {}", view.modseq.max(1)))
     }
 
     /// Returns whether changes that could not be reported can be reported later, and if so
     /// schedules another attempt.
-    fn can_wait(&mut self, fail: &Fail) -> bool {
-        let can = !matches!(fail, Fail::Bye(_) | Fail::Closed);
-        if can {
-            self.touch();
+    fn try_defer_sync(&mut self, error: &CommandError) -> bool {
+        let is_recoverable = !matches!(error, CommandError::Bye(_) | CommandError::Closed);
+        if is_recoverable {
+            self.mark_dirty();
         }
-        can
+        is_recoverable
     }
 
-    fn allowed(&mut self, command: &Command) -> Result<(), Fail> {
-        let signed_on = self.mailbox.is_some();
-        match need(command) {
-            Need::NotSignedOn if signed_on => Err(Fail::bad("already signed on")),
-            Need::SignedOn | Need::Selected if !signed_on => Err(Fail::bad("sign on first")),
-            Need::Selected if self.selected.is_none() => Err(Fail::bad("select a mailbox first")),
+    fn check_state(&mut self, command: &Command) -> Result<(), CommandError> {
+        let authenticated = self.mailbox.is_some();
+        match required_state(command) {
+            RequiredState::NotAuthenticated if authenticated => {
+                Err(CommandError::bad("already signed on"))
+            }
+            RequiredState::Authenticated | RequiredState::Selected if !authenticated => {
+                Err(CommandError::bad("sign on first"))
+            }
+            RequiredState::Selected if self.selected.is_none() => {
+                Err(CommandError::bad("select a mailbox first"))
+            }
             // A user who has lost access to the folder may still close it.
-            Need::Selected => match (self.check_rights(), command) {
+            RequiredState::Selected => match (self.check_rights(), command) {
                 (Err(_), Command::Close | Command::Unselect) => Ok(()),
                 (checked, _) => checked,
             },
@@ -322,85 +340,87 @@ impl<P: Port> Session<P> {
         }
     }
 
-    async fn perform<W: Wire>(
+    async fn execute<W: ResponseStream>(
         &mut self,
         tag: &str,
         command: Command,
-        out: &mut Out<W>,
-        flow: &mut Flow,
-    ) -> Result<Reply, Fail> {
+        out: &mut ResponseOutput<W>,
+        action: &mut NextAction,
+    ) -> Result<OkResponse, CommandError> {
         match command {
             Command::Capability => {
-                let text = self.facts.capabilities.text();
+                let text = self.server_info.capabilities.text();
                 out.writer.untagged(format_args!("CAPABILITY {text}"));
-                Ok(Reply::ok())
+                Ok(OkResponse::ok())
             }
             // A polling client must see all changes acknowledged so far, even if their notification
             // has not reached this node yet.
             Command::Noop | Command::Check => {
-                self.touch();
-                Ok(Reply::ok())
+                self.mark_dirty();
+                Ok(OkResponse::ok())
             }
             Command::Logout => {
                 out.writer.untagged("BYE good bye");
-                *flow = Flow::Close;
-                Ok(Reply::ok())
+                *action = NextAction::Close;
+                Ok(OkResponse::ok())
             }
-            Command::StartTls if self.facts.capabilities.tls => Err(Fail::bad("already under TLS")),
+            Command::StartTls if self.server_info.capabilities.tls => {
+                Err(CommandError::bad("already under TLS"))
+            }
             Command::StartTls => {
-                *flow = Flow::StartTls;
-                Ok(Reply::text("begin TLS"))
+                *action = NextAction::StartTls;
+                Ok(OkResponse::text("begin TLS"))
             }
-            Command::Login { .. } if !self.facts.capabilities.tls => {
-                Err(Fail::no(Code::PrivacyRequired, "begin TLS first"))
+            Command::Login { .. } if !self.server_info.capabilities.tls => {
+                Err(CommandError::no(ResponseCode::PrivacyRequired, "begin TLS first"))
             }
             Command::Login { user, password } => {
-                let how = SignOn::Password { user, password };
-                *flow = Flow::SignOn { tag: tag.to_owned(), how };
-                Ok(Reply::ok())
+                let request = LoginRequest::Password { user, password };
+                *action = NextAction::Login { tag: tag.to_owned(), request };
+                Ok(OkResponse::ok())
             }
             Command::Authenticate { mechanism, initial } => {
-                let how = SignOn::Sasl { mechanism, initial };
-                *flow = Flow::SignOn { tag: tag.to_owned(), how };
-                Ok(Reply::ok())
+                let request = LoginRequest::Sasl { mechanism, initial };
+                *action = NextAction::Login { tag: tag.to_owned(), request };
+                Ok(OkResponse::ok())
             }
             Command::Idle => {
-                *flow = Flow::Idle { tag: tag.to_owned() };
-                Ok(Reply::ok())
+                *action = NextAction::Idle { tag: tag.to_owned() };
+                Ok(OkResponse::ok())
             }
             Command::Compress if self.compressed => {
-                Err(Fail::no(Code::CompressionActive, "already compressed"))
+                Err(CommandError::no(ResponseCode::CompressionActive, "already compressed"))
             }
             Command::Compress => {
                 self.compressed = true;
-                *flow = Flow::Compress;
-                Ok(Reply::text("compressed from here on"))
+                *action = NextAction::Compress;
+                Ok(OkResponse::text("compressed from here on"))
             }
             Command::Enable(names) => self.enable(&names, out).await,
-            Command::Id(program) => {
-                self.port.is_called(program);
-                self.id(out);
-                Ok(Reply::ok())
+            Command::Id(client_id) => {
+                self.backend.set_client_id(client_id);
+                self.write_id(out);
+                Ok(OkResponse::ok())
             }
             Command::Namespace => {
-                let (shared, public) = (mounts::SHARED, PUBLIC_FOLDERS);
-                let others = match self.facts.capabilities.shares {
+                let (shared, public) = (namespaces::SHARED_NAMESPACE, PUBLIC_FOLDERS);
+                let others = match self.server_info.capabilities.supports_acl {
                     true => format!(r#"(("{shared}/" "/")) (("{public}/" "/"))"#),
                     false => "NIL NIL".to_owned(),
                 };
                 out.writer.untagged(format_args!(r#"NAMESPACE (("" "/")) {others}"#));
-                Ok(Reply::ok())
+                Ok(OkResponse::ok())
             }
-            command => self.perform_mailbox(tag, command, out).await,
+            command => self.execute_mailbox_command(tag, command, out).await,
         }
     }
 
-    async fn perform_mailbox<W: Wire>(
+    async fn execute_mailbox_command<W: ResponseStream>(
         &mut self,
         tag: &str,
         command: Command,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
         // Large futures of rare commands are boxed, because every connection reserves memory for
         // the largest future here.
         match command {
@@ -424,17 +444,23 @@ impl<P: Port> Session<P> {
             Command::Expunge { uids } => self.expunge(uids.as_ref()).await,
             Command::Search { uid, search } => self.search(tag, uid, search, out).await,
             Command::Sort { uid, keys, search } => self.sort(tag, uid, keys, search, out).await,
-            Command::Thread { uid, how, search } => self.thread(uid, how, &search, out).await,
+            Command::Thread { uid, algorithm, search } => {
+                self.thread(uid, algorithm, &search, out).await
+            }
             Command::Fetch { uid, set, fetch } => self.fetch(uid, &set, fetch, out).await,
             Command::Store { uid, set, store } => self.store(uid, &set, store, out).await,
             Command::Copy { uid, set, mailbox } => self.copy(uid, &set, &mailbox).await,
             Command::Move { uid, set, mailbox } => self.move_to(uid, &set, &mailbox, out).await,
-            _ => Err(Fail::bad("not now")),
+            _ => Err(CommandError::bad("not now")),
         }
     }
 
-    async fn enable<W: Wire>(&mut self, names: &[String], out: &mut Out<W>) -> Result<Reply, Fail> {
-        let mut done = String::new();
+    async fn enable<W: ResponseStream>(
+        &mut self,
+        names: &[String],
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let mut enabled_names = String::new();
         let known = CAPABILITIES.iter().filter(|spec| spec.can_enable);
         for spec in known.filter(|spec| names.iter().any(|n| spec.name.eq_ignore_ascii_case(n))) {
             match spec.name {
@@ -443,58 +469,58 @@ impl<P: Port> Session<P> {
                 "QRESYNC" => (self.enabled.qresync, self.enabled.condstore) = (true, true),
                 _ => self.enabled.condstore = true,
             }
-            done.push(' ');
-            done.push_str(spec.name);
+            enabled_names.push(' ');
+            enabled_names.push_str(spec.name);
         }
         out.writer.utf8 = self.enabled.utf8;
-        out.writer.untagged(format_args!("ENABLED{done}"));
-        Ok(Reply::ok())
+        out.writer.untagged(format_args!("ENABLED{enabled_names}"));
+        Ok(OkResponse::ok())
     }
 
-    fn id<W: Wire>(&self, out: &mut Out<W>) {
+    fn write_id<W: ResponseStream>(&self, out: &mut ResponseOutput<W>) {
         let version = env!("CARGO_PKG_VERSION");
         out.writer.text("* ID (\"name\" \"Posthouse\" \"version\" \"").text(version);
         out.writer.text("\" \"support-url\" ");
-        out.writer.string(&self.facts.source);
+        out.writer.string(&self.server_info.source_url);
         out.writer.text(")\r\n");
     }
 
-    fn owner(&self) -> Result<MailboxId, Fail> {
-        self.mailbox.ok_or(Fail::bad("sign on first"))
+    fn own_mailbox(&self) -> Result<MailboxId, CommandError> {
+        self.mailbox.ok_or(CommandError::bad("sign on first"))
     }
 
     /// Returns the account of the user who logged in.
-    fn person(&self) -> Result<AccountId, Fail> {
-        Ok(self.acting.unwrap_or(AccountId(self.owner()?.0)))
+    fn authenticated_user(&self) -> Result<AccountId, CommandError> {
+        Ok(self.acting_user.unwrap_or(AccountId(self.own_mailbox()?.0)))
     }
 
-    fn view(&mut self) -> Result<&mut View, Fail> {
-        self.selected.as_mut().ok_or(Fail::bad("select a mailbox first"))
+    fn view(&mut self) -> Result<&mut FolderView, CommandError> {
+        self.selected.as_mut().ok_or(CommandError::bad("select a mailbox first"))
     }
 
     /// Returns the selected folder and its mailbox, or an error if no folder is selected.
-    fn place(&self) -> Result<(MailboxId, FolderId), Fail> {
-        self.selected().ok_or(Fail::bad("select a mailbox first"))
+    fn require_selected(&self) -> Result<(MailboxId, FolderId), CommandError> {
+        self.selected().ok_or(CommandError::bad("select a mailbox first"))
     }
 
-    async fn ask(&self, request: Request) -> Result<Response, Fail> {
-        answered(self.port.call(request).await?)
+    async fn call_store(&self, request: Request) -> Result<Response, CommandError> {
+        check_refusal(self.backend.call(request).await?)
     }
 
     /// Sends a request for which the store may have to read the whole folder. Repeats the request
     /// until it completes or the client disconnects.
-    async fn ask_patiently<W: Wire>(
+    async fn call_until_complete<W: ResponseStream>(
         &self,
         request: &Request,
-        out: &mut Out<W>,
-    ) -> Result<Response, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<Response, CommandError> {
         loop {
-            match self.port.call(request.clone()).await? {
+            match self.backend.call(request.clone()).await? {
                 Response::Refused(refusal) if refusal.is_unfinished() => {}
                 response => return Ok(response),
             }
-            if out.wire.is_gone().await {
-                return Err(Fail::Closed);
+            if out.stream.is_disconnected().await {
+                return Err(CommandError::Closed);
             }
             out.writer.untagged("OK still reading the folder");
             out.flush().await?;
@@ -504,15 +530,15 @@ impl<P: Port> Session<P> {
     /// Converts a mailbox name to the form that the store uses. Leading, trailing and repeated
     /// delimiters are dropped: a trailing one only declares that child folders may follow
     /// (RFC 9051 §6.3.4), and clients send such names in any command.
-    fn name(&self, sent: &str) -> Result<String, Fail> {
+    fn decode_mailbox_name(&self, raw_name: &str) -> Result<String, CommandError> {
         // A non-ASCII name is treated as UTF-8 even if the client has not enabled UTF-8.
-        let name = if self.enabled.utf8 || !sent.is_ascii() {
-            Some(sent.to_owned())
+        let name = if self.enabled.utf8 || !raw_name.is_ascii() {
+            Some(raw_name.to_owned())
         } else {
-            crate::codec::utf7::decode(sent)
+            crate::codec::utf7::decode(raw_name)
         };
         let malformed = "the mailbox name is malformed: in modified UTF-7, & itself is written &-";
-        let name = name.ok_or(Fail::no(Code::Cannot, malformed))?;
+        let name = name.ok_or(CommandError::no(ResponseCode::Cannot, malformed))?;
         let mut levels: Vec<&str> = name.split('/').filter(|level| !level.is_empty()).collect();
         if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case(INBOX)) {
             *first = INBOX;

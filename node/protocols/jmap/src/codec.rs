@@ -7,16 +7,19 @@ mod patch;
 mod pointer;
 mod reference;
 mod request;
-mod standard;
+mod standard_methods;
 #[cfg(test)]
 mod tests;
 
-pub use date::{read_date, utc_date};
+pub use date::{format_utc_date, parse_date};
 pub use error::{MethodError, RequestError, SetError};
-pub use patch::{patch, patch_paths};
-pub use reference::Answers;
+pub use patch::{apply_patch, parse_patch};
+pub use reference::MethodResponses;
 pub use request::{Invocation, Request, limits};
-pub use standard::{Changes, Comparator, Get, Query, Set, SetAnswer, Window, arguments};
+pub use standard_methods::{
+    ChangesRequest, Comparator, GetRequest, QueryRequest, QueryWindow, SetRequest, SetResponse,
+    parse_arguments,
+};
 
 /// A JSON object.
 pub type Object = serde_json::Map<String, serde_json::Value>;
@@ -25,12 +28,16 @@ pub type Object = serde_json::Map<String, serde_json::Value>;
 /// applies its patches as if each call returned its own arguments.
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
-    let Ok(request) = Request::read(bytes) else { return };
-    let mut answers = Answers::default();
+    let Ok(request) = Request::parse(bytes) else { return };
+    let mut responses = MethodResponses::default();
     for Invocation { name, arguments, id } in request.calls {
-        let Ok(arguments) = answers.resolve(arguments) else { continue };
-        let _ = patch(&mut arguments.clone(), &arguments);
-        let _ = (Get::read(&arguments), Set::read(&arguments), Query::read(&arguments));
-        answers.push(name, arguments.into(), id);
+        let Ok(arguments) = responses.resolve(arguments) else { continue };
+        let _ = apply_patch(&mut arguments.clone(), &arguments);
+        let _ = (
+            GetRequest::parse(&arguments),
+            SetRequest::parse(&arguments),
+            QueryRequest::parse(&arguments),
+        );
+        responses.push(name, arguments.into(), id);
     }
 }

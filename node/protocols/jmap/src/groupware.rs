@@ -3,51 +3,51 @@
 
 mod cards;
 mod changes;
+mod content;
 mod filter;
 mod folders;
 mod kind;
+mod lookup;
 mod parse;
-mod people;
-mod places;
+mod participants;
 mod query;
+mod record_set;
 mod records;
 mod rights;
-mod setting;
-mod texts;
 
-use posthouse_calendar::{Fault, LONGEST};
-use posthouse_directory::Access;
-use posthouse_groupware::{MAX_ATTENDEES, js::written_time};
+use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
+use posthouse_directory::ShareAccess;
+use posthouse_groupware::{MAX_ATTENDEES, js::format_local_time};
 use posthouse_store::Refusal;
 use serde_json::{Value, json};
 
 use crate::{
     codec::{MethodError, SetError},
-    serve::{Account, Area, Method},
+    server::{JmapAccount, Method, MethodGroup},
 };
-use kind::Kind;
+use kind::RecordKind;
 
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 const PARSE: &str = "urn:ietf:params:jmap:calendars:parse";
 const CONTACTS: &str = "urn:ietf:params:jmap:contacts";
 const AVAILABILITY: &str = "urn:ietf:params:jmap:principals:availability";
-const OWN: &str = "urn:posthouse:jmap";
+const POSTHOUSE: &str = "urn:posthouse:jmap";
 
 macro_rules! method {
     ($name:literal, $capability:expr, $run:path $(, $kind:ident)?) => {
         Method {
             name: $name,
             capability: $capability,
-            run: |call, arguments| Box::pin($run(call, arguments $(, Kind::$kind)?)),
+            run: |call, arguments| Box::pin($run(call, arguments $(, RecordKind::$kind)?)),
         }
     };
 }
 
-pub(crate) const AREA: Area = Area {
+pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
     capabilities: |_| {
         [CALENDARS, PARSE, CONTACTS, AVAILABILITY].map(|name| (name, json!({}))).into()
     },
-    of_account: |_, _, account| of_account(account),
+    account_capabilities: |_, _, account| account_capabilities(account),
     methods: &[
         method!("Calendar/get", CALENDARS, folders::get, Event),
         method!("Calendar/changes", CALENDARS, folders::changes, Event),
@@ -55,32 +55,32 @@ pub(crate) const AREA: Area = Area {
         method!("CalendarEvent/get", CALENDARS, records::get, Event),
         method!("CalendarEvent/changes", CALENDARS, changes::changes, Event),
         method!("CalendarEvent/query", CALENDARS, query::query, Event),
-        method!("CalendarEvent/set", CALENDARS, setting::set, Event),
+        method!("CalendarEvent/set", CALENDARS, record_set::set, Event),
         method!("CalendarEvent/parse", PARSE, parse::parse),
-        method!("ParticipantIdentity/get", CALENDARS, people::identities),
-        method!("ParticipantIdentity/changes", CALENDARS, people::changes),
-        method!("Principal/getAvailability", AVAILABILITY, people::availability),
-        method!("TaskList/get", OWN, folders::get, Task),
-        method!("TaskList/changes", OWN, folders::changes, Task),
-        method!("TaskList/set", OWN, folders::set, Task),
-        method!("Task/get", OWN, records::get, Task),
-        method!("Task/changes", OWN, changes::changes, Task),
-        method!("Task/query", OWN, query::query, Task),
-        method!("Task/set", OWN, setting::set, Task),
-        method!("Notebook/get", OWN, folders::get, Note),
-        method!("Notebook/changes", OWN, folders::changes, Note),
-        method!("Notebook/set", OWN, folders::set, Note),
-        method!("Note/get", OWN, records::get, Note),
-        method!("Note/changes", OWN, changes::changes, Note),
-        method!("Note/query", OWN, query::query, Note),
-        method!("Note/set", OWN, setting::set, Note),
+        method!("ParticipantIdentity/get", CALENDARS, participants::get_identities),
+        method!("ParticipantIdentity/changes", CALENDARS, participants::changes),
+        method!("Principal/getAvailability", AVAILABILITY, participants::get_availability),
+        method!("TaskList/get", POSTHOUSE, folders::get, Task),
+        method!("TaskList/changes", POSTHOUSE, folders::changes, Task),
+        method!("TaskList/set", POSTHOUSE, folders::set, Task),
+        method!("Task/get", POSTHOUSE, records::get, Task),
+        method!("Task/changes", POSTHOUSE, changes::changes, Task),
+        method!("Task/query", POSTHOUSE, query::query, Task),
+        method!("Task/set", POSTHOUSE, record_set::set, Task),
+        method!("Notebook/get", POSTHOUSE, folders::get, Note),
+        method!("Notebook/changes", POSTHOUSE, folders::changes, Note),
+        method!("Notebook/set", POSTHOUSE, folders::set, Note),
+        method!("Note/get", POSTHOUSE, records::get, Note),
+        method!("Note/changes", POSTHOUSE, changes::changes, Note),
+        method!("Note/query", POSTHOUSE, query::query, Note),
+        method!("Note/set", POSTHOUSE, record_set::set, Note),
         method!("AddressBook/get", CONTACTS, folders::get, Card),
         method!("AddressBook/changes", CONTACTS, folders::changes, Card),
         method!("AddressBook/set", CONTACTS, folders::set, Card),
         method!("ContactCard/get", CONTACTS, records::get, Card),
         method!("ContactCard/changes", CONTACTS, changes::changes, Card),
         method!("ContactCard/query", CONTACTS, cards::query),
-        method!("ContactCard/set", CONTACTS, setting::set, Card),
+        method!("ContactCard/set", CONTACTS, record_set::set, Card),
     ],
     states: |context, viewer, account, wants| {
         Box::pin(changes::states(context, viewer, account, wants))
@@ -88,12 +88,12 @@ pub(crate) const AREA: Area = Area {
     routes: |routes| routes,
 };
 
-fn of_account(account: &Account) -> Vec<(&'static str, Value)> {
-    let (is_own, longest) = (account.is_own(), format!("P{}D", LONGEST / 86_400));
+fn account_capabilities(account: &JmapAccount) -> Vec<(&'static str, Value)> {
+    let (is_own, longest) = (account.is_own(), format!("P{}D", MAX_FREE_BUSY_RANGE / 86_400));
     let calendars = json!({
         "maxCalendarsPerEvent": 1,
         "minDateTime": "0001-01-01T00:00:00Z",
-        "maxDateTime": written_time(i64::MAX) + "Z",
+        "maxDateTime": format_local_time(i64::MAX) + "Z",
         "maxExpandedQueryDuration": longest,
         "maxParticipantsPerEvent": MAX_ATTENDEES,
         "mayCreateCalendar": is_own,
@@ -104,13 +104,17 @@ fn of_account(account: &Account) -> Vec<(&'static str, Value)> {
     all
 }
 
-impl From<Fault> for MethodError {
-    fn from(fault: Fault) -> Self {
-        match fault {
+impl From<CalendarError> for MethodError {
+    fn from(error: CalendarError) -> Self {
+        match error {
             // The folder was deleted concurrently.
-            Fault::Refused(Refusal::NoSuchFolder) => Self::new("serverUnavailable", "try again"),
-            Fault::Refused(refusal) => refusal.into(),
-            Fault::TooMuch => Self::new("requestTooLarge", "the answer would be too large"),
+            CalendarError::Refused(Refusal::NoSuchFolder) => {
+                Self::new("serverUnavailable", "try again")
+            }
+            CalendarError::Refused(refusal) => refusal.into(),
+            CalendarError::LimitExceeded => {
+                Self::new("requestTooLarge", "the answer would be too large")
+            }
             other => {
                 tracing::info!(target: "mail", reason = ?other, "a calendar request has to come again");
                 Self::new("serverUnavailable", "the mailbox cannot be reached at the moment")
@@ -119,38 +123,51 @@ impl From<Fault> for MethodError {
     }
 }
 
-impl From<Fault> for SetError {
-    fn from(fault: Fault) -> Self {
-        match fault {
-            Fault::Refused(Refusal::SameIdent(_)) => {
-                Self::invalid("uid", "Another one in this folder has the same UID.")
+impl From<CalendarError> for SetError {
+    fn from(error: CalendarError) -> Self {
+        match error {
+            CalendarError::Refused(Refusal::UidConflict(_)) => {
+                Self::invalid_property("uid", "Another one in this folder has the same UID.")
             }
-            Fault::Refused(refusal) => refusal.into(),
-            Fault::Invalid(why) if why.condition().starts_with("max-") => {
-                Self::new("tooLarge", why.to_string())
+            CalendarError::Refused(refusal) => refusal.into(),
+            CalendarError::Invalid(reason) if reason.precondition().starts_with("max-") => {
+                Self::new("tooLarge", reason.to_string())
             }
-            Fault::Invalid(why) => Self::new("invalidProperties", why.to_string()),
-            Fault::Meeting(why) => Self::forbidden(why.to_string()),
-            Fault::OtherKind => Self::forbidden("This folder keeps other things."),
-            Fault::Private(_) => Self::forbidden("Only its owner can change what is private."),
-            Fault::NoDeputy => Self::forbidden("You may not write to people in the owner's name."),
-            Fault::MayNotWrite(why) | Fault::Taken(why) => Self::forbidden(why),
-            Fault::OtherOrganizer => Self::forbidden(Fault::ONLY_OWNER),
-            Fault::TooMuch => Self::new("tooLarge", "This is more than is kept here."),
-            later @ Fault::Later(_) => MethodError::from(later).into(),
+            CalendarError::Invalid(reason) => Self::new("invalidProperties", reason.to_string()),
+            CalendarError::Scheduling(reason) => Self::forbidden(reason.to_string()),
+            CalendarError::UnsupportedKind => Self::forbidden("This folder keeps other things."),
+            CalendarError::Private(_) => {
+                Self::forbidden("Only its owner can change what is private.")
+            }
+            CalendarError::NotDelegate => {
+                Self::forbidden("You may not write to people in the owner's name.")
+            }
+            CalendarError::SendDenied(reason) | CalendarError::BookingConflict(reason) => {
+                Self::forbidden(reason)
+            }
+            CalendarError::OrganizerNotOwner => {
+                Self::forbidden(CalendarError::ORGANIZER_NOT_OWNER_TEXT)
+            }
+            CalendarError::LimitExceeded => {
+                Self::new("tooLarge", "This is more than is kept here.")
+            }
+            later @ CalendarError::Transient(_) => MethodError::from(later).into(),
         }
     }
 }
 
-impl From<posthouse_groupware::js::Unfit> for SetError {
-    fn from(unfit: posthouse_groupware::js::Unfit) -> Self {
-        Self::invalid(&unfit.property, unfit.to_string())
+impl From<posthouse_groupware::js::PropertyError> for SetError {
+    fn from(error: posthouse_groupware::js::PropertyError) -> Self {
+        Self::invalid_property(&error.property, error.to_string())
     }
 }
 
 /// Fails with `forbidden` unless the viewer has at least `access` to the folder.
-fn need(place: &posthouse_calendar::Place, access: Access) -> Result<(), SetError> {
-    match place.allows(access) {
+fn require_access(
+    view: &posthouse_calendar::CollectionView,
+    access: ShareAccess,
+) -> Result<(), SetError> {
+    match view.allows(access) {
         true => Ok(()),
         false => Err(SetError::forbidden("The owner of this folder has not given you that right.")),
     }

@@ -9,15 +9,15 @@ pub mod codec;
 mod groupware;
 mod mail;
 mod sending;
-mod serve;
+mod server;
 
-pub use mail::Web;
+pub use mail::RemoteImageClient;
 #[doc(hidden)]
 pub use mail::fuzz as fuzz_message;
-pub use serve::{Client, Context, Shared, methods, router};
+pub use server::{ClientIp, JmapContext, JmapSharedState, method_names, router};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
 pub mod stored {
-    pub use crate::sending::sieve::Kept as SieveScript;
+    pub use crate::sending::sieve::ScriptDocument as SieveScript;
 }

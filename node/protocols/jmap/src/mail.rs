@@ -1,22 +1,22 @@
 //! JMAP methods for mailboxes (folders), emails, threads and blobs (RFC 8621).
 
-mod adding;
+mod blob_transfer;
 pub(crate) mod blobs;
-mod deeds;
+mod blocking;
 mod email;
+mod email_create;
 mod email_set;
 mod filter;
 pub(crate) mod ids;
+mod journal;
 mod keywords;
+mod mail_account;
 mod mailbox;
 mod mailbox_set;
 mod message;
-mod opened;
 mod query;
 mod sharing;
-mod transfer;
 mod view;
-mod work;
 
 use std::sync::Arc;
 
@@ -24,15 +24,15 @@ use axum::{
     middleware::map_response,
     routing::{get, post},
 };
-use posthouse_directory::{Access, Share, key};
+use posthouse_directory::{Share, ShareAccess, key};
 use serde_json::{Value, json};
 
-pub(crate) use opened::Mail;
-pub use view::Web;
+pub(crate) use mail_account::MailAccount;
+pub use view::RemoteImageClient;
 
 use crate::{
-    codec::{Changes, Object},
-    serve::{Account, Area, Context, Method, States, Viewer},
+    codec::{ChangesRequest, Object},
+    server::{JmapAccount, JmapContext, Method, MethodGroup, TypeStatesResult, Viewer},
 };
 
 const CORE: &str = "urn:ietf:params:jmap:core";
@@ -44,24 +44,24 @@ macro_rules! method {
     };
 }
 
-pub(crate) const AREA: Area = Area {
+pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
     capabilities: |_| vec![(MAIL, json!({}))],
-    of_account,
+    account_capabilities,
     methods: &[
         method!("Mailbox/get", MAIL, mailbox::get),
         method!("Mailbox/changes", MAIL, mailbox::changes),
         method!("Mailbox/query", MAIL, mailbox::query),
         method!("Mailbox/queryChanges", MAIL, no_query_changes),
         method!("Mailbox/set", MAIL, mailbox_set::set),
-        method!("Thread/get", MAIL, email::threads),
+        method!("Thread/get", MAIL, email::get_threads),
         method!("Thread/changes", MAIL, email::thread_changes),
         method!("Email/get", MAIL, email::get),
         method!("Email/changes", MAIL, email::changes),
         method!("Email/query", MAIL, query::query),
         method!("Email/queryChanges", MAIL, no_query_changes),
         method!("Email/set", MAIL, email_set::set),
-        method!("Email/copy", MAIL, adding::copy),
-        method!("Email/import", MAIL, adding::import),
+        method!("Email/copy", MAIL, email_create::copy),
+        method!("Email/import", MAIL, email_create::import),
         method!("Email/parse", MAIL, email::parse),
         method!("SearchSnippet/get", MAIL, query::snippets),
         method!("Blob/copy", CORE, blobs::copy),
@@ -69,72 +69,80 @@ pub(crate) const AREA: Area = Area {
     states: |context, viewer, account, wants| Box::pin(states(context, viewer, account, wants)),
     routes: |routes| {
         routes
-            .route("/jmap/upload/{account}", post(transfer::upload))
-            .route("/jmap/upload/{account}/", post(transfer::upload))
-            .route("/jmap/download/{account}/{blob}/{*name}", get(transfer::download))
+            .route("/jmap/upload/{account}", post(blob_transfer::upload))
+            .route("/jmap/upload/{account}/", post(blob_transfer::upload))
+            .route("/jmap/download/{account}/{blob}/{*name}", get(blob_transfer::download))
             .route(
                 "/jmap/view/{account}/{email}",
-                get(view::answer).layer(map_response(view::framed)),
+                get(view::handle_view).layer(map_response(view::add_frame_headers)),
             )
-            .route("/jmap/picture/{account}/{blob}/{mark}", get(view::picture))
+            .route("/jmap/picture/{account}/{blob}/{mark}", get(view::handle_remote_image))
     },
 };
 
 /// Returns whether the account has mail. Rooms have only a calendar.
-fn has_mail(account: &Account) -> bool {
+fn has_mail(account: &JmapAccount) -> bool {
     account.owner.user().is_some() || account.owner.is_public()
 }
 
 /// Returns the maximum size in bytes of a message, which also limits uploads.
-fn most_bytes(context: &Context) -> usize {
+fn max_message_size(context: &JmapContext) -> usize {
     usize::try_from(context.directory.integer(key::SMTP_MAX_MESSAGE)).unwrap_or(usize::MAX)
 }
 
-fn of_account(context: &Context, _: &Viewer, account: &Account) -> Vec<(&'static str, Value)> {
-    let described = json!({
+fn account_capabilities(
+    context: &JmapContext,
+    _: &Viewer,
+    account: &JmapAccount,
+) -> Vec<(&'static str, Value)> {
+    let capability = json!({
         "maxMailboxesPerEmail": 1,
         "maxMailboxDepth": mailbox_set::MAX_DEPTH,
-        "maxSizeMailboxName": mailbox_set::MAX_NAME,
+        "maxSizeMailboxName": mailbox_set::MAX_NAME_LEN,
         // Base64 expands 57 bytes to 78, and the message also needs space for its text.
-        "maxSizeAttachmentsPerEmail": most_bytes(context) / 100 * 72,
-        "emailQuerySortOptions": filter::ORDERS,
-        "mayCreateTopLevelMailbox": account.access(posthouse_store::FolderId(Share::ALL)) == Some(Access::Own),
+        "maxSizeAttachmentsPerEmail": max_message_size(context) / 100 * 72,
+        "emailQuerySortOptions": filter::SORT_PROPERTIES,
+        "mayCreateTopLevelMailbox": account.access(posthouse_store::FolderId(Share::ALL)) == Some(ShareAccess::Own),
     });
-    has_mail(account).then_some((MAIL, described)).into_iter().collect()
+    has_mail(account).then_some((MAIL, capability)).into_iter().collect()
 }
 
-async fn no_query_changes(_: &mut crate::serve::Call, _: Object) -> crate::serve::Answer {
-    Err(Changes::forgotten())
+async fn no_query_changes(
+    _: &mut crate::server::MethodCall,
+    _: Object,
+) -> crate::server::MethodResult {
+    Err(ChangesRequest::cannot_calculate())
 }
 
 async fn states(
-    context: &Arc<Context>,
+    context: &Arc<JmapContext>,
     viewer: &Viewer,
-    account: &Account,
+    account: &JmapAccount,
     wants: &(dyn Fn(&str) -> bool + Sync),
-) -> States {
+) -> TypeStatesResult {
     if !has_mail(account) || !["Mailbox", "Email", "Thread", "EmailDelivery"].into_iter().any(wants)
     {
         return Ok(Vec::new());
     }
-    let mail = Mail::open(context, viewer, account).await?;
+    let mail = MailAccount::open(context, viewer, account).await?;
     let now = mail.emails.folders().await?;
     // The sum increases whenever a message is added to a folder.
-    let arrived: u64 = now.value.iter().map(|one| u64::from(one.folder.uid_next)).sum();
+    let delivery_count: u64 = now.value.iter().map(|one| u64::from(one.folder.uid_next)).sum();
     Ok(vec![
         ("Mailbox", mail.folders_state(now.folders_state)),
         ("Email", mail.state(now.state)),
         ("Thread", mail.state(now.state)),
-        ("EmailDelivery", mail.state(arrived)),
+        ("EmailDelivery", mail.state(delivery_count)),
     ])
 }
 
 /// Fuzz target. Parses arbitrary bytes as a message, computes all of its properties and renders it.
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
-    use message::properties::{Room, Teller, Wishes};
-    let (letter, place) = (message::Letter::read(bytes.to_vec().into()), view::Place::default());
-    let own = [
+    use message::properties::{EmailGetOptions, EmailPropertyBuilder, ResponseBudget};
+    let (message, location) =
+        (message::ParsedMessage::parse(bytes.to_vec().into()), view::MessageLocation::default());
+    let extra_properties = [
         "bodyStructure",
         "bodyValues",
         "headers",
@@ -144,17 +152,19 @@ pub fn fuzz(bytes: &[u8]) {
         "files",
         "quotedHtml",
     ];
-    for wished in [
+    for arguments in [
         json!({ "fetchAllBodyValues": true, "maxBodyValueBytes": 7 }),
-        json!({ "properties": own }),
+        json!({ "properties": extra_properties }),
     ] {
-        let Some(Ok(wishes)) = wished.as_object().map(|all| Wishes::read(all, false)) else {
+        let Some(Ok(options)) = arguments.as_object().map(|all| EmailGetOptions::parse(all, false))
+        else {
             continue;
         };
         let _ =
-            Teller::new(&letter, &place, &wishes, &Room::default()).complete(&mut Object::new());
+            EmailPropertyBuilder::new(&message, &location, &options, &ResponseBudget::default())
+                .add_properties(&mut Object::new());
     }
-    let mut document = view::Document::new(view::Look::default(), false);
-    document.add(&letter, &place);
+    let mut document = view::ViewDocument::new(view::ViewOptions::default(), false);
+    document.add(&message, &location);
     assert!(!document.finish().contains("<script"));
 }

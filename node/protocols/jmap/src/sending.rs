@@ -3,26 +3,29 @@
 
 mod envelope;
 mod identity;
-mod listing;
+mod memory_query;
 mod preferences;
 mod principal;
 mod quota;
 pub(crate) mod sieve;
 mod submission;
-mod submit;
+mod submission_set;
 mod vacation;
 
 use std::sync::Arc;
 
-use posthouse_directory::{Access, Change, ChangeError, Share};
-use posthouse_filter::rules::{MAX_SCRIPT, MAX_SCRIPTS, extensions};
+use posthouse_directory::{Change, ChangeError, Share, ShareAccess};
+use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
 use serde_json::{Value, json};
 
 pub(crate) use sieve::script_blob;
 
 use crate::{
-    codec::{Changes, Get, MethodError, Object, SetError},
-    serve::{Account, Answer, Area, Call, Context, Method, States, Viewer},
+    codec::{ChangesRequest, GetRequest, MethodError, Object, SetError},
+    server::{
+        JmapAccount, JmapContext, Method, MethodCall, MethodGroup, MethodResult, TypeStatesResult,
+        Viewer,
+    },
 };
 
 const SUBMISSION: &str = "urn:ietf:params:jmap:submission";
@@ -31,7 +34,7 @@ const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 const QUOTA: &str = "urn:ietf:params:jmap:quota";
 const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
-const OWN: &str = "urn:posthouse:jmap";
+const POSTHOUSE: &str = "urn:posthouse:jmap";
 /// The id of a type that has exactly one record.
 const SINGLETON: &str = "singleton";
 
@@ -45,12 +48,13 @@ macro_rules! methods {
     };
 }
 
-pub(crate) const AREA: Area = Area {
+pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
     capabilities: |_| {
-        let plain = [SUBMISSION, VACATION, QUOTA, PRINCIPALS, OWN].map(|name| (name, json!({})));
+        let plain =
+            [SUBMISSION, VACATION, QUOTA, PRINCIPALS, POSTHOUSE].map(|name| (name, json!({})));
         plain.into_iter().chain([(SIEVE, json!({ "implementation": "Posthouse" }))]).collect()
     },
-    of_account,
+    account_capabilities,
     methods: methods![
         SUBMISSION "Identity/get" identity::get,
         SUBMISSION "Identity/changes" identity::changes,
@@ -59,7 +63,7 @@ pub(crate) const AREA: Area = Area {
         SUBMISSION "EmailSubmission/changes" submission::changes,
         SUBMISSION "EmailSubmission/query" submission::query,
         SUBMISSION "EmailSubmission/queryChanges" no_query_changes,
-        SUBMISSION "EmailSubmission/set" submit::set,
+        SUBMISSION "EmailSubmission/set" submission_set::set,
         VACATION "VacationResponse/get" vacation::get,
         VACATION "VacationResponse/set" vacation::set,
         SIEVE "SieveScript/get" sieve::get,
@@ -82,26 +86,33 @@ pub(crate) const AREA: Area = Area {
         PRINCIPALS "ShareNotification/set" principal::notifications::set,
         PRINCIPALS "ShareNotification/query" principal::notifications::query,
         PRINCIPALS "ShareNotification/queryChanges" no_query_changes,
-        OWN "Preferences/get" preferences::get,
-        OWN "Preferences/set" preferences::set,
+        POSTHOUSE "Preferences/get" preferences::get,
+        POSTHOUSE "Preferences/set" preferences::set,
     ],
     states: |context, viewer, account, wants| Box::pin(states(context, viewer, account, wants)),
     routes: |routes| routes,
 };
 
-fn of_account(context: &Context, viewer: &Viewer, account: &Account) -> Vec<(&'static str, Value)> {
-    let own = Account::id_of(viewer.id());
+fn account_capabilities(
+    context: &JmapContext,
+    viewer: &Viewer,
+    account: &JmapAccount,
+) -> Vec<(&'static str, Value)> {
+    let own_id = JmapAccount::format_id(viewer.id());
     let mut all = vec![
-        (OWN, json!({ "maxAttachmentBytes": submit::max_attachments(context, viewer) })),
-        (OWNER, json!({ "accountIdForPrincipal": own, "principalId": account.id() })),
+        (
+            POSTHOUSE,
+            json!({ "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer) }),
+        ),
+        (OWNER, json!({ "accountIdForPrincipal": own_id, "principalId": account.id() })),
     ];
-    if sends_in(context, viewer, account) {
-        let most = envelope::MAX_DELAY;
-        let last = crate::codec::utc_date(i64::from(i32::MAX));
-        let extensions = json!({ "FUTURERELEASE": [most.to_string(), last], "DSN": [] });
+    if may_send_from(context, viewer, account) {
+        let max_delay = envelope::MAX_DELAY_SECONDS;
+        let last = crate::codec::format_utc_date(i64::from(i32::MAX));
+        let extensions = json!({ "FUTURERELEASE": [max_delay.to_string(), last], "DSN": [] });
         all.push((
             SUBMISSION,
-            json!({ "maxDelayedSend": most, "submissionExtensions": extensions }),
+            json!({ "maxDelayedSend": max_delay, "submissionExtensions": extensions }),
         ));
     }
     if has_quota(account) {
@@ -109,38 +120,41 @@ fn of_account(context: &Context, viewer: &Viewer, account: &Account) -> Vec<(&'s
     }
     if account.is_own() {
         let sieve = json!({
-            "maxSizeScriptName": 512, "maxSizeScript": MAX_SCRIPT, "maxNumberScripts": MAX_SCRIPTS,
+            "maxSizeScriptName": 512, "maxSizeScript": MAX_SCRIPT_SIZE, "maxNumberScripts": MAX_SCRIPTS,
             "maxNumberRedirects": 5, "notificationMethods": null, "externalLists": null,
             "sieveExtensions": extensions().split(' ').collect::<Vec<_>>(),
         });
-        let principals = json!({ "currentUserPrincipalId": own });
+        let principals = json!({ "currentUserPrincipalId": own_id });
         all.extend([(VACATION, json!({})), (SIEVE, sieve), (PRINCIPALS, principals)]);
     }
     all
 }
 
-fn sends_in(context: &Context, viewer: &Viewer, account: &Account) -> bool {
+fn may_send_from(context: &JmapContext, viewer: &Viewer, account: &JmapAccount) -> bool {
     account.is_own() || context.directory.acts_for(viewer.id(), account.owner.id)
 }
 
 /// Returns whether the viewer may see the quota. Usage reveals information about all folders, so it
 /// requires full access to the mailbox.
-fn has_quota(account: &Account) -> bool {
-    account.opened.as_ref().is_none_or(|opened| opened.access(Share::ALL) == Some(Access::Own))
+fn has_quota(account: &JmapAccount) -> bool {
+    account
+        .shared_access
+        .as_ref()
+        .is_none_or(|shared_access| shared_access.access(Share::ALL) == Some(ShareAccess::Own))
 }
 
 async fn states(
-    context: &Arc<Context>,
+    context: &Arc<JmapContext>,
     viewer: &Viewer,
-    account: &Account,
+    account: &JmapAccount,
     wants: &(dyn Fn(&str) -> bool + Sync),
-) -> States {
+) -> TypeStatesResult {
     let mut all = Vec::new();
-    let sends = sends_in(context, viewer, account);
-    if sends && wants("Identity") {
+    let may_send = may_send_from(context, viewer, account);
+    if may_send && wants("Identity") {
         all.push(("Identity", state_of(&identity::records(context, viewer, account))));
     }
-    if sends && wants("EmailSubmission") {
+    if may_send && wants("EmailSubmission") {
         all.push(("EmailSubmission", submission::state(context, viewer).await?));
     }
     if has_quota(account) && wants("Quota") {
@@ -168,40 +182,40 @@ fn state_of(records: &[Value]) -> String {
 }
 
 /// Implements `/get` for a type with few records.
-fn get_among(arguments: &Object, properties: &[&str], records: Vec<Value>) -> Answer {
-    let get = Get::read(arguments)?;
-    get.check(properties)?;
-    Ok(get.answer(&state_of(&records), records))
+fn get_from_records(arguments: &Object, properties: &[&str], records: Vec<Value>) -> MethodResult {
+    let get = GetRequest::parse(arguments)?;
+    get.check_properties(properties)?;
+    Ok(get.response(&state_of(&records), records))
 }
 
-async fn no_query_changes(_: &mut Call, _: Object) -> Answer {
-    Err(Changes::forgotten())
+async fn no_query_changes(_: &mut MethodCall, _: Object) -> MethodResult {
+    Err(ChangesRequest::cannot_calculate())
 }
 
-fn singleton() -> SetError {
+fn singleton_error() -> SetError {
     SetError::new("singleton", "there is one, and it is only changed")
 }
 
 /// Rejects a patch or a new record that has a property outside `properties`.
-fn only(properties: &[&str], record: &Object) -> Result<(), SetError> {
+fn check_properties(properties: &[&str], record: &Object) -> Result<(), SetError> {
     match record.keys().find(|name| !properties.contains(&name.as_str())) {
-        Some(other) => Err(SetError::invalid(other, "there is no such property to set")),
+        Some(other) => Err(SetError::invalid_property(other, "there is no such property to set")),
         None => Ok(()),
     }
 }
 
 /// Returns a string property, or an empty string if the property is absent or null.
-fn text_of<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
+fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
     match record.get(name) {
         None | Some(Value::Null) => Ok(""),
-        Some(value) => value.as_str().ok_or_else(|| SetError::invalid(name, "is no text")),
+        Some(value) => value.as_str().ok_or_else(|| SetError::invalid_property(name, "is no text")),
     }
 }
 
 /// Applies a directory change on behalf of the viewer.
-async fn keep(call: &Call, change: Change) -> Result<(), SetError> {
-    let kept = call.context.directory.change(call.viewer.actor(), change).await;
-    kept.map_err(|error| match error {
+async fn change_directory(call: &MethodCall, change: Change) -> Result<(), SetError> {
+    let result = call.context.directory.change(call.viewer.actor(), change).await;
+    result.map_err(|error| match error {
         ChangeError::Refused(_) => SetError::forbidden(error.to_string()),
         _ => MethodError::new("serverUnavailable", error.to_string()).into(),
     })

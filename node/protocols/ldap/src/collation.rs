@@ -81,9 +81,9 @@ const MICROSOFT_RULES: &[(u16, u16, &str)] = &[
     (1616, 1616, "de-u-co-phonebk"),
     (1665, 1668, "en"),
 ];
-const MICROSOFT: &str = "1.2.840.113556.1.4.";
+const MICROSOFT_OID_PREFIX: &str = "1.2.840.113556.1.4.";
 
-const MAX_TAG: usize = 35;
+const MAX_LANGUAGE_TAG_LEN: usize = 35;
 
 /// A collation for one language. It is cheap to construct from its tag.
 pub(crate) struct Collation {
@@ -99,14 +99,14 @@ impl std::fmt::Debug for Collation {
 /// Returns the language of an ordering rule, or `None` if the rule is unknown. The rule may be one
 /// of RFC 4517, which uses `default`, an Active Directory OID, or a language tag, which other
 /// directories accept.
-pub(crate) fn language<'a>(rule: &'a str, default: &'a str) -> Option<&'a str> {
+pub(crate) fn ordering_rule_language<'a>(rule: &'a str, default: &'a str) -> Option<&'a str> {
     match rule.to_ascii_lowercase().as_str() {
         "caseignoreorderingmatch" | "2.5.13.3" | "caseignorematch" | "2.5.13.2" => {
             return Some(default);
         }
         _ => {}
     }
-    if let Some(arc) = rule.strip_prefix(MICROSOFT) {
+    if let Some(arc) = rule.strip_prefix(MICROSOFT_OID_PREFIX) {
         let arc: u16 = arc.parse().ok()?;
         let row = MICROSOFT_RULES.iter().find(|(from, to, _)| (*from..=*to).contains(&arc));
         return row.map(|(_, _, language)| *language);
@@ -119,7 +119,7 @@ impl Collation {
     /// Returns the collation for a BCP 47 tag such as `de` or `de-u-co-phonebk`, or the root
     /// collation for an empty tag. Returns `None` if the tag is invalid.
     pub(crate) fn new(tag: &str) -> Option<Self> {
-        if tag.len() > MAX_TAG {
+        if tag.len() > MAX_LANGUAGE_TAG_LEN {
             return None;
         }
         let locale: Locale = if tag.is_empty() { Locale::UNKNOWN } else { tag.parse().ok()? };
@@ -131,7 +131,7 @@ impl Collation {
     }
 
     /// Returns a sort key that can be compared bytewise.
-    pub(crate) fn key(&self, text: &str) -> Vec<u8> {
+    pub(crate) fn sort_key(&self, text: &str) -> Vec<u8> {
         let mut key = Vec::with_capacity(text.len() * 2);
         // Writing to memory cannot fail.
         let Ok(()) = self.collator.write_sort_key_to(text.trim(), &mut key);
@@ -147,12 +147,12 @@ mod tests {
         let collation = Collation::new(language).unwrap();
         let mut words: Vec<&str> = words.split_whitespace().collect();
         words.reverse();
-        words.sort_by_key(|word| collation.key(word));
+        words.sort_by_key(|word| collation.sort_key(word));
         words.join(" ")
     }
 
     #[test]
-    fn names_are_in_the_order_of_the_language() {
+    fn names_sort_by_language() {
         for (language, want) in [
             // Accents are secondary differences, but Swedish sorts ä and ö after z.
             ("", "Adam Ähren Alba Öhman Ole Zorn"),
@@ -176,11 +176,11 @@ mod tests {
     }
 
     #[test]
-    fn case_does_not_matter_and_accents_do() {
+    fn collation_ignores_case_but_not_accents() {
         let collation = Collation::new("").unwrap();
-        assert_eq!(collation.key(" anna "), collation.key("ANNA"));
-        assert!(collation.key("resume") < collation.key("résumé"));
-        assert!(collation.key("m") < collation.key("Müller"));
+        assert_eq!(collation.sort_key(" anna "), collation.sort_key("ANNA"));
+        assert!(collation.sort_key("resume") < collation.sort_key("résumé"));
+        assert!(collation.sort_key("m") < collation.sort_key("Müller"));
     }
 
     #[test]
@@ -199,7 +199,7 @@ mod tests {
             ("1.2.3", None),
             ("", None),
         ] {
-            assert_eq!(language(rule, "it"), want, "{rule}");
+            assert_eq!(ordering_rule_language(rule, "it"), want, "{rule}");
         }
         for (_, _, tag) in MICROSOFT_RULES {
             assert!(Collation::new(tag).is_some(), "{tag}");

@@ -7,12 +7,14 @@ use posthouse_directory::{
 };
 
 use crate::{
-    ambiguous::{ambiguous, names_of},
+    anr::{anr_value, expand_anr},
     dn::Dn,
+    extensible_match::compile_extensible,
     octets,
-    rules::extensible,
-    schema::{AttributeSpec, Kinds, Rule, attribute, common, found_by},
-    tree::Tree,
+    schema::{
+        AttributeSpec, KindSet, MatchingRule, attribute, constant_values, kinds_matching_absent,
+    },
+    tree::DirectoryTree,
 };
 
 /// The maximum number of items in one filter.
@@ -20,25 +22,25 @@ pub(crate) const MAX_ITEMS: usize = 1_024;
 
 /// A compiled search filter (RFC 4511 §4.5.1.7).
 #[derive(Debug)]
-pub(crate) enum Filter {
-    And(Vec<Filter>),
-    Or(Vec<Filter>),
-    Not(Box<Filter>),
+pub(crate) enum CompiledFilter {
+    And(Vec<CompiledFilter>),
+    Or(Vec<CompiledFilter>),
+    Not(Box<CompiledFilter>),
     /// An assertion about one attribute.
-    Item(&'static AttributeSpec, Test),
+    Item(&'static AttributeSpec, Assertion),
     /// Matches exactly the entries of these kinds.
-    Kinds(Kinds),
+    Kinds(KindSet),
     /// An extensible match without a type, which tests every attribute with this matching rule.
-    Any(Rule, String),
+    AnyAttribute(MatchingRule, String),
     /// An extensible match that also tests the components of the DN.
-    WithDn(Box<Filter>),
+    WithDn(Box<CompiledFilter>),
     /// The attribute, the rule or the value is unknown, so the result is neither true nor false.
     Undefined,
 }
 
 /// An assertion about an attribute. Its values are normalised.
 #[derive(Debug)]
-pub(crate) enum Test {
+pub(crate) enum Assertion {
     Present,
     Equal(String),
     /// caseExactMatch, which is available only through an extensible match.
@@ -61,45 +63,45 @@ pub(crate) enum Test {
 }
 
 /// Normalises a value, or returns `None` if it is invalid for the matching rule.
-pub(crate) fn normal(rule: Rule, value: &str) -> Option<String> {
+pub(crate) fn normalize(rule: MatchingRule, value: &str) -> Option<String> {
     match rule {
-        Rule::CaseIgnore => Some(search_form(value)),
-        Rule::Telephone => Some(telephone_form(value)),
-        Rule::ObjectIdentifier => Some(class_name(value)),
-        Rule::Uuid => uuid::Uuid::parse_str(value).ok().map(|uuid| uuid.to_string()),
-        Rule::Guid => guid(value),
-        Rule::Integer => integer(value).map(in_order),
-        Rule::Time => time(value),
-        Rule::Dn => Dn::parse(value).map(|dn| {
+        MatchingRule::CaseIgnore => Some(search_form(value)),
+        MatchingRule::Telephone => Some(telephone_form(value)),
+        MatchingRule::ObjectIdentifier => Some(normalize_oid(value)),
+        MatchingRule::Uuid => uuid::Uuid::parse_str(value).ok().map(|uuid| uuid.to_string()),
+        MatchingRule::Guid => normalize_guid(value),
+        MatchingRule::Integer => parse_integer(value).map(sortable_integer),
+        MatchingRule::Time => normalize_time(value),
+        MatchingRule::Dn => Dn::parse(value).map(|dn| {
             let parts: Vec<String> = dn.0.iter().map(|(a, v)| format!("{a}={v}")).collect();
             parts.join("\n")
         }),
-        Rule::Octets => None,
+        MatchingRule::Octets => None,
     }
 }
 
 /// Normalises a UUID that is given as text or as 16 octets in Active Directory's byte order
 /// (MS-DTYP §2.3.4.2).
-fn guid(value: &str) -> Option<String> {
-    let octets = || uuid::Uuid::from_slice_le(&octets::of(value)).ok();
+fn normalize_guid(value: &str) -> Option<String> {
+    let octets = || uuid::Uuid::from_slice_le(&octets::unescape(value)).ok();
     octets().or_else(|| uuid::Uuid::parse_str(value).ok()).map(|uuid| uuid.to_string())
 }
 
 /// Parses an integer. A 32-bit value with the top bit set is negative even if it is written
 /// unsigned, as in `groupType=2147483656`.
-pub(crate) fn integer(value: &str) -> Option<i64> {
+pub(crate) fn parse_integer(value: &str) -> Option<i64> {
     let number: i64 = value.trim().parse().ok()?;
     Some(u32::try_from(number).map_or(number, |bits| i64::from(bits.cast_signed())))
 }
 
 /// Formats an integer so that string order equals numeric order.
-fn in_order(number: i64) -> String {
+fn sortable_integer(number: i64) -> String {
     format!("{:020}", number.cast_unsigned() ^ 1 << 63)
 }
 
 /// Returns the case-folded name of an object class or attribute. A class may also be given by its
 /// OID.
-fn class_name(value: &str) -> String {
+fn normalize_oid(value: &str) -> String {
     let by_oid = crate::schema::OBJECT_CLASSES
         .iter()
         .find(|(_, text)| text.split_whitespace().nth(1) == Some(value.trim()));
@@ -107,7 +109,7 @@ fn class_name(value: &str) -> String {
 }
 
 /// Normalises a GeneralizedTime to whole seconds. Only UTC is accepted.
-fn time(value: &str) -> Option<String> {
+fn normalize_time(value: &str) -> Option<String> {
     let digits = value.strip_suffix('Z')?;
     let digits = digits.split(['.', ',']).next()?;
     let good = (10..=14).contains(&digits.len()) && digits.len() % 2 == 0;
@@ -116,61 +118,65 @@ fn time(value: &str) -> Option<String> {
 }
 
 /// Compiles a filter, or returns `None` if it has too many items.
-pub(crate) fn compile(filter: &LdapFilter, tree: &Tree) -> Option<Filter> {
-    let mut left = MAX_ITEMS;
-    build(filter, tree, &mut left)
+pub(crate) fn compile(filter: &LdapFilter, tree: &DirectoryTree) -> Option<CompiledFilter> {
+    let mut remaining = MAX_ITEMS;
+    compile_node(filter, tree, &mut remaining)
 }
 
-fn build(filter: &LdapFilter, tree: &Tree, left: &mut usize) -> Option<Filter> {
-    *left = left.checked_sub(1)?;
-    if let Some(text) = ambiguous(filter) {
-        return Some(names_of(&text, tree));
+fn compile_node(
+    filter: &LdapFilter,
+    tree: &DirectoryTree,
+    remaining: &mut usize,
+) -> Option<CompiledFilter> {
+    *remaining = remaining.checked_sub(1)?;
+    if let Some(text) = anr_value(filter) {
+        return Some(expand_anr(&text, tree));
     }
     Some(match filter {
-        LdapFilter::And(all) => every(each(all, tree, left)?),
-        LdapFilter::Or(any) => some(each(any, tree, left)?),
-        LdapFilter::Not(inner) => match build(inner, tree, left)? {
-            Filter::Kinds(kinds) => Filter::Kinds(kinds.not()),
-            inner => Filter::Not(Box::new(inner)),
+        LdapFilter::And(all) => simplify_and(compile_all(all, tree, remaining)?),
+        LdapFilter::Or(any) => simplify_or(compile_all(any, tree, remaining)?),
+        LdapFilter::Not(inner) => match compile_node(inner, tree, remaining)? {
+            CompiledFilter::Kinds(kinds) => CompiledFilter::Kinds(kinds.complement()),
+            inner => CompiledFilter::Not(Box::new(inner)),
         },
-        item => by_kind(single(item, tree)),
+        item => fold_kind_constant(compile_item(item, tree)),
     })
 }
 
 /// Builds a conjunction. All conditions on the entry kind are merged into one, which is evaluated
 /// first.
-fn every(parts: Vec<Filter>) -> Filter {
-    match apart(parts, Kinds::ALL, Kinds::and) {
-        (kinds, rest) if kinds == Kinds::NONE || rest.is_empty() => Filter::Kinds(kinds),
-        (kinds, rest) if kinds == Kinds::ALL => Filter::And(rest),
+fn simplify_and(parts: Vec<CompiledFilter>) -> CompiledFilter {
+    match split_kinds(parts, KindSet::ALL, KindSet::intersection) {
+        (kinds, rest) if kinds == KindSet::NONE || rest.is_empty() => CompiledFilter::Kinds(kinds),
+        (kinds, rest) if kinds == KindSet::ALL => CompiledFilter::And(rest),
         (kinds, mut rest) => {
-            rest.insert(0, Filter::Kinds(kinds));
-            Filter::And(rest)
+            rest.insert(0, CompiledFilter::Kinds(kinds));
+            CompiledFilter::And(rest)
         }
     }
 }
 
 /// Builds a disjunction, merging the conditions on the entry kind like `simplify_and`.
-fn some(parts: Vec<Filter>) -> Filter {
-    match apart(parts, Kinds::NONE, Kinds::or) {
-        (kinds, rest) if kinds == Kinds::ALL || rest.is_empty() => Filter::Kinds(kinds),
-        (kinds, rest) if kinds == Kinds::NONE => Filter::Or(rest),
+fn simplify_or(parts: Vec<CompiledFilter>) -> CompiledFilter {
+    match split_kinds(parts, KindSet::NONE, KindSet::union) {
+        (kinds, rest) if kinds == KindSet::ALL || rest.is_empty() => CompiledFilter::Kinds(kinds),
+        (kinds, rest) if kinds == KindSet::NONE => CompiledFilter::Or(rest),
         (kinds, mut rest) => {
-            rest.insert(0, Filter::Kinds(kinds));
-            Filter::Or(rest)
+            rest.insert(0, CompiledFilter::Kinds(kinds));
+            CompiledFilter::Or(rest)
         }
     }
 }
 
-fn apart(
-    parts: Vec<Filter>,
-    mut kinds: Kinds,
-    add: fn(Kinds, Kinds) -> Kinds,
-) -> (Kinds, Vec<Filter>) {
+fn split_kinds(
+    parts: Vec<CompiledFilter>,
+    mut kinds: KindSet,
+    add: fn(KindSet, KindSet) -> KindSet,
+) -> (KindSet, Vec<CompiledFilter>) {
     let mut rest = Vec::with_capacity(parts.len() + 1);
     for part in parts {
         match part {
-            Filter::Kinds(these) => kinds = add(kinds, these),
+            CompiledFilter::Kinds(these) => kinds = add(kinds, these),
             part => rest.push(part),
         }
     }
@@ -178,22 +184,27 @@ fn apart(
 }
 
 /// Evaluates an item at compile time if its attribute is constant for each kind of entry.
-fn by_kind(item: Filter) -> Filter {
-    let Filter::Item(spec, test) = item else { return item };
-    let Some(texts) = common(spec.name()) else { return Filter::Item(spec, test) };
-    let holds = |text: &&str| test.holds(text, normal(spec.rule, text).as_deref());
-    Filter::Kinds(Kinds::that(|kind| match test {
-        Test::Present => !texts(kind).is_empty(),
-        _ => texts(kind).iter().any(holds),
+fn fold_kind_constant(item: CompiledFilter) -> CompiledFilter {
+    let CompiledFilter::Item(spec, assertion) = item else { return item };
+    let Some(texts) = constant_values(spec.name()) else {
+        return CompiledFilter::Item(spec, assertion);
+    };
+    let matches =
+        |text: &&str| assertion.matches_value(text, normalize(spec.rule, text).as_deref());
+    CompiledFilter::Kinds(KindSet::matching(|kind| match assertion {
+        Assertion::Present => !texts(kind).is_empty(),
+        _ => texts(kind).iter().any(matches),
     }))
 }
 
 /// Compiles one item without folding it by kind, for callers that need its attribute. AND, OR and
 /// NOT compile to undefined.
-pub(crate) fn single(filter: &LdapFilter, tree: &Tree) -> Filter {
-    let (name, test) = match filter {
-        LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => return Filter::Undefined,
-        LdapFilter::Extensible(assertion) => return extensible(assertion, filter, tree),
+pub(crate) fn compile_item(filter: &LdapFilter, tree: &DirectoryTree) -> CompiledFilter {
+    let (name, node) = match filter {
+        LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => {
+            return CompiledFilter::Undefined;
+        }
+        LdapFilter::Extensible(assertion) => return compile_extensible(assertion, filter, tree),
         LdapFilter::Present(name)
         | LdapFilter::Equality(name, _)
         | LdapFilter::Approx(name, _)
@@ -201,65 +212,87 @@ pub(crate) fn single(filter: &LdapFilter, tree: &Tree) -> Filter {
         | LdapFilter::LessOrEqual(name, _)
         | LdapFilter::Substring(name, _) => (name.trim(), filter),
     };
-    let Some(spec) = attribute(name) else { return not_here(name, filter) };
-    let test = match test {
-        LdapFilter::Equality(_, value) => return equal(spec, value, tree),
-        LdapFilter::Approx(_, value) if spec.rule == Rule::CaseIgnore => {
-            Some(Test::Approximate(words(&octets::as_text(value))))
+    let Some(spec) = attribute(name) else { return compile_absent_attribute(name, filter) };
+    let node = match node {
+        LdapFilter::Equality(_, value) => return compile_equality(spec, value, tree),
+        LdapFilter::Approx(_, value) if spec.rule == MatchingRule::CaseIgnore => {
+            Some(Assertion::Approximate(approximate_words(&octets::latin1_fallback(value))))
         }
-        LdapFilter::Approx(_, value) => return equal(spec, value, tree),
-        LdapFilter::GreaterOrEqual(_, value) => ordered(spec, value).map(Test::GreaterOrEqual),
-        LdapFilter::LessOrEqual(_, value) => ordered(spec, value).map(Test::LessOrEqual),
-        LdapFilter::Substring(_, pieces) => substrings(spec, pieces),
-        _ => Some(Test::Present),
+        LdapFilter::Approx(_, value) => return compile_equality(spec, value, tree),
+        LdapFilter::GreaterOrEqual(_, value) => {
+            normalize_ordering_value(spec, value).map(Assertion::GreaterOrEqual)
+        }
+        LdapFilter::LessOrEqual(_, value) => {
+            normalize_ordering_value(spec, value).map(Assertion::LessOrEqual)
+        }
+        LdapFilter::Substring(_, pieces) => compile_substrings(spec, pieces),
+        _ => Some(Assertion::Present),
     };
-    test.map_or(Filter::Undefined, |test| Filter::Item(spec, test))
+    node.map_or(CompiledFilter::Undefined, |node| CompiledFilter::Item(spec, node))
 }
 
 /// Compiles an item whose attribute no entry has: an attribute of another directory, or an unknown
 /// one. Any attribute with options, such as `cn;lang-de`, is unknown.
-pub(crate) fn not_here(name: &str, item: &LdapFilter) -> Filter {
-    found_by(name, item).map_or(Filter::Undefined, Filter::Kinds)
+pub(crate) fn compile_absent_attribute(name: &str, item: &LdapFilter) -> CompiledFilter {
+    kinds_matching_absent(name, item).map_or(CompiledFilter::Undefined, CompiledFilter::Kinds)
 }
 
-fn each(filters: &[LdapFilter], tree: &Tree, left: &mut usize) -> Option<Vec<Filter>> {
-    filters.iter().map(|filter| build(filter, tree, left)).collect()
+fn compile_all(
+    filters: &[LdapFilter],
+    tree: &DirectoryTree,
+    remaining: &mut usize,
+) -> Option<Vec<CompiledFilter>> {
+    filters.iter().map(|filter| compile_node(filter, tree, remaining)).collect()
 }
 
 /// Compiles an equality match. A value that names an entry is resolved to its account, and matches
 /// nothing if the address book hides that account.
-pub(crate) fn equal(spec: &'static AttributeSpec, value: &str, tree: &Tree) -> Filter {
+pub(crate) fn compile_equality(
+    spec: &'static AttributeSpec,
+    value: &str,
+    tree: &DirectoryTree,
+) -> CompiledFilter {
     let account = match spec.name() {
         "member" | "memberOf" | "distinguishedName" | "entryDN" if Dn::parse(value).is_none() => {
-            return Filter::Undefined;
+            return CompiledFilter::Undefined;
         }
-        "member" | "memberOf" | "distinguishedName" | "entryDN" => tree.account_at(value),
-        "memberUid" => tree.user_named(value),
-        "objectGUID" | "entryUUID" => match normal(spec.rule, value) {
+        "member" | "memberOf" | "distinguishedName" | "entryDN" => tree.account_by_dn(value),
+        "memberUid" => tree.user_by_login(value),
+        "objectGUID" | "entryUUID" => match normalize(spec.rule, value) {
             Some(uuid) => uuid.parse().ok().map(AccountId),
-            None => return Filter::Undefined,
+            None => return CompiledFilter::Undefined,
         },
         "objectCategory" => {
             let name = Dn::parse(value).and_then(|name| Some(name.0.first()?.1.clone()));
-            return Filter::Item(spec, Test::Equal(name.unwrap_or_else(|| search_form(value))));
+            return CompiledFilter::Item(
+                spec,
+                Assertion::Equal(name.unwrap_or_else(|| search_form(value))),
+            );
         }
         _ => {
-            let value = normal(spec.rule, &octets::as_text(value));
-            return value.map_or(Filter::Undefined, |value| Filter::Item(spec, Test::Equal(value)));
+            let value = normalize(spec.rule, &octets::latin1_fallback(value));
+            return value.map_or(CompiledFilter::Undefined, |value| {
+                CompiledFilter::Item(spec, Assertion::Equal(value))
+            });
         }
     };
-    account.map_or(Filter::Kinds(Kinds::NONE), |id| Filter::Item(spec, Test::Account(id)))
+    account.map_or(CompiledFilter::Kinds(KindSet::NONE), |id| {
+        CompiledFilter::Item(spec, Assertion::Account(id))
+    })
 }
 
-fn ordered(spec: &AttributeSpec, value: &str) -> Option<String> {
-    matches!(spec.rule, Rule::CaseIgnore | Rule::Time | Rule::Uuid | Rule::Integer)
-        .then(|| normal(spec.rule, &octets::as_text(value)))
-        .flatten()
+fn normalize_ordering_value(spec: &AttributeSpec, value: &str) -> Option<String> {
+    matches!(
+        spec.rule,
+        MatchingRule::CaseIgnore | MatchingRule::Time | MatchingRule::Uuid | MatchingRule::Integer
+    )
+    .then(|| normalize(spec.rule, &octets::latin1_fallback(value)))
+    .flatten()
 }
 
 /// Splits a value into words and drops each word that is a prefix of another. A value cannot match
 /// more of the remaining words than it has words itself.
-fn words(value: &str) -> Vec<String> {
+fn approximate_words(value: &str) -> Vec<String> {
     let text = search_form(value);
     let mut words: Vec<&str> =
         text.split(|c: char| !c.is_alphanumeric()).filter(|w| !w.is_empty()).collect();
@@ -270,9 +303,9 @@ fn words(value: &str) -> Vec<String> {
 }
 
 /// Normalises a substring like a whole value, but keeps one leading or trailing space.
-fn piece(rule: Rule, text: &str) -> String {
-    let text = &*octets::as_text(text);
-    if rule == Rule::Telephone {
+fn normalize_substring(rule: MatchingRule, text: &str) -> String {
+    let text = &*octets::latin1_fallback(text);
+    if rule == MatchingRule::Telephone {
         return telephone_form(text);
     }
     let mut piece = search_form(text);
@@ -285,15 +318,15 @@ fn piece(rule: Rule, text: &str) -> String {
     piece
 }
 
-fn substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Test> {
-    if !matches!(spec.rule, Rule::CaseIgnore | Rule::Telephone) {
+fn compile_substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Assertion> {
+    if !matches!(spec.rule, MatchingRule::CaseIgnore | MatchingRule::Telephone) {
         return None;
     }
-    let initial = pieces.initial.as_ref().map(|p| piece(spec.rule, p));
-    let last = pieces.final_.as_ref().map(|p| piece(spec.rule, p));
-    let any: Vec<String> = pieces.any.iter().map(|p| piece(spec.rule, p)).collect();
+    let initial = pieces.initial.as_ref().map(|p| normalize_substring(spec.rule, p));
+    let last = pieces.final_.as_ref().map(|p| normalize_substring(spec.rule, p));
+    let any: Vec<String> = pieces.any.iter().map(|p| normalize_substring(spec.rule, p)).collect();
     let nothing = initial.is_none() && last.is_none() && any.is_empty();
-    (!nothing).then_some(Test::Substrings(
+    (!nothing).then_some(Assertion::Substrings(
         initial.map(|p| p.trim_start().to_owned()),
         any,
         last.map(|p| p.trim_end().to_owned()),
@@ -301,12 +334,12 @@ fn substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Test
 }
 
 /// Counts the items of an uncompiled filter.
-pub(crate) fn items(filter: &LdapFilter) -> usize {
+pub(crate) fn count_items(filter: &LdapFilter) -> usize {
     match filter {
         LdapFilter::And(parts) | LdapFilter::Or(parts) => {
-            1 + parts.iter().map(items).sum::<usize>()
+            1 + parts.iter().map(count_items).sum::<usize>()
         }
-        LdapFilter::Not(inner) => 1 + items(inner),
+        LdapFilter::Not(inner) => 1 + count_items(inner),
         _ => 1,
     }
 }

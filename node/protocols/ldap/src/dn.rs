@@ -1,8 +1,8 @@
 //! The string form of distinguished names (RFC 4514). This tree needs only single-valued RDNs.
 
-use posthouse_directory::name::spaced;
+use posthouse_directory::name::fold_whitespace;
 
-const MAX_PARTS: usize = 64;
+const MAX_RDNS: usize = 64;
 
 /// A normalised DN, leaf first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,27 +14,27 @@ impl Dn {
             return Some(Self::default());
         }
         let mut parts = Vec::new();
-        for part in split(text)? {
+        for part in split_rdns(text)? {
             let (attribute, value) = part.split_once('=')?;
             let attribute = attribute.trim().to_ascii_lowercase();
-            if attribute.is_empty() || parts.len() >= MAX_PARTS {
+            if attribute.is_empty() || parts.len() >= MAX_RDNS {
                 return None;
             }
-            parts.push((attribute, spaced(&unescape(value)?)));
+            parts.push((attribute, fold_whitespace(&unescape(value)?)));
         }
         Some(Self(parts))
     }
 
     /// Returns the RDNs that precede `base`, or `None` if the DN is outside `base`. The slice is
     /// empty for `base` itself.
-    pub(crate) fn below(&self, base: &Self) -> Option<&[(String, String)]> {
+    pub(crate) fn strip_base(&self, base: &Self) -> Option<&[(String, String)]> {
         let (leaf, rest) = self.0.split_at_checked(self.0.len().checked_sub(base.0.len())?)?;
         (rest == base.0).then_some(leaf)
     }
 }
 
 /// Splits a DN at unescaped separators.
-fn split(text: &str) -> Option<Vec<&str>> {
+fn split_rdns(text: &str) -> Option<Vec<&str>> {
     let mut parts = Vec::new();
     let (mut start, mut escaped) = (0, false);
     for (at, c) in text.char_indices() {
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_and_compared_without_case_and_spaces() {
+    fn dns_are_normalized_for_case_and_spaces() {
         for (text, want) in [
             ("", Some(vec![])),
             ("DC=Example, dc=TEST", Some(vec![("dc", "example"), ("dc", "test")])),
@@ -115,21 +115,21 @@ mod tests {
     }
 
     #[test]
-    fn escaped_values_are_read_back() {
+    fn escaped_values_round_trip() {
         for value in ["a,b", " a ", "#x", r#"a"b\c"#, "a+b=c;d<e>", "ü", "a\0b"] {
             let parsed = Dn::parse(&format!("cn={},dc=x", escape(value)));
             let found = parsed.map(|dn| dn.0[0].1.clone());
-            assert_eq!(found, Some(spaced(value)), "{value:?}");
+            assert_eq!(found, Some(fold_whitespace(value)), "{value:?}");
         }
     }
 
     #[test]
-    fn below_is_by_whole_parts() {
+    fn strip_base_compares_whole_rdns() {
         let dn = |text| Dn::parse(text).unwrap();
         let base = dn("dc=example,dc=test");
-        assert_eq!(dn("ou=people,dc=example,dc=test").below(&base).map(<[_]>::len), Some(1));
-        assert_eq!(base.below(&base).map(<[_]>::len), Some(0));
-        assert_eq!(dn("dc=test").below(&base), None);
-        assert_eq!(dn("dc=xexample,dc=test").below(&base), None);
+        assert_eq!(dn("ou=people,dc=example,dc=test").strip_base(&base).map(<[_]>::len), Some(1));
+        assert_eq!(base.strip_base(&base).map(<[_]>::len), Some(0));
+        assert_eq!(dn("dc=test").strip_base(&base), None);
+        assert_eq!(dn("dc=xexample,dc=test").strip_base(&base), None);
     }
 }

@@ -8,15 +8,17 @@ use ldap3_proto::proto::{
 };
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, GroupInfo,
-    Kind, Origin, Person, PersonQuery, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, GroupInfo, Person, PersonQuery, User, new_id,
 };
 
 use crate::{
-    codec::{MAX_MESSAGE, MAX_MESSAGE_UNBOUND, Operation, Request, decode, decode_filter, encode},
-    controls::Controls,
-    search::Query,
-    tree::{Entry, Fixed, Shown, Tree},
+    codec::{
+        LdapRequest, MAX_MESSAGE, MAX_MESSAGE_UNBOUND, Operation, decode, decode_filter, encode,
+    },
+    controls::RequestControls,
+    search::SearchQuery,
+    tree::{DirectoryTree, EntryView, StaticEntry, TreeEntry},
 };
 
 /// Decodes arbitrary bytes as a client's stream. Checks that every request consumes input, respects
@@ -26,15 +28,15 @@ pub fn messages(data: &[u8]) {
     loop {
         let before = buffer.len();
         let Ok(Some(request)) = decode(&mut buffer, MAX_MESSAGE_UNBOUND) else { return };
-        let taken = before - buffer.len();
-        assert!((1..=MAX_MESSAGE_UNBOUND).contains(&taken));
+        let consumed = before - buffer.len();
+        assert!((1..=MAX_MESSAGE_UNBOUND).contains(&consumed));
         assert!(request.id > 0);
-        again(request);
+        check_round_trip(request);
     }
 }
 
-fn again(request: Request) {
-    let _ = Controls::read(&request.controls, Operation::Search, true);
+fn check_round_trip(request: LdapRequest) {
+    let _ = RequestControls::parse(&request.controls, Operation::Search, true);
     let Some(op) = request.op else { return };
     // Only these operations have a single encoding for each decoded value.
     if !matches!(op, LdapOp::SearchRequest(_) | LdapOp::DelRequest(_) | LdapOp::UnbindRequest) {
@@ -51,21 +53,21 @@ fn again(request: Request) {
 pub fn filter(data: &[u8]) {
     let Some(filter) = decode_filter(data) else { return };
     let directory = directory();
-    let tree = Tree::new(directory);
-    let root = Fixed { dn: String::new(), attributes: Vec::new() };
-    let Ok(query) = Query::new(&request(filter), tree.clone(), root) else { return };
-    let mut wanted = BTreeSet::new();
-    directory.people(&PersonQuery::default(), &mut |_, account| {
-        let entry = Shown::Person(account);
+    let tree = DirectoryTree::new(directory);
+    let root = StaticEntry { dn: String::new(), attributes: Vec::new() };
+    let Ok(query) = SearchQuery::new(&request(filter), tree.clone(), root) else { return };
+    let mut expected = BTreeSet::new();
+    directory.search_people(&PersonQuery::default(), &mut |_, account| {
+        let entry = EntryView::Account(account);
         if query.matches(&entry) {
-            wanted.insert(entry.dn(&tree));
+            expected.insert(entry.dn(&tree));
         }
         true
     });
     let found = query.run(usize::MAX, &|| false).entries;
-    let people = found.iter().filter(|entry| matches!(entry, Entry::Person(_)));
-    let found: BTreeSet<String> = people.map(|entry| entry.shown().dn(&tree)).collect();
-    assert_eq!(found, wanted);
+    let people = found.iter().filter(|entry| matches!(entry, TreeEntry::Account(_)));
+    let found: BTreeSet<String> = people.map(|entry| entry.view().dn(&tree)).collect();
+    assert_eq!(found, expected);
 }
 
 fn request(filter: LdapFilter) -> LdapSearchRequest {
@@ -86,22 +88,22 @@ fn directory() -> &'static Directory {
     static PEOPLE: OnceLock<Directory> = OnceLock::new();
     PEOPLE.get_or_init(|| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        let directory = runtime.block_on(people());
+        let directory = runtime.block_on(create_directory());
         // Reads need no runtime, and background threads only confuse the fuzzer.
         runtime.shutdown_background();
         directory
     })
 }
 
-async fn people() -> Directory {
+async fn create_directory() -> Directory {
     let folder = std::env::temp_dir().join(format!("posthouse-fuzz-{}", std::process::id()));
     std::fs::create_dir_all(folder.join("directory")).expect("a folder");
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.expect("a node");
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await.expect("a directory");
     let domain = Domain {
-        id: DomainId(fresh_id()),
+        id: DomainId(new_id()),
         name: "example.test".into(),
         aliases: Vec::new(),
         primary: true,
@@ -127,18 +129,18 @@ fn account(domain: DomainId, number: usize, name: &str) -> Account {
         ..Person::default()
     };
     let kind = match number % 3 {
-        0 => Kind::User(User { person, ..User::default() }),
-        1 => Kind::Contact(person),
-        _ => Kind::Group(GroupInfo::default()),
+        0 => AccountKind::User(User { person, ..User::default() }),
+        1 => AccountKind::Contact(person),
+        _ => AccountKind::Group(GroupInfo::default()),
     };
     Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain,
         name: format!("name{number}"),
         display_name: name.into(),
         addresses: vec![format!("n.{number}@example.test")],
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
         kind,
@@ -163,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_in_ber_are_read_as_they_stand() {
+    fn ber_filters_are_decoded() {
         let equal = item(0xA3, &[piece(0x04, "cn"), piece(0x04, "anna")]);
         assert_eq!(decode_filter(&equal), Some(LdapFilter::Equality("cn".into(), "anna".into())));
         assert_eq!(decode_filter(b"\x87\x02"), None);
@@ -174,7 +176,7 @@ mod tests {
 
         /// Mutates valid filters by changing, removing or inserting bytes.
         #[test]
-        fn mutated_filters_find_whom_they_match_or_are_refused_but_never_panic(
+        fn mutated_filters_match_correctly_or_are_rejected(
             which in 0usize..7,
             changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>(), 0u8..3), 0..6),
         ) {

@@ -5,33 +5,33 @@
 //! [`schema::ATTRIBUTES`], defines all attributes that can be searched and returned.
 #![forbid(unsafe_code)]
 
-mod ambiguous;
+mod anr;
 mod ber;
-mod budget;
+mod bind_names;
 pub mod codec;
 mod collation;
 mod compile;
+mod contacts;
 mod controls;
+mod cost;
 mod dn;
+mod extensible_match;
 mod filter;
-mod folders;
 #[doc(hidden)]
 pub mod fuzz;
-mod held;
-mod lists;
-mod matched;
-mod names;
-mod needles;
+mod index_terms;
+mod matched_values;
 mod octets;
-mod order;
-mod personal;
-mod rules;
+mod rate_limit;
+mod result_pool;
 pub mod schema;
 mod search;
 mod selection;
-mod serve;
+mod server;
 mod session;
-mod steps;
+mod sort;
 mod tree;
+mod virtual_containers;
+mod vlv_cache;
 
-pub use serve::{Context, Mode, Patience, serve};
+pub use server::{LdapContext, LdapTimeouts, ListenerMode, serve};

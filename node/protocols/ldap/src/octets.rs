@@ -4,30 +4,30 @@
 
 use std::borrow::Cow;
 
-use crate::ber::{self, element};
+use crate::ber::{self, split_element};
 
 /// The character that represents octet 0. The other octets follow it.
-const FIRST: u32 = 0x10_F700;
+const ESCAPE_BASE: u32 = 0x10_F700;
 
-fn to_text(octets: &[u8]) -> String {
+fn escape(octets: &[u8]) -> String {
     let mut text = String::with_capacity(octets.len());
     for chunk in octets.utf8_chunks() {
         text.push_str(chunk.valid());
-        let others = chunk.invalid().iter().map(|octet| FIRST + u32::from(*octet));
+        let others = chunk.invalid().iter().map(|octet| ESCAPE_BASE + u32::from(*octet));
         text.extend(others.filter_map(char::from_u32));
     }
     text
 }
 
-fn octet(c: char) -> Option<u8> {
-    u32::from(c).checked_sub(FIRST).and_then(|octet| u8::try_from(octet).ok())
+fn escaped_octet(c: char) -> Option<u8> {
+    u32::from(c).checked_sub(ESCAPE_BASE).and_then(|octet| u8::try_from(octet).ok())
 }
 
 /// Returns the original octets of an escaped string.
-pub(crate) fn of(text: &str) -> Vec<u8> {
+pub(crate) fn unescape(text: &str) -> Vec<u8> {
     let mut octets = Vec::with_capacity(text.len());
     for c in text.chars() {
-        match octet(c) {
+        match escaped_octet(c) {
             Some(octet) => octets.push(octet),
             None => octets.extend(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
@@ -36,26 +36,26 @@ pub(crate) fn of(text: &str) -> Vec<u8> {
 }
 
 /// Interprets the escaped octets as Latin-1, which legacy telephones and scanners send.
-pub(crate) fn as_text(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() || !text.chars().any(|c| octet(c).is_some()) {
+pub(crate) fn latin1_fallback(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || !text.chars().any(|c| escaped_octet(c).is_some()) {
         return Cow::Borrowed(text);
     }
-    text.chars().map(|c| octet(c).map_or(c, char::from)).collect::<String>().into()
+    text.chars().map(|c| escaped_octet(c).map_or(c, char::from)).collect::<String>().into()
 }
 
 /// Re-encodes BER elements with all their strings escaped. The caller must already have checked the
 /// nesting depth.
-pub(crate) fn readable(mut elements: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn escape_strings(mut elements: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(elements.len());
     while !elements.is_empty() {
-        let (found, content, rest) = element(elements).ok()?;
+        let (found, content, rest) = split_element(elements).ok()?;
         let content = match found.tag {
-            tag if tag & 0x20 != 0 => readable(content)?.into(),
+            tag if tag & 0x20 != 0 => escape_strings(content)?.into(),
             // These tags are OCTET STRING and the context-specific strings in filters.
-            0x04 | 0x80..=0x83 | 0x87 => to_text(content).into_bytes().into(),
+            0x04 | 0x80..=0x83 | 0x87 => escape(content).into_bytes().into(),
             _ => Cow::Borrowed(content),
         };
-        out.extend(ber::write(found.tag, &content));
+        out.extend(ber::encode(found.tag, &content));
         elements = rest;
     }
     Some(out)
@@ -69,20 +69,20 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_octets_come_through(octets: Vec<u8>) {
-            prop_assert_eq!(of(&to_text(&octets)), octets);
+        fn arbitrary_octets_round_trip(octets: Vec<u8>) {
+            prop_assert_eq!(unescape(&escape(&octets)), octets);
         }
     }
 
     #[test]
-    fn texts_of_old_devices_are_latin() {
+    fn invalid_utf8_is_decoded_as_latin1() {
         for (octets, want) in [
             (&b"M\xFCller"[..], "Müller"),
             ("Müller".as_bytes(), "Müller"),
             (b"plain", "plain"),
             (b"\xC3\xBC\xFC", "üü"),
         ] {
-            assert_eq!(as_text(&to_text(octets)), want);
+            assert_eq!(latin1_fallback(&escape(octets)), want);
         }
     }
 }

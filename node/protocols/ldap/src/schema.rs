@@ -1,23 +1,23 @@
 //! The schema: the names, matching rules and value sources of the attributes. Search results,
 //! filters, the subschema and the guide are all derived from one table, [`ATTRIBUTES`].
 
+mod absent;
 mod attributes;
-mod elsewhere;
 mod kinds;
 mod values;
 
 use posthouse_directory::AccountView;
 
+pub(crate) use absent::{is_absent_attribute, kinds_matching_absent};
 pub use attributes::ATTRIBUTES;
-pub(crate) use elsewhere::{found_by, is_known};
-pub(crate) use kinds::{Kind, Kinds, common};
+pub(crate) use kinds::{EntryKind, KindSet, constant_values};
 pub(crate) use values::generalized_time;
 
-use crate::tree::Tree;
+use crate::tree::DirectoryTree;
 
 /// How attribute values are compared (RFC 4517 §4.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rule {
+pub enum MatchingRule {
     /// caseIgnoreMatch, with ordering and substrings.
     CaseIgnore,
     /// telephoneNumberMatch, with substrings.
@@ -38,7 +38,7 @@ pub enum Rule {
     Octets,
 }
 
-impl Rule {
+impl MatchingRule {
     pub const ALL: &[Self] = &[
         Self::CaseIgnore,
         Self::Telephone,
@@ -63,11 +63,11 @@ impl Rule {
             Self::Time => "Generalized Time",
             Self::Guid | Self::Octets => "Octet String",
         };
-        format!("( {} DESC '{name}' )", self.parts().0)
+        format!("( {} DESC '{name}' )", self.syntax_and_rules().0)
     }
 
     /// Returns the syntax OID, and the equality, ordering and substrings rules in schema notation.
-    fn parts(self) -> (&'static str, &'static str) {
+    fn syntax_and_rules(self) -> (&'static str, &'static str) {
         match self {
             Self::CaseIgnore => (
                 "1.3.6.1.4.1.1466.115.121.1.15",
@@ -98,14 +98,14 @@ impl Rule {
 
 /// Determines which attribute selections return an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Use {
+pub enum AttributeUsage {
     /// The attribute is returned for `*` or an empty selection.
     User,
     /// The attribute is returned for `+` or when requested by name.
     Operational,
     /// The attribute is returned only when requested by name, for example because it is large or
     /// expensive to read.
-    Named,
+    OnRequest,
 }
 
 /// The definition of one attribute type.
@@ -113,15 +113,15 @@ pub struct AttributeSpec {
     /// The attribute's names. The first is the primary name.
     pub names: &'static [&'static str],
     pub oid: &'static str,
-    pub rule: Rule,
+    pub rule: MatchingRule,
     /// Which attribute selections return the attribute.
-    pub given: Use,
+    pub usage: AttributeUsage,
     /// Whether the directory's index supports substring searches on the attribute.
-    pub searched: bool,
+    pub indexed: bool,
     /// The description in the guide.
     pub description: &'static str,
     /// Computes the values for a user, group or contact.
-    pub(crate) values: fn(&AccountView<'_>, &Tree) -> Vec<String>,
+    pub(crate) values: fn(&AccountView<'_>, &DirectoryTree) -> Vec<String>,
 }
 
 impl std::fmt::Debug for AttributeSpec {
@@ -138,9 +138,9 @@ impl AttributeSpec {
 
     /// Returns the AttributeTypeDescription (RFC 4512 §4.1.2).
     pub fn description(&self) -> String {
-        let (syntax, rules) = self.rule.parts();
+        let (syntax, rules) = self.rule.syntax_and_rules();
         let names: Vec<String> = self.names.iter().map(|name| format!("'{name}'")).collect();
-        let usage = if self.given == Use::Operational {
+        let usage = if self.usage == AttributeUsage::Operational {
             " NO-USER-MODIFICATION USAGE directoryOperation"
         } else {
             ""
@@ -157,7 +157,7 @@ impl AttributeSpec {
     }
 
     /// Returns whether the attribute's value identifies the entry itself.
-    pub(crate) fn is_itself(&self) -> bool {
+    pub(crate) fn identifies_entry(&self) -> bool {
         matches!(self.name(), "distinguishedName" | "entryDN" | "objectGUID" | "entryUUID")
     }
 
@@ -168,31 +168,31 @@ impl AttributeSpec {
 }
 
 /// The OID, name and syntax of each matching rule (RFC 4517 §4.2).
-const MATCHING_RULES: &[(&str, &str, Rule)] = &[
-    ("2.5.13.0", "objectIdentifierMatch", Rule::ObjectIdentifier),
-    ("2.5.13.1", "distinguishedNameMatch", Rule::Dn),
-    ("2.5.13.2", "caseIgnoreMatch", Rule::CaseIgnore),
-    ("2.5.13.3", "caseIgnoreOrderingMatch", Rule::CaseIgnore),
-    ("2.5.13.5", "caseExactMatch", Rule::CaseIgnore),
-    ("2.5.13.14", "integerMatch", Rule::Integer),
-    ("2.5.13.15", "integerOrderingMatch", Rule::Integer),
-    ("2.5.13.17", "octetStringMatch", Rule::Guid),
-    ("2.5.13.20", "telephoneNumberMatch", Rule::Telephone),
-    ("2.5.13.27", "generalizedTimeMatch", Rule::Time),
-    ("2.5.13.28", "generalizedTimeOrderingMatch", Rule::Time),
-    ("1.3.6.1.1.16.2", "UUIDMatch", Rule::Uuid),
-    ("1.3.6.1.1.16.3", "UUIDOrderingMatch", Rule::Uuid),
-    ("1.2.840.113556.1.4.803", "integerBitAndMatch", Rule::Integer),
-    ("1.2.840.113556.1.4.804", "integerBitOrMatch", Rule::Integer),
-    ("1.2.840.113556.1.4.1941", "distinguishedNameMatchInChain", Rule::Dn),
+const MATCHING_RULES: &[(&str, &str, MatchingRule)] = &[
+    ("2.5.13.0", "objectIdentifierMatch", MatchingRule::ObjectIdentifier),
+    ("2.5.13.1", "distinguishedNameMatch", MatchingRule::Dn),
+    ("2.5.13.2", "caseIgnoreMatch", MatchingRule::CaseIgnore),
+    ("2.5.13.3", "caseIgnoreOrderingMatch", MatchingRule::CaseIgnore),
+    ("2.5.13.5", "caseExactMatch", MatchingRule::CaseIgnore),
+    ("2.5.13.14", "integerMatch", MatchingRule::Integer),
+    ("2.5.13.15", "integerOrderingMatch", MatchingRule::Integer),
+    ("2.5.13.17", "octetStringMatch", MatchingRule::Guid),
+    ("2.5.13.20", "telephoneNumberMatch", MatchingRule::Telephone),
+    ("2.5.13.27", "generalizedTimeMatch", MatchingRule::Time),
+    ("2.5.13.28", "generalizedTimeOrderingMatch", MatchingRule::Time),
+    ("1.3.6.1.1.16.2", "UUIDMatch", MatchingRule::Uuid),
+    ("1.3.6.1.1.16.3", "UUIDOrderingMatch", MatchingRule::Uuid),
+    ("1.2.840.113556.1.4.803", "integerBitAndMatch", MatchingRule::Integer),
+    ("1.2.840.113556.1.4.804", "integerBitOrMatch", MatchingRule::Integer),
+    ("1.2.840.113556.1.4.1941", "distinguishedNameMatchInChain", MatchingRule::Dn),
 ];
 
 /// Returns the attributes of the subschema subentry (RFC 4512 §4.2).
 pub(crate) fn subschema() -> Vec<(&'static str, Vec<String>)> {
-    let rule = |(oid, name, rule): &(&str, &str, Rule)| {
-        format!("( {oid} NAME '{name}' SYNTAX {} )", rule.parts().0)
+    let rule = |(oid, name, rule): &(&str, &str, MatchingRule)| {
+        format!("( {oid} NAME '{name}' SYNTAX {} )", rule.syntax_and_rules().0)
     };
-    let mut syntaxes: Vec<String> = Rule::ALL.iter().map(|rule| rule.syntax()).collect();
+    let mut syntaxes: Vec<String> = MatchingRule::ALL.iter().map(|rule| rule.syntax()).collect();
     // Two rules share one syntax.
     syntaxes.sort();
     syntaxes.dedup();

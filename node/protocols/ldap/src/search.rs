@@ -4,80 +4,86 @@
 use std::sync::Arc;
 
 use ldap3_proto::proto::{LdapResultCode, LdapSearchRequest, LdapSearchScope as Scope};
-use posthouse_directory::{AccountView, PersonEntry, PersonQuery};
+use posthouse_directory::{AccountEntry, AccountView, PersonQuery};
 
 use crate::{
-    compile::{Filter, compile},
+    compile::{CompiledFilter, compile},
     dn::Dn,
-    needles::Needles,
-    tree::{Entry, Fixed, Node, Shown, Tree, Unit, schema_entry},
+    index_terms::IndexTerms,
+    tree::{DirectoryTree, EntryView, OrgUnit, StaticEntry, TreeEntry, TreeNode, schema_entry},
 };
 
 #[cfg(test)]
 mod tests;
 
 /// The number of entries between checks of the deadline.
-pub(crate) const STRIDE: usize = 32;
+pub(crate) const DEADLINE_CHECK_ENTRIES: usize = 32;
 /// The deadline is also checked after this much cost, because some entries are large.
-const MANY: u64 = 10_000;
+const DEADLINE_CHECK_COST: u64 = 10_000;
 
 /// The maximum number of entries that an inline search examines.
-const FEW: usize = 2_000;
+const MAX_INLINE_ENTRIES: usize = 2_000;
 
 /// The diagnostic message for an unknown base. It appears in the log of a device that was
 /// configured for another directory.
-const NO_BASE: &str = "there is no such entry: an empty search base finds everybody";
+const NO_SUCH_BASE_MESSAGE: &str = "there is no such entry: an empty search base finds everybody";
 
 /// The result code and message with which a search is rejected.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Refusal(pub(crate) LdapResultCode, pub(crate) &'static str);
+pub(crate) struct SearchError(pub(crate) LdapResultCode, pub(crate) &'static str);
 
 /// A search with its base resolved and its filter compiled.
-pub(crate) struct Query {
-    node: Node,
+pub(crate) struct SearchQuery {
+    node: TreeNode,
     scope: Scope,
-    filter: Filter,
-    tree: Tree,
-    root: Fixed,
+    filter: CompiledFilter,
+    tree: DirectoryTree,
+    root: StaticEntry,
 }
 
 /// The matching entries and the result code: success, sizeLimitExceeded, timeLimitExceeded or
 /// adminLimitExceeded.
-pub(crate) struct Found {
-    pub(crate) entries: Vec<Entry>,
+pub(crate) struct SearchResult {
+    pub(crate) entries: Vec<TreeEntry>,
     pub(crate) code: LdapResultCode,
 }
 
-impl Query {
+impl SearchQuery {
     /// Resolves the base and compiles the filter. `root` is the root DSE.
     pub(crate) fn new(
         request: &LdapSearchRequest,
-        tree: Tree,
-        root: Fixed,
-    ) -> Result<Self, Refusal> {
+        tree: DirectoryTree,
+        root: StaticEntry,
+    ) -> Result<Self, SearchError> {
         let base = Dn::parse(&request.base)
-            .ok_or(Refusal(LdapResultCode::InvalidDNSyntax, "the base is not a name"))?;
-        let node = tree.node(&base).ok_or(Refusal(LdapResultCode::NoSuchObject, NO_BASE))?;
-        let filter = compile(&request.filter, &tree)
-            .ok_or(Refusal(LdapResultCode::AdminLimitExceeded, "the filter has too many items"))?;
+            .ok_or(SearchError(LdapResultCode::InvalidDNSyntax, "the base is not a name"))?;
+        let node = tree
+            .resolve(&base)
+            .ok_or(SearchError(LdapResultCode::NoSuchObject, NO_SUCH_BASE_MESSAGE))?;
+        let filter = compile(&request.filter, &tree).ok_or(SearchError(
+            LdapResultCode::AdminLimitExceeded,
+            "the filter has too many items",
+        ))?;
         Ok(Self { node, scope: request.scope.clone(), filter, tree, root })
     }
 
     /// Returns whether the search completes in microseconds, because it examines few entries with a
     /// cheap filter.
-    pub(crate) fn is_quick(&self) -> bool {
-        let few = |query| self.tree.directory.effort(&query) <= FEW;
-        self.filter.is_light() && self.own().len() <= FEW && self.candidates().is_none_or(few)
+    pub(crate) fn can_run_inline(&self) -> bool {
+        let is_small = |query| self.tree.directory.search_cost(&query) <= MAX_INLINE_ENTRIES;
+        self.filter.is_cheap()
+            && self.personal_contacts().len() <= MAX_INLINE_ENTRIES
+            && self.candidates().is_none_or(is_small)
     }
 
     /// Returns the index query for the candidate accounts, or `None` if no account can match.
     fn candidates(&self) -> Option<PersonQuery> {
         let mut query = PersonQuery::default();
-        match self.filter.needles() {
-            Some(Needles::Texts(texts)) => query.contains_any = texts,
-            Some(Needles::Addresses(addresses)) => query.addresses = addresses,
-            Some(Needles::Account(id)) => query.account = Some(id),
-            Some(Needles::Nobody) => return None,
+        match self.filter.index_terms() {
+            Some(IndexTerms::Texts(texts)) => query.contains_any = texts,
+            Some(IndexTerms::Addresses(addresses)) => query.addresses = addresses,
+            Some(IndexTerms::Account(id)) => query.account = Some(id),
+            Some(IndexTerms::NoMatch) => return None,
             None => {}
         }
         Some(query)
@@ -85,127 +91,138 @@ impl Query {
 
     /// Runs the search and returns at most `limit` entries. It stops early when `should_stop`
     /// returns true or the cost limit is reached.
-    pub(crate) fn run(&self, limit: usize, late: &dyn Fn() -> bool) -> Found {
-        let found = self.look(limit, late);
-        let spent = self.tree.steps.is_spent();
-        let code = if spent { LdapResultCode::AdminLimitExceeded } else { found.code };
-        Found { code, ..found }
+    pub(crate) fn run(&self, limit: usize, should_stop: &dyn Fn() -> bool) -> SearchResult {
+        let result = self.scan(limit, should_stop);
+        let exhausted = self.tree.cost.is_exhausted();
+        let code = if exhausted { LdapResultCode::AdminLimitExceeded } else { result.code };
+        SearchResult { code, ..result }
     }
 
-    fn look(&self, limit: usize, late: &dyn Fn() -> bool) -> Found {
-        let mut found = Found { entries: Vec::new(), code: LdapResultCode::Success };
-        for fixed in self.fixed() {
-            let entry = Entry::Fixed(Arc::new(fixed));
-            if !self.visit(&entry.shown(), || entry.clone(), limit, &mut found) {
-                return found;
+    fn scan(&self, limit: usize, should_stop: &dyn Fn() -> bool) -> SearchResult {
+        let mut result = SearchResult { entries: Vec::new(), code: LdapResultCode::Success };
+        for fixed in self.static_entries() {
+            let entry = TreeEntry::Static(Arc::new(fixed));
+            if !self.visit(&entry.view(), || entry.clone(), limit, &mut result) {
+                return result;
             }
         }
-        if let Node::Leaf(entry) = &self.node {
+        if let TreeNode::Leaf(entry) = &self.node {
             if matches!(self.scope, Scope::Base | Scope::Subtree) {
-                let shown = Shown::Person(entry.view());
-                self.visit(&shown, || Entry::Person(entry.clone()), limit, &mut found);
+                let view = EntryView::Account(entry.view());
+                self.visit(&view, || TreeEntry::Account(entry.clone()), limit, &mut result);
             }
-            return found;
+            return result;
         }
-        for (seen, entry) in self.own().iter().enumerate() {
-            if seen % STRIDE == STRIDE - 1 && (self.tree.steps.is_spent() || late()) {
-                found.code = LdapResultCode::TimeLimitExceeded;
-                return found;
+        for (seen, entry) in self.personal_contacts().iter().enumerate() {
+            if seen % DEADLINE_CHECK_ENTRIES == DEADLINE_CHECK_ENTRIES - 1
+                && (self.tree.cost.is_exhausted() || should_stop())
+            {
+                result.code = LdapResultCode::TimeLimitExceeded;
+                return result;
             }
-            let copy = || Entry::Person(entry.clone());
-            if !self.visit(&Shown::Person(entry.view()), copy, limit, &mut found) {
-                return found;
+            let copy = || TreeEntry::Account(entry.clone());
+            if !self.visit(&EntryView::Account(entry.view()), copy, limit, &mut result) {
+                return result;
             }
         }
-        let Some(within) = self.people() else { return found };
-        let Some(query) = self.candidates() else { return found };
-        let steps = &self.tree.steps;
-        let (mut seen, mut looked) = (0, steps.taken());
-        self.tree.directory.people(&query, &mut |entry, account| {
+        let Some(scope) = self.account_scope() else { return result };
+        let Some(query) = self.candidates() else { return result };
+        let cost = &self.tree.cost;
+        let (mut seen, mut last_check) = (0, cost.used());
+        self.tree.directory.search_people(&query, &mut |entry, account| {
             seen += 1;
-            if seen % STRIDE == 0 || steps.taken() - looked > MANY {
-                looked = steps.taken();
-                if steps.is_spent() || late() {
-                    found.code = LdapResultCode::TimeLimitExceeded;
+            if seen % DEADLINE_CHECK_ENTRIES == 0 || cost.used() - last_check > DEADLINE_CHECK_COST
+            {
+                last_check = cost.used();
+                if cost.is_exhausted() || should_stop() {
+                    result.code = LdapResultCode::TimeLimitExceeded;
                     return false;
                 }
             }
-            let copy = || Entry::Person(entry.clone());
-            let in_scope = within.has(&account) && self.tree.shows(&account);
-            !in_scope || self.visit(&Shown::Person(account), copy, limit, &mut found)
+            let copy = || TreeEntry::Account(entry.clone());
+            let in_scope = scope.contains(&account) && self.tree.is_visible(&account);
+            !in_scope || self.visit(&EntryView::Account(account), copy, limit, &mut result)
         });
-        found
+        result
     }
 
     /// Returns whether an entry matches. Undefined counts as no match.
-    pub(crate) fn matches(&self, entry: &Shown<'_>) -> bool {
+    pub(crate) fn matches(&self, entry: &EntryView<'_>) -> bool {
         self.filter.matches(entry, &self.tree) == Some(true)
     }
 
     /// Adds the entry to the result if it matches. Returns `false` if the search must stop.
     fn visit(
         &self,
-        shown: &Shown<'_>,
-        entry: impl FnOnce() -> Entry,
+        view: &EntryView<'_>,
+        entry: impl FnOnce() -> TreeEntry,
         limit: usize,
-        found: &mut Found,
+        result: &mut SearchResult,
     ) -> bool {
-        if !self.matches(shown) {
+        if !self.matches(view) {
             return true;
         }
-        if found.entries.len() >= limit {
-            found.code = LdapResultCode::SizeLimitExceeded;
+        if result.entries.len() >= limit {
+            result.code = LdapResultCode::SizeLimitExceeded;
             return false;
         }
-        found.entries.push(entry());
+        result.entries.push(entry());
         true
     }
 
     /// Returns the entries in scope that are not accounts.
-    fn fixed(&self) -> Vec<Fixed> {
+    fn static_entries(&self) -> Vec<StaticEntry> {
         let tree = &self.tree;
-        let units = || Unit::ALL.iter().map(|unit| tree.unit(*unit)).collect::<Vec<_>>();
+        let units = || OrgUnit::ALL.iter().map(|unit| tree.unit_entry(*unit)).collect::<Vec<_>>();
         let with_units = || [vec![tree.base_entry()], units()].concat();
         match (&self.node, &self.scope) {
-            (Node::Root, Scope::Base) => vec![self.root.clone()],
-            (Node::Root, Scope::OneLevel) | (Node::Base, Scope::Base) => vec![tree.base_entry()],
-            (Node::Root, Scope::Subtree | Scope::Children) | (Node::Base, Scope::Subtree) => {
-                with_units()
+            (TreeNode::RootDse, Scope::Base) => vec![self.root.clone()],
+            (TreeNode::RootDse, Scope::OneLevel) | (TreeNode::Base, Scope::Base) => {
+                vec![tree.base_entry()]
             }
-            (Node::Base, Scope::OneLevel | Scope::Children) => units(),
-            (Node::Unit(unit), Scope::Base | Scope::Subtree) => vec![tree.unit(*unit)],
-            (Node::Schema, Scope::Base | Scope::Subtree) => vec![schema_entry()],
-            (Node::Folder(folder), Scope::Base) => vec![folder.entry.clone()],
-            (Node::Unit(_) | Node::Schema | Node::Folder(_) | Node::Leaf(_), _) => Vec::new(),
+            (TreeNode::RootDse, Scope::Subtree | Scope::Children)
+            | (TreeNode::Base, Scope::Subtree) => with_units(),
+            (TreeNode::Base, Scope::OneLevel | Scope::Children) => units(),
+            (TreeNode::Unit(unit), Scope::Base | Scope::Subtree) => vec![tree.unit_entry(*unit)],
+            (TreeNode::Schema, Scope::Base | Scope::Subtree) => vec![schema_entry()],
+            (TreeNode::Virtual(folder), Scope::Base) => vec![folder.entry.clone()],
+            (
+                TreeNode::Unit(_) | TreeNode::Schema | TreeNode::Virtual(_) | TreeNode::Leaf(_),
+                _,
+            ) => Vec::new(),
         }
     }
 
     /// Returns the bound user's personal contacts that are in scope.
-    fn own(&self) -> &[PersonEntry] {
+    fn personal_contacts(&self) -> &[AccountEntry] {
         match (&self.node, &self.scope) {
-            (Node::Root, Scope::Subtree | Scope::Children) => self.tree.own(),
-            (Node::Folder(folder), scope) if folder.own && *scope != Scope::Base => self.tree.own(),
+            (TreeNode::RootDse, Scope::Subtree | Scope::Children) => self.tree.personal_contacts(),
+            (TreeNode::Virtual(folder), scope)
+                if folder.shows_personal && *scope != Scope::Base =>
+            {
+                self.tree.personal_contacts()
+            }
             _ => &[],
         }
     }
 
     /// Returns which accounts are in scope, or `None` if none are.
-    fn people(&self) -> Option<Within> {
+    fn account_scope(&self) -> Option<AccountScope> {
         match (&self.node, &self.scope) {
-            (_, Scope::Base) | (Node::Root | Node::Base, Scope::OneLevel) => None,
-            (Node::Schema | Node::Leaf(_), _) => None,
-            (Node::Folder(folder), _) => folder.everybody.then_some(Within(None)),
-            (Node::Root | Node::Base, _) => Some(Within(None)),
-            (Node::Unit(unit), _) => Some(Within(Some(*unit))),
+            (_, Scope::Base) | (TreeNode::RootDse | TreeNode::Base, Scope::OneLevel) => None,
+            (TreeNode::Schema | TreeNode::Leaf(_), _) => None,
+            (TreeNode::Virtual(folder), _) => folder.shows_directory.then_some(AccountScope(None)),
+            (TreeNode::RootDse | TreeNode::Base, _) => Some(AccountScope(None)),
+            (TreeNode::Unit(unit), _) => Some(AccountScope(Some(*unit))),
         }
     }
 }
 
 /// One organisational unit, or the whole tree.
-struct Within(Option<Unit>);
+struct AccountScope(Option<OrgUnit>);
 
-impl Within {
-    fn has(&self, account: &AccountView<'_>) -> bool {
-        self.0.is_none_or(|unit| unit == Unit::of(&account.kind))
+impl AccountScope {
+    fn contains(&self, account: &AccountView<'_>) -> bool {
+        self.0.is_none_or(|unit| unit == OrgUnit::for_account(&account.kind))
     }
 }

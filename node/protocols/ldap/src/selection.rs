@@ -10,19 +10,19 @@ use ldap3_proto::proto::{
 };
 
 use crate::{
-    matched::Matched,
-    schema::{ATTRIBUTES, AttributeSpec, Rule, Use, attribute},
-    tree::{Shown, Tree},
+    matched_values::MatchedValues,
+    schema::{ATTRIBUTES, AttributeSpec, AttributeUsage, MatchingRule, attribute},
+    tree::{DirectoryTree, EntryView},
 };
 
-const MAX_NAMED: usize = 256;
+const MAX_REQUESTED_ATTRIBUTES: usize = 256;
 /// The maximum number of values of one attribute in a response. Clients fetch the rest by ranged
 /// retrieval, as in Active Directory (MS-ADTS §3.1.1.3.1.3.3): `member;range=5000-*`.
 pub(crate) const MAX_VALUES: usize = 5_000;
 
 /// An attribute that the client requested by name.
 #[derive(Clone, Debug)]
-struct Named {
+struct RequestedAttribute {
     /// The name in the client's spelling, without the range option.
     name: String,
     spec: &'static AttributeSpec,
@@ -30,7 +30,7 @@ struct Named {
     range: Option<(usize, usize)>,
 }
 
-impl Named {
+impl RequestedAttribute {
     /// Parses an attribute description. Returns `None` if the attribute or an option is unknown.
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(';');
@@ -41,7 +41,7 @@ impl Named {
             let option = option.trim().to_ascii_lowercase();
             // Binary attributes accept the `binary` option (RFC 4522). It is allowed only once,
             // because the name is repeated in every entry.
-            let octets = matches!(spec.rule, Rule::Guid | Rule::Octets);
+            let octets = matches!(spec.rule, MatchingRule::Guid | MatchingRule::Octets);
             if option == "binary" && octets && !name.contains(';') {
                 name.push_str(";binary");
                 continue;
@@ -55,76 +55,81 @@ impl Named {
 }
 
 /// An attribute to return: its name in the response, its definition and the requested range.
-type Chosen<'a> = (&'a str, &'static AttributeSpec, Option<(usize, usize)>);
+type SelectedAttribute<'a> = (&'a str, &'static AttributeSpec, Option<(usize, usize)>);
 
 /// The attribute selection of a search.
 #[derive(Debug, Default)]
-pub(crate) struct Selection {
+pub(crate) struct AttributeSelection {
     user: bool,
     operational: bool,
-    named: Vec<Named>,
+    requested: Vec<RequestedAttribute>,
     types_only: bool,
     /// The matched values filter, if the request has one.
-    matched: Option<Matched>,
+    matched: Option<MatchedValues>,
 }
 
-impl Selection {
+impl AttributeSelection {
     pub(crate) fn new(
         request: &LdapSearchRequest,
         matched: Option<&[LdapFilter]>,
-        tree: &Tree,
+        tree: &DirectoryTree,
     ) -> Self {
         let mut selection = Self { types_only: request.typesonly, ..Self::default() };
         selection.user = request.attrs.is_empty();
-        for name in request.attrs.iter().take(MAX_NAMED) {
+        for name in request.attrs.iter().take(MAX_REQUESTED_ATTRIBUTES) {
             match name.as_str() {
                 "*" => selection.user = true,
                 "+" => selection.operational = true,
-                _ => selection.named.extend(Named::parse(name)),
+                _ => selection.requested.extend(RequestedAttribute::parse(name)),
             }
         }
-        selection.matched = matched.map(|items| Matched::new(items, tree));
+        selection.matched = matched.map(|items| MatchedValues::new(items, tree));
         selection
     }
 
     /// Returns how many times each entry's photo is sent.
-    pub(crate) fn photos(&self) -> usize {
+    pub(crate) fn photo_count(&self) -> usize {
         if self.matched.is_some() {
             return 0;
         }
-        let names = self.named.iter().map(|named| named.spec).filter(|spec| spec.is_photo());
+        let names =
+            self.requested.iter().map(|requested| requested.spec).filter(|spec| spec.is_photo());
         names.map(|spec| spec.oid).collect::<BTreeSet<_>>().len()
     }
 
-    fn shows(&self, spec: &AttributeSpec, fixed: bool) -> bool {
-        match spec.given {
-            Use::User => self.user,
-            Use::Operational if fixed => self.user || self.operational,
-            Use::Operational => self.operational,
-            Use::Named => false,
+    fn is_selected_by_wildcard(&self, spec: &AttributeSpec, is_static: bool) -> bool {
+        match spec.usage {
+            AttributeUsage::User => self.user,
+            AttributeUsage::Operational if is_static => self.user || self.operational,
+            AttributeUsage::Operational => self.operational,
+            AttributeUsage::OnRequest => false,
         }
     }
 
     /// Builds the SearchResultEntry for an entry.
     pub(crate) fn render(
         &self,
-        entry: &Shown<'_>,
+        entry: &EntryView<'_>,
         photo: Option<Vec<u8>>,
-        tree: &Tree,
+        tree: &DirectoryTree,
     ) -> LdapSearchResultEntry {
-        let fixed = matches!(entry, Shown::Fixed(_));
-        let mut chosen: BTreeMap<&str, Chosen<'_>> = BTreeMap::new();
-        for named in &self.named {
-            chosen.entry(named.spec.oid).or_insert((&named.name, named.spec, named.range));
+        let is_static = matches!(entry, EntryView::Static(_));
+        let mut selected: BTreeMap<&str, SelectedAttribute<'_>> = BTreeMap::new();
+        for requested in &self.requested {
+            selected.entry(requested.spec.oid).or_insert((
+                &requested.name,
+                requested.spec,
+                requested.range,
+            ));
         }
-        for spec in ATTRIBUTES.iter().filter(|spec| self.shows(spec, fixed)) {
-            chosen.entry(spec.oid).or_insert((spec.name(), spec, None));
+        for spec in ATTRIBUTES.iter().filter(|spec| self.is_selected_by_wildcard(spec, is_static)) {
+            selected.entry(spec.oid).or_insert((spec.name(), spec, None));
         }
-        let mut attributes = Vec::with_capacity(chosen.len());
-        for (name, spec, range) in chosen.into_values() {
+        let mut attributes = Vec::with_capacity(selected.len());
+        for (name, spec, range) in selected.into_values() {
             let (atype, values) = self.values(entry, (name, spec, range), tree);
             let mut vals: Vec<Vec<u8>> =
-                values.into_iter().map(|value| octets(spec.rule, value)).collect();
+                values.into_iter().map(|value| encode_value(spec.rule, value)).collect();
             if spec.is_photo() && self.matched.is_none() {
                 vals.extend(photo.clone());
             }
@@ -142,42 +147,42 @@ impl Selection {
     /// Returns the attribute description for the response, and the values to send.
     fn values(
         &self,
-        entry: &Shown<'_>,
-        (name, spec, range): Chosen<'_>,
-        tree: &Tree,
+        entry: &EntryView<'_>,
+        (name, spec, range): SelectedAttribute<'_>,
+        tree: &DirectoryTree,
     ) -> (String, Vec<String>) {
-        if let (Shown::Person(group), true, None) = (entry, spec.is_member(), &self.matched) {
+        if let (EntryView::Account(group), true, None) = (entry, spec.is_member(), &self.matched) {
             // A group may have very many members and building a DN is slow, so only those in the
             // range are built.
             let members = tree.member_entries(group);
-            let (name, range) = part(name, members.len(), range);
+            let (name, range) = value_range(name, members.len(), range);
             let members = members.get(range).unwrap_or_default();
             return (name, members.iter().map(|member| tree.dn(&member.view())).collect());
         }
         let mut values = match &self.matched {
             None => entry.values(spec, tree),
-            Some(matched) => matched.of(spec).map_or_else(Vec::new, |wanted| {
+            Some(matched) => matched.for_attribute(spec).map_or_else(Vec::new, |filter| {
                 let mut values = entry.values(spec, tree);
-                values.retain(|value| wanted.has(spec.rule, value, tree));
+                values.retain(|value| filter.matches(spec.rule, value, tree));
                 values
             }),
         };
-        let (name, range) = part(name, values.len(), range);
+        let (name, range) = value_range(name, values.len(), range);
         values.truncate(range.end);
         values.drain(..range.start);
         (name, values)
     }
 }
 
-fn octets(rule: Rule, value: String) -> Vec<u8> {
+fn encode_value(rule: MatchingRule, value: String) -> Vec<u8> {
     match uuid::Uuid::parse_str(&value) {
-        Ok(uuid) if rule == Rule::Guid => uuid.to_bytes_le().to_vec(),
+        Ok(uuid) if rule == MatchingRule::Guid => uuid.to_bytes_le().to_vec(),
         _ => value.into_bytes(),
     }
 }
 
 /// Returns the attribute description for the response, and the range of the `total` values to send.
-fn part(name: &str, total: usize, range: Option<(usize, usize)>) -> (String, Range<usize>) {
+fn value_range(name: &str, total: usize, range: Option<(usize, usize)>) -> (String, Range<usize>) {
     if range.is_none() && total <= MAX_VALUES {
         return (name.to_owned(), 0..total);
     }
@@ -194,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lists_are_given_in_ranges() {
+    fn large_attributes_are_returned_in_ranges() {
         let all = Some((0, usize::MAX));
         for (count, range, name, first, given) in [
             (3, None, "member", 0, 3),
@@ -209,7 +214,7 @@ mod tests {
             (3, Some((9, usize::MAX)), "member;range=9-*", 3, 0),
             (3, Some((usize::MAX, usize::MAX)), "member;range=18446744073709551615-*", 3, 0),
         ] {
-            let (found, values) = part("member", count, range);
+            let (found, values) = value_range("member", count, range);
             assert_eq!((&*found, values.start, values.len()), (name, first, given), "{range:?}");
         }
     }
@@ -222,16 +227,18 @@ mod tests {
             (&["jpegPhoto", "JPEGPHOTO"], 1),
             (&["jpegPhoto", "thumbnailPhoto"], 2),
         ] {
-            let named = names.iter().filter_map(|name| Named::parse(name)).collect();
-            let selection = Selection { named, ..Selection::default() };
-            assert_eq!(selection.photos(), want, "{names:?}");
-            let selection = Selection { matched: Some(Matched::default()), ..selection };
-            assert_eq!(selection.photos(), 0, "{names:?}");
+            let requested =
+                names.iter().filter_map(|name| RequestedAttribute::parse(name)).collect();
+            let selection = AttributeSelection { requested, ..AttributeSelection::default() };
+            assert_eq!(selection.photo_count(), want, "{names:?}");
+            let selection =
+                AttributeSelection { matched: Some(MatchedValues::default()), ..selection };
+            assert_eq!(selection.photo_count(), 0, "{names:?}");
         }
     }
 
     #[test]
-    fn names_have_few_options() {
+    fn only_range_and_binary_options_are_supported() {
         for (text, want) in [
             ("member", Some(None)),
             ("MEMBER;Range=0-*", Some(Some((0, usize::MAX)))),
@@ -246,7 +253,11 @@ mod tests {
             ("thumbnailPhoto;binary;binary", None),
             ("", None),
         ] {
-            assert_eq!(Named::parse(text).map(|named| named.range), want, "{text}");
+            assert_eq!(
+                RequestedAttribute::parse(text).map(|requested| requested.range),
+                want,
+                "{text}"
+            );
         }
     }
 }

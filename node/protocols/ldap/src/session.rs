@@ -1,7 +1,7 @@
 //! The LDAP session state machine, which decides what a connection may do and in which order. It
 //! has no socket, clock or directory: it takes events and returns actions.
 
-mod reply;
+mod response;
 #[cfg(test)]
 mod tests;
 
@@ -14,17 +14,17 @@ use ldap3_proto::proto::{
     LdapBindCred, LdapBindRequest, LdapCompareRequest, LdapExtendedRequest, LdapMsg, LdapOp,
     LdapResultCode as Code, LdapSearchRequest, LdapSearchScope as Scope, OID_WHOAMI,
 };
-use posthouse_auth::Reason;
+use posthouse_auth::AuthError;
 use posthouse_directory::AccountId;
 
 use crate::{
-    ber::Elements,
-    codec::{Operation, Request},
-    controls::{self, Controls, NoView, Paged, Unsorted},
-    held::Held,
-    tree::Entry,
+    ber::BerReader,
+    codec::{LdapRequest, Operation},
+    controls::{self, PagedResults, RequestControls, SortError, VlvError},
+    result_pool::PooledList,
+    tree::TreeEntry,
 };
-pub(crate) use reply::{Answer, notice};
+pub(crate) use response::{Responder, disconnect_notice};
 
 /// StartTLS (RFC 4511 §4.14.1).
 pub(crate) const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
@@ -34,15 +34,15 @@ pub(crate) const CANCEL: &str = "1.3.6.1.1.8";
 /// The maximum number of outstanding searches per connection.
 pub(crate) const MAX_SEARCHES: usize = 4;
 /// The maximum number of open paged searches per connection. The oldest is evicted first.
-const MAX_OPEN_PAGES: usize = 4;
+const MAX_PAGED_SEARCHES: usize = 4;
 /// The number of failed binds after which the connection is closed.
-const MAX_FAILURES: u32 = 5;
+const MAX_BIND_FAILURES: u32 = 5;
 /// The maximum length of the name in a bind request, in bytes.
-const MAX_NAME: usize = 1_024;
+const MAX_BIND_NAME: usize = 1_024;
 
 /// The user as whom the connection is bound.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Bound {
+pub(crate) struct BoundUser {
     pub(crate) account: AccountId,
     /// The authorization identity (RFC 4513 §5.2.1.8): `u:` followed by the address.
     pub(crate) identity: String,
@@ -50,33 +50,33 @@ pub(crate) struct Bound {
 
 /// A search to run.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Job {
+pub(crate) struct SearchJob {
     pub(crate) id: i32,
     /// The bound user, or `None` for an unauthenticated client, which may read only the root DSE.
     pub(crate) account: Option<AccountId>,
     pub(crate) request: LdapSearchRequest,
-    pub(crate) controls: Controls,
+    pub(crate) controls: RequestControls,
     /// The remaining results of a paged search that this request continues.
-    pub(crate) resume: Option<Rest>,
+    pub(crate) resume: Option<RemainingResults>,
 }
 
-impl Job {
+impl SearchJob {
     /// Returns the page size if the search is paged.
-    pub(crate) fn page(&self) -> Option<usize> {
+    pub(crate) fn page_size(&self) -> Option<usize> {
         self.controls.paged.as_ref().map(|paged| paged.size).filter(|size| *size > 0)
     }
 }
 
 /// The results of a paged search. The entries starting at `from` have not been sent yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Rest {
-    pub(crate) entries: Arc<Held<Entry>>,
+pub(crate) struct RemainingResults {
+    pub(crate) entries: Arc<PooledList<TreeEntry>>,
     pub(crate) from: usize,
     /// The result code of the last page, which reflects the client's size limit.
     pub(crate) code: Code,
 }
 
-impl PartialEq for Rest {
+impl PartialEq for RemainingResults {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.entries, &other.entries) && self.from == other.from
     }
@@ -84,31 +84,31 @@ impl PartialEq for Rest {
 
 /// The result of a search.
 #[derive(Debug)]
-pub(crate) struct Ended {
+pub(crate) struct SearchDone {
     pub(crate) id: i32,
     pub(crate) code: Code,
     pub(crate) message: String,
-    pub(crate) rest: Option<Rest>,
-    pub(crate) sorted: Option<Result<(), Unsorted>>,
+    pub(crate) remaining: Option<RemainingResults>,
+    pub(crate) sorted: Option<Result<(), SortError>>,
     /// The target position and the list size of a virtual list view.
-    pub(crate) view: Option<Result<(u32, u32), NoView>>,
+    pub(crate) vlv: Option<Result<(u32, u32), VlvError>>,
 }
 
-impl Ended {
+impl SearchDone {
     /// Creates a result without response controls or remaining entries.
-    pub(crate) fn with(id: i32, code: Code, message: impl Into<String>) -> Self {
-        Self { id, code, message: message.into(), rest: None, sorted: None, view: None }
+    pub(crate) fn new(id: i32, code: Code, message: impl Into<String>) -> Self {
+        Self { id, code, message: message.into(), remaining: None, sorted: None, vlv: None }
     }
 }
 
 /// An action that the connection performs for the session.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Action {
+pub(crate) enum SessionAction {
     Send(Box<LdapMsg>),
     /// Starts TLS. Any data buffered after the request is treated as an injection attack.
     StartTls,
     /// Verifies a password. The result is reported to [`LdapSession::on_bind`].
-    Password {
+    VerifyPassword {
         id: i32,
         name: String,
         password: String,
@@ -120,13 +120,13 @@ pub(crate) enum Action {
         mechanism: Option<String>,
         token: Vec<u8>,
     },
-    Search(Box<Job>),
+    Search(Box<SearchJob>),
     Compare {
         id: i32,
         request: LdapCompareRequest,
     },
     /// Cancels a search without sending a response.
-    Stop(i32),
+    AbandonSearch(i32),
     Close,
 }
 
@@ -136,28 +136,28 @@ pub(crate) enum BindStep {
     /// The SASL exchange continues with this challenge.
     Challenge(Vec<u8>),
     /// The bind succeeded, with optional final SASL data.
-    Done(Bound, Option<Vec<u8>>),
-    Failed(Reason),
+    Done(BoundUser, Option<Vec<u8>>),
+    Failed(AuthError),
 }
 
-struct Page {
+struct PagedSearch {
     cookie: Vec<u8>,
     request: LdapSearchRequest,
-    rest: Rest,
+    remaining: RemainingResults,
 }
 
 /// The protocol state of one connection.
-pub(crate) struct Session {
+pub(crate) struct LdapSession {
     tls: bool,
-    bound: Option<Bound>,
+    bound: Option<BoundUser>,
     /// The mechanism of the SASL exchange that is waiting for the client.
     sasl: Option<String>,
     failures: u32,
     searches: HashMap<i32, Option<LdapSearchRequest>>,
-    pages: VecDeque<Page>,
+    paged_searches: VecDeque<PagedSearch>,
 }
 
-impl Session {
+impl LdapSession {
     pub(crate) fn new(tls: bool) -> Self {
         Self {
             tls,
@@ -165,7 +165,7 @@ impl Session {
             sasl: None,
             failures: 0,
             searches: HashMap::new(),
-            pages: VecDeque::new(),
+            paged_searches: VecDeque::new(),
         }
     }
 
@@ -173,7 +173,7 @@ impl Session {
         self.tls
     }
 
-    pub(crate) fn bound(&self) -> Option<&Bound> {
+    pub(crate) fn bound(&self) -> Option<&BoundUser> {
         self.bound.as_ref()
     }
 
@@ -184,52 +184,58 @@ impl Session {
 
     /// Handles a request. The caller has checked that the bound user's session has not been
     /// revoked.
-    pub(crate) fn on_request(&mut self, request: Request) -> Vec<Action> {
-        let answer = Answer::to(request.id, request.operation);
+    pub(crate) fn on_request(&mut self, request: LdapRequest) -> Vec<SessionAction> {
+        let responder = Responder::new(request.id, request.operation);
         if request.operation == Operation::Unbind {
-            return vec![Action::Close];
+            return vec![SessionAction::Close];
         }
         if self.searches.contains_key(&request.id) {
             let text = "a message ID is used twice";
-            return vec![Action::Send(Box::new(notice(Code::ProtocolError, text))), Action::Close];
+            return vec![
+                SessionAction::Send(Box::new(disconnect_notice(Code::ProtocolError, text))),
+                SessionAction::Close,
+            ];
         }
-        let controls =
-            match Controls::read(&request.controls, request.operation, self.bound.is_some()) {
-                Ok(controls) => controls,
-                Err((code, text)) => return answer.refuse(code, text),
-            };
+        let controls = match RequestControls::parse(
+            &request.controls,
+            request.operation,
+            self.bound.is_some(),
+        ) {
+            Ok(controls) => controls,
+            Err((code, text)) => return responder.result(code, text),
+        };
         let Some(op) = request.op else {
-            return answer.refuse(Code::ProtocolError, "the request makes no sense");
+            return responder.result(Code::ProtocolError, "the request makes no sense");
         };
         if self.sasl.is_some() && !matches!(op, LdapOp::BindRequest(_) | LdapOp::AbandonRequest(_))
         {
-            return answer.refuse(Code::OperationsError, "the sign-on is not finished");
+            return responder.result(Code::OperationsError, "the sign-on is not finished");
         }
         match op {
-            LdapOp::BindRequest(bind) => self.bind(answer, bind),
-            LdapOp::SearchRequest(search) => self.search(answer, search, controls),
-            LdapOp::CompareRequest(request) => self.compare(answer, request),
+            LdapOp::BindRequest(bind) => self.bind(responder, bind),
+            LdapOp::SearchRequest(search) => self.search(responder, search, controls),
+            LdapOp::CompareRequest(request) => self.compare(responder, request),
             LdapOp::AbandonRequest(id) => self.abandon(id),
-            LdapOp::ExtendedRequest(extended) => self.extended(answer, &extended),
-            _ => answer.refuse(Code::UnwillingToPerform, "the address book is for reading"),
+            LdapOp::ExtendedRequest(extended) => self.extended(responder, &extended),
+            _ => responder.result(Code::UnwillingToPerform, "the address book is for reading"),
         }
     }
 
-    fn bind(&mut self, answer: Answer, bind: LdapBindRequest) -> Vec<Action> {
+    fn bind(&mut self, responder: Responder, bind: LdapBindRequest) -> Vec<SessionAction> {
         // A bind abandons outstanding operations and resets the connection to anonymous
         // (RFC 4511 §4.2.1).
-        let mut actions: Vec<Action> =
-            self.searches.drain().map(|(id, _)| Action::Stop(id)).collect();
+        let mut actions: Vec<SessionAction> =
+            self.searches.drain().map(|(id, _)| SessionAction::AbandonSearch(id)).collect();
         self.bound = None;
-        self.pages.clear();
-        let refuse = |mut actions: Vec<Action>, code, text| {
-            actions.extend(answer.refuse(code, text));
+        self.paged_searches.clear();
+        let refuse = |mut actions: Vec<SessionAction>, code, text| {
+            actions.extend(responder.result(code, text));
             actions
         };
         if bind.version != 3 {
             return refuse(actions, Code::ProtocolError, "only version 3 is spoken here");
         }
-        if bind.dn.len() > MAX_NAME {
+        if bind.dn.len() > MAX_BIND_NAME {
             self.sasl = None;
             return refuse(actions, Code::InvalidDNSyntax, "the name is too long");
         }
@@ -256,13 +262,17 @@ impl Session {
                         refuse(actions, Code::UnwillingToPerform, "the password is empty")
                     }
                     (false, false) => {
-                        actions.push(Action::Password { id: answer.id(), name: bind.dn, password });
+                        actions.push(SessionAction::VerifyPassword {
+                            id: responder.id(),
+                            name: bind.dn,
+                            password,
+                        });
                         actions
                     }
                 }
             }
             LdapBindCred::SASL(sasl) => {
-                let goes_on = self.sasl.as_deref() == Some(sasl.mechanism.as_str());
+                let continues = self.sasl.as_deref() == Some(sasl.mechanism.as_str());
                 self.sasl = None;
                 if sasl.mechanism.is_empty() || sasl.mechanism.len() > 64 {
                     return refuse(
@@ -271,9 +281,13 @@ impl Session {
                         "the mechanism is not supported",
                     );
                 }
-                let mechanism = (!goes_on).then(|| sasl.mechanism.clone());
+                let mechanism = (!continues).then(|| sasl.mechanism.clone());
                 self.sasl = Some(sasl.mechanism);
-                actions.push(Action::Sasl { id: answer.id(), mechanism, token: sasl.credentials });
+                actions.push(SessionAction::Sasl {
+                    id: responder.id(),
+                    mechanism,
+                    token: sasl.credentials,
+                });
                 actions
             }
             LdapBindCred::Unsupported => {
@@ -284,147 +298,164 @@ impl Session {
     }
 
     /// Handles the result of a bind, or the next SASL challenge.
-    pub(crate) fn on_bind(&mut self, id: i32, step: BindStep) -> Vec<Action> {
-        let answer = Answer::to(id, Operation::Bind);
+    pub(crate) fn on_bind(&mut self, id: i32, step: BindStep) -> Vec<SessionAction> {
+        let responder = Responder::new(id, Operation::Bind);
         match step {
-            BindStep::Challenge(data) => answer.bind(Code::SaslBindInProgress, "", Some(data)),
+            BindStep::Challenge(data) => responder.bind(Code::SaslBindInProgress, "", Some(data)),
             BindStep::Done(bound, last) => {
                 self.sasl = None;
                 self.failures = 0;
                 self.bound = Some(bound);
-                answer.bind(Code::Success, "", last)
+                responder.bind(Code::Success, "", last)
             }
             BindStep::Failed(reason) => {
                 self.sasl = None;
                 self.failures += 1;
-                let mut actions = answer.bind(self.code_of(&reason), reason.public(), None);
-                if self.failures >= MAX_FAILURES {
+                let mut actions =
+                    responder.bind(self.bind_result_code(&reason), reason.client_message(), None);
+                if self.failures >= MAX_BIND_FAILURES {
                     let text = "too many failed sign-ons";
-                    actions.push(Action::Send(Box::new(notice(Code::UnwillingToPerform, text))));
-                    actions.push(Action::Close);
+                    actions.push(SessionAction::Send(Box::new(disconnect_notice(
+                        Code::UnwillingToPerform,
+                        text,
+                    ))));
+                    actions.push(SessionAction::Close);
                 }
                 actions
             }
         }
     }
 
-    fn code_of(&self, reason: &Reason) -> Code {
+    fn bind_result_code(&self, reason: &AuthError) -> Code {
         match reason {
             reason if reason.is_temporary() => Code::Unavailable,
-            Reason::NotAvailable(_) if !self.tls => Code::ConfidentialityRequired,
-            Reason::NotAvailable(_) => Code::AuthMethodNotSupported,
+            AuthError::NotAvailable(_) if !self.tls => Code::ConfidentialityRequired,
+            AuthError::NotAvailable(_) => Code::AuthMethodNotSupported,
             _ => Code::InvalidCredentials,
         }
     }
 
     fn search(
         &mut self,
-        answer: Answer,
+        responder: Responder,
         request: LdapSearchRequest,
-        controls: Controls,
-    ) -> Vec<Action> {
+        controls: RequestControls,
+    ) -> Vec<SessionAction> {
         let is_root = request.base.trim().is_empty() && request.scope == Scope::Base;
         if self.bound.is_none() && !is_root {
-            return answer.refuse(Code::InsufficentAccessRights, "sign on first");
+            return responder.result(Code::InsufficentAccessRights, "sign on first");
         }
         if self.searches.len() >= MAX_SEARCHES {
-            return answer.refuse(Code::Busy, "too many searches at a time");
+            return responder.result(Code::Busy, "too many searches at a time");
         }
         let mut resume = None;
-        if let Some(Paged { size, cookie }) =
+        if let Some(PagedResults { size, cookie }) =
             controls.paged.as_ref().filter(|p| !p.cookie.is_empty())
         {
-            let Some(rest) = self.take_page(cookie, &request) else {
-                return answer.refuse(Code::UnwillingToPerform, "the cookie is not of this search");
+            let Some(remaining) = self.take_page(cookie, &request) else {
+                return responder
+                    .result(Code::UnwillingToPerform, "the cookie is not of this search");
             };
             if *size == 0 {
-                let last = vec![controls::page(Vec::new())];
-                return answer.search_done(Code::Success, "", last);
+                let last = vec![controls::paged_result(Vec::new())];
+                return responder.search_done(Code::Success, "", last);
             }
-            resume = Some(rest);
+            resume = Some(remaining);
         }
-        let id = answer.id();
+        let id = responder.id();
         let paged = controls.paged.is_some().then(|| request.clone());
         self.searches.insert(id, paged);
         let account = self.bound.as_ref().map(|bound| bound.account);
-        vec![Action::Search(Box::new(Job { id, account, request, controls, resume }))]
+        vec![SessionAction::Search(Box::new(SearchJob { id, account, request, controls, resume }))]
     }
 
     /// Takes the remaining results for a cookie of this connection, provided that the request
     /// matches the original search.
-    fn take_page(&mut self, cookie: &[u8], request: &LdapSearchRequest) -> Option<Rest> {
-        let at = self.pages.iter().position(|page| page.cookie == cookie)?;
-        let page = self.pages.remove(at)?;
+    fn take_page(
+        &mut self,
+        cookie: &[u8],
+        request: &LdapSearchRequest,
+    ) -> Option<RemainingResults> {
+        let at = self.paged_searches.iter().position(|page| page.cookie == cookie)?;
+        let page = self.paged_searches.remove(at)?;
         let same = |a: &LdapSearchRequest, b: &LdapSearchRequest| {
             (&a.base, &a.scope, &a.filter, &a.attrs, a.typesonly)
                 == (&b.base, &b.scope, &b.filter, &b.attrs, b.typesonly)
         };
-        same(&page.request, request).then_some(page.rest)
+        same(&page.request, request).then_some(page.remaining)
     }
 
     /// Handles the end of a search. `nonce` becomes the cookie if more pages remain.
-    pub(crate) fn on_search(&mut self, ended: Ended, nonce: u128) -> Vec<Action> {
-        let Some(request) = self.searches.remove(&ended.id) else { return Vec::new() };
+    pub(crate) fn on_search_done(&mut self, done: SearchDone, nonce: u128) -> Vec<SessionAction> {
+        let Some(request) = self.searches.remove(&done.id) else { return Vec::new() };
         let mut controls = Vec::new();
         if let Some(request) = request {
             let mut cookie = Vec::new();
-            if let Some(rest) = ended.rest {
+            if let Some(remaining) = done.remaining {
                 cookie = nonce.to_be_bytes().to_vec();
-                if self.pages.len() >= MAX_OPEN_PAGES {
-                    self.pages.pop_front();
+                if self.paged_searches.len() >= MAX_PAGED_SEARCHES {
+                    self.paged_searches.pop_front();
                 }
-                self.pages.push_back(Page { cookie: cookie.clone(), request, rest });
+                self.paged_searches.push_back(PagedSearch {
+                    cookie: cookie.clone(),
+                    request,
+                    remaining,
+                });
             }
-            controls.push(controls::page(cookie));
+            controls.push(controls::paged_result(cookie));
         }
-        controls.extend(ended.sorted.as_ref().map(controls::sort_result));
-        controls.extend(ended.view.map(controls::view_result));
-        Answer::to(ended.id, Operation::Search).search_done(ended.code, &ended.message, controls)
+        controls.extend(done.sorted.as_ref().map(controls::sort_result));
+        controls.extend(done.vlv.map(controls::vlv_result));
+        Responder::new(done.id, Operation::Search).search_done(done.code, &done.message, controls)
     }
 
-    fn compare(&mut self, answer: Answer, request: LdapCompareRequest) -> Vec<Action> {
+    fn compare(&mut self, responder: Responder, request: LdapCompareRequest) -> Vec<SessionAction> {
         match self.bound {
-            None => answer.refuse(Code::InsufficentAccessRights, "sign on first"),
-            Some(_) => vec![Action::Compare { id: answer.id(), request }],
+            None => responder.result(Code::InsufficentAccessRights, "sign on first"),
+            Some(_) => vec![SessionAction::Compare { id: responder.id(), request }],
         }
     }
 
-    fn abandon(&mut self, id: i32) -> Vec<Action> {
-        self.searches.remove(&id).map(|_| Action::Stop(id)).into_iter().collect()
+    fn abandon(&mut self, id: i32) -> Vec<SessionAction> {
+        self.searches.remove(&id).map(|_| SessionAction::AbandonSearch(id)).into_iter().collect()
     }
 
-    fn extended(&mut self, answer: Answer, extended: &LdapExtendedRequest) -> Vec<Action> {
+    fn extended(
+        &mut self,
+        responder: Responder,
+        extended: &LdapExtendedRequest,
+    ) -> Vec<SessionAction> {
         match extended.name.as_str() {
-            START_TLS if self.tls => answer.refuse(Code::OperationsError, "TLS is on already"),
+            START_TLS if self.tls => responder.result(Code::OperationsError, "TLS is on already"),
             START_TLS if self.is_busy() => {
-                answer.refuse(Code::OperationsError, "wait for the searches that are under way")
+                responder.result(Code::OperationsError, "wait for the searches that are under way")
             }
             START_TLS => {
-                let mut actions = answer.extended(Some(START_TLS), None);
-                actions.push(Action::StartTls);
+                let mut actions = responder.extended(Some(START_TLS), None);
+                actions.push(SessionAction::StartTls);
                 actions
             }
             OID_WHOAMI => {
                 let identity = self.bound.as_ref().map(|b| b.identity.clone()).unwrap_or_default();
-                answer.extended(None, Some(identity.into_bytes()))
+                responder.extended(None, Some(identity.into_bytes()))
             }
-            CANCEL => self.cancel(answer, extended.value.as_deref().unwrap_or_default()),
-            _ => answer.refuse(Code::ProtocolError, "the extended operation is not supported"),
+            CANCEL => self.cancel(responder, extended.value.as_deref().unwrap_or_default()),
+            _ => responder.result(Code::ProtocolError, "the extended operation is not supported"),
         }
     }
 
     /// Cancels a search. Unlike Abandon, both operations receive a response (RFC 3909 §2).
-    fn cancel(&mut self, answer: Answer, value: &[u8]) -> Vec<Action> {
-        let id = Elements::within(value, 0x30).and_then(|mut inside| inside.integer(0x02));
+    fn cancel(&mut self, responder: Responder, value: &[u8]) -> Vec<SessionAction> {
+        let id = BerReader::from_element(value, 0x30).and_then(|mut reader| reader.integer(0x02));
         let Some(id) = id.and_then(|id| i32::try_from(id).ok()) else {
-            return answer.refuse(Code::ProtocolError, "the request makes no sense");
+            return responder.result(Code::ProtocolError, "the request makes no sense");
         };
         if self.searches.remove(&id).is_none() {
-            return answer.refuse(Code::NoSuchOperation, "nothing of that number is under way");
+            return responder.result(Code::NoSuchOperation, "nothing of that number is under way");
         }
-        let mut actions = vec![Action::Stop(id)];
-        actions.extend(Answer::to(id, Operation::Search).refuse(Code::Canceled, ""));
-        actions.extend(answer.extended(None, None));
+        let mut actions = vec![SessionAction::AbandonSearch(id)];
+        actions.extend(Responder::new(id, Operation::Search).result(Code::Canceled, ""));
+        actions.extend(responder.extended(None, None));
         actions
     }
 

@@ -5,52 +5,53 @@ use std::{collections::HashMap, sync::Arc};
 
 use ldap3_proto::proto::LdapSearchScope as Scope;
 use posthouse_directory::{
-    Account, AccountId, AccountView, Directory, Domain, DomainId, KindView, PersonEntry, key,
+    Account, AccountEntry, AccountId, AccountKindView, AccountView, Directory, Domain, DomainId,
+    key,
 };
 
 use crate::{
+    contacts::{PersonalContacts, is_personal_contact},
+    cost::{CostCounter, MAX_SEARCH_COST},
     dn::{Dn, escape},
-    folders::{Folder, PERSONAL, is_old},
-    personal::{Contacts, is_personal},
-    schema::{AttributeSpec, Kind, subschema},
-    steps::{MAX_STEPS, Steps},
+    schema::{AttributeSpec, EntryKind, subschema},
+    virtual_containers::{PERSONAL_CONTACTS_DN, VirtualContainer, is_legacy_base},
 };
 
 /// The DN of the subschema subentry.
 pub(crate) const SCHEMA_DN: &str = "cn=schema";
 
 /// A group with more members than this counts as large.
-const LARGE: usize = 1_000;
+const LARGE_GROUP_MEMBERS: usize = 1_000;
 
 /// An entry that is not an account. Its attributes are stored explicitly.
 #[derive(Clone, Debug)]
-pub(crate) struct Fixed {
+pub(crate) struct StaticEntry {
     pub(crate) dn: String,
     pub(crate) attributes: Vec<(&'static str, Vec<String>)>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Entry {
-    Fixed(Arc<Fixed>),
-    Person(PersonEntry),
+pub(crate) enum TreeEntry {
+    Static(Arc<StaticEntry>),
+    Account(AccountEntry),
 }
 
 /// A decoded view of a [`TreeEntry`], built once for all the attributes that a search reads.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "there is one at a time, on the stack")]
-pub(crate) enum Shown<'a> {
-    Fixed(&'a Fixed),
-    Person(AccountView<'a>),
+pub(crate) enum EntryView<'a> {
+    Static(&'a StaticEntry),
+    Account(AccountView<'a>),
 }
 
 /// A snapshot of the tree's upper levels, with a handle to the directory for the accounts.
 #[derive(Clone)]
-pub(crate) struct Tree {
+pub(crate) struct DirectoryTree {
     pub(crate) directory: Directory,
     /// The bound user.
     pub(crate) viewer: Option<AccountId>,
     /// The viewer's personal contacts, if the search includes them.
-    pub(crate) contacts: Option<Arc<Contacts>>,
+    pub(crate) contacts: Option<Arc<PersonalContacts>>,
     /// The domain to which the tree is restricted, if any.
     pub(crate) domain: Option<DomainId>,
     primary: Option<Arc<Domain>>,
@@ -58,12 +59,12 @@ pub(crate) struct Tree {
     /// The base DN, such as `dc=example,dc=test`.
     pub(crate) base: String,
     /// The cost of the search that uses this tree.
-    pub(crate) steps: Steps,
+    pub(crate) cost: CostCounter,
 }
 
 /// An organisational unit of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unit {
+pub(crate) enum OrgUnit {
     /// Users and contacts.
     People,
     Groups,
@@ -71,7 +72,7 @@ pub(crate) enum Unit {
     Resources,
 }
 
-impl Unit {
+impl OrgUnit {
     pub(crate) const ALL: [Self; 3] = [Self::People, Self::Groups, Self::Resources];
 
     /// Returns the value of the `ou` attribute.
@@ -84,38 +85,41 @@ impl Unit {
     }
 
     /// Returns the unit that contains accounts of this kind.
-    pub(crate) fn of(kind: &KindView<'_>) -> Self {
+    pub(crate) fn for_account(kind: &AccountKindView<'_>) -> Self {
         match kind {
-            KindView::User(_) | KindView::Contact(_) | KindView::Alias(_) => Self::People,
-            KindView::Group(_) => Self::Groups,
-            KindView::Resource(_) => Self::Resources,
+            AccountKindView::User(_) | AccountKindView::Contact(_) | AccountKindView::Alias(_) => {
+                Self::People
+            }
+            AccountKindView::Group(_) => Self::Groups,
+            AccountKindView::Resource(_) => Self::Resources,
         }
     }
 }
 
 /// The node that a DN resolves to.
-pub(crate) enum Node {
+pub(crate) enum TreeNode {
     /// The empty DN.
-    Root,
+    RootDse,
     Schema,
     /// The base DN of the tree.
     Base,
-    Unit(Unit),
+    Unit(OrgUnit),
     /// A virtual container, such as a legacy base.
-    Folder(Box<Folder>),
+    Virtual(Box<VirtualContainer>),
     /// A user, group, contact or resource.
-    Leaf(PersonEntry),
+    Leaf(AccountEntry),
 }
 
 /// Returns a login name that the authenticator resolves to exactly this user.
-pub(crate) fn signs_on_as(directory: &Directory, user: &Account) -> Option<String> {
-    let leads = |name: &String| directory.login(name).is_some_and(|found| found.id == user.id);
+pub(crate) fn unambiguous_login(directory: &Directory, user: &Account) -> Option<String> {
+    let resolves_to_user =
+        |name: &String| directory.user_by_login(name).is_some_and(|found| found.id == user.id);
     let addresses = directory.address_of(user).into_iter().chain(user.addresses.iter().cloned());
     let names = user.user().into_iter().flat_map(|user| user.login_names.iter().cloned());
-    addresses.chain(names).chain([user.name.clone()]).find(leads)
+    addresses.chain(names).chain([user.name.clone()]).find(resolves_to_user)
 }
 
-impl Tree {
+impl DirectoryTree {
     pub(crate) fn new(directory: &Directory) -> Self {
         let all = directory.domains();
         let domains = all.iter().map(|domain| (domain.id, domain.name.clone())).collect();
@@ -123,47 +127,40 @@ impl Tree {
         let parts = primary.iter().flat_map(|domain| domain.name.split('.'));
         let base: Vec<String> = parts.map(|part| format!("dc={}", escape(part))).collect();
         let (directory, base) = (directory.clone(), base.join(","));
-        let (domains, steps) = (Arc::new(domains), Steps::new(MAX_STEPS));
-        Self {
-            directory,
-            viewer: None,
-            contacts: None,
-            domain: None,
-            primary,
-            domains,
-            base,
-            steps,
-        }
+        let (domains, cost) = (Arc::new(domains), CostCounter::new(MAX_SEARCH_COST));
+        Self { directory, viewer: None, contacts: None, domain: None, primary, domains, base, cost }
     }
 
     /// Sets the cost limit of the search.
-    pub(crate) fn within(self, steps: u64) -> Self {
-        Self { steps: Steps::new(steps), ..self }
+    pub(crate) fn with_max_cost(self, cost: u64) -> Self {
+        Self { cost: CostCounter::new(cost), ..self }
     }
 
     /// Sets the bound user, whose identity determines what is visible.
-    pub(crate) fn seen_by(self, viewer: Option<AccountId>) -> Self {
-        let separate = self.directory.setting(key::LDAP_OWN_DOMAIN_ONLY).as_deref() == Some("true");
+    pub(crate) fn with_viewer(self, viewer: Option<AccountId>) -> Self {
+        let own_domain_only =
+            self.directory.setting(key::LDAP_OWN_DOMAIN_ONLY).as_deref() == Some("true");
         let own = || viewer.and_then(|viewer| self.directory.entry(viewer));
         // If the viewer no longer exists, the default id matches no domain.
-        let domain = separate.then(|| own().map(|own| own.view().domain).unwrap_or_default());
+        let domain =
+            own_domain_only.then(|| own().map(|own| own.view().domain).unwrap_or_default());
         Self { viewer, domain, ..self }
     }
 
-    pub(crate) fn own(&self) -> &[PersonEntry] {
+    pub(crate) fn personal_contacts(&self) -> &[AccountEntry] {
         self.contacts.as_ref().map_or(&[], |contacts| &contacts.entries)
     }
 
     /// Returns whether the address book shows an account to the viewer.
-    pub(crate) fn shows(&self, account: &AccountView<'_>) -> bool {
-        account.is_shown() && self.domain.is_none_or(|domain| domain == account.domain)
+    pub(crate) fn is_visible(&self, account: &AccountView<'_>) -> bool {
+        account.is_in_address_book() && self.domain.is_none_or(|domain| domain == account.domain)
     }
 
     /// Returns the viewer if the results for this base depend on it. Legacy bases include personal
     /// contacts, and the root DSE differs per connection.
-    pub(crate) fn viewer_of(&self, base: &str, scope: &Scope) -> Option<AccountId> {
+    pub(crate) fn viewer_if_relevant(&self, base: &str, scope: &Scope) -> Option<AccountId> {
         let differs = Dn::parse(base).is_none_or(|name| {
-            is_old(&name) || (name.0.is_empty() && matches!(scope, Scope::Base))
+            is_legacy_base(&name) || (name.0.is_empty() && matches!(scope, Scope::Base))
         });
         self.viewer.filter(|_| differs)
     }
@@ -174,72 +171,78 @@ impl Tree {
         if self.primary.as_ref().is_some_and(|primary| primary.id == account.domain) {
             return account.name.to_owned();
         }
-        self.whole_name(account)
+        self.qualified_name(account)
     }
 
-    fn whole_name(&self, account: &AccountView<'_>) -> String {
+    fn qualified_name(&self, account: &AccountView<'_>) -> String {
         let domain = self.domains.get(&account.domain).map_or("", String::as_str);
         format!("{}@{domain}", account.name)
     }
 
     /// Returns a login name that is one of the user's own addresses. The address formed from the
     /// account name and the domain may belong to another account.
-    pub(crate) fn sign_on_name(&self, account: &AccountView<'_>) -> String {
-        let whole = self.whole_name(account);
-        match account.mail() {
-            own if own.is_empty() || self.directory.is_address_of(account.id, &whole) => whole,
+    pub(crate) fn user_principal_name(&self, account: &AccountView<'_>) -> String {
+        let qualified = self.qualified_name(account);
+        match account.primary_address() {
+            own if own.is_empty() || self.directory.is_address_of(account.id, &qualified) => {
+                qualified
+            }
             own => own.to_owned(),
         }
     }
 
     pub(crate) fn dn(&self, account: &AccountView<'_>) -> String {
-        if is_personal(account.id) {
-            return format!("entryUUID={},{PERSONAL}", account.id.0);
+        if is_personal_contact(account.id) {
+            return format!("entryUUID={},{PERSONAL_CONTACTS_DN}", account.id.0);
         }
         let leaf = match account.kind {
-            KindView::Group(_) | KindView::Resource(_) => {
+            AccountKindView::Group(_) | AccountKindView::Resource(_) => {
                 format!("cn={}", escape(&self.unique_name(account)))
             }
-            KindView::User(_) => format!("uid={}", escape(&self.unique_name(account))),
-            KindView::Contact(_) | KindView::Alias(_) => format!("entryUUID={}", account.id.0),
+            AccountKindView::User(_) => format!("uid={}", escape(&self.unique_name(account))),
+            AccountKindView::Contact(_) | AccountKindView::Alias(_) => {
+                format!("entryUUID={}", account.id.0)
+            }
         };
-        format!("{leaf},ou={},{}", Unit::of(&account.kind).name(), self.base)
+        format!("{leaf},ou={},{}", OrgUnit::for_account(&account.kind).name(), self.base)
     }
 
     /// Resolves a DN to a visible node.
-    pub(crate) fn node(&self, name: &Dn) -> Option<Node> {
+    pub(crate) fn resolve(&self, name: &Dn) -> Option<TreeNode> {
         if name.0.is_empty() {
-            return Some(Node::Root);
+            return Some(TreeNode::RootDse);
         }
         if Dn::parse(SCHEMA_DN).as_ref() == Some(name) {
-            return Some(Node::Schema);
+            return Some(TreeNode::Schema);
         }
-        if is_old(name) {
-            return self.folder(name);
+        if is_legacy_base(name) {
+            return self.resolve_legacy_base(name);
         }
-        let leaf = name.below(&Dn::parse(&self.base)?)?;
-        if let Some(node) = self.in_users(name, leaf) {
+        let leaf = name.strip_base(&Dn::parse(&self.base)?)?;
+        if let Some(node) = self.resolve_users_container(name, leaf) {
             return Some(node);
         }
         let pair = |at: usize| leaf.get(at).map(|(a, v)| (a.as_str(), v.as_str()));
-        let Some(top) = leaf.last() else { return Some(Node::Base) };
-        let unit = Unit::ALL.into_iter().find(|unit| top == &("ou".into(), unit.name().into()))?;
+        let Some(top) = leaf.last() else { return Some(TreeNode::Base) };
+        let unit =
+            OrgUnit::ALL.into_iter().find(|unit| top == &("ou".into(), unit.name().into()))?;
         match (unit, pair(0), leaf.len()) {
-            (unit, _, 1) => Some(Node::Unit(unit)),
-            (Unit::People, Some(("uid", name)), 2) => {
-                self.named(name, |kind| matches!(kind, KindView::User(_)))
+            (unit, _, 1) => Some(TreeNode::Unit(unit)),
+            (OrgUnit::People, Some(("uid", name)), 2) => {
+                self.find_by_name(name, |kind| matches!(kind, AccountKindView::User(_)))
             }
-            (Unit::Groups, Some(("cn", name)), 2) => {
-                self.named(name, |kind| matches!(kind, KindView::Group(_)))
+            (OrgUnit::Groups, Some(("cn", name)), 2) => {
+                self.find_by_name(name, |kind| matches!(kind, AccountKindView::Group(_)))
             }
-            (Unit::Resources, Some(("cn", name)), 2) => {
-                self.named(name, |kind| matches!(kind, KindView::Resource(_)))
+            (OrgUnit::Resources, Some(("cn", name)), 2) => {
+                self.find_by_name(name, |kind| matches!(kind, AccountKindView::Resource(_)))
             }
-            (Unit::People, Some(("entryuuid", id)), 2) => {
+            (OrgUnit::People, Some(("entryuuid", id)), 2) => {
                 let entry = self.directory.entry(AccountId(id.parse().ok()?))?;
                 let account = entry.view();
-                let contact = matches!(account.kind, KindView::Contact(_)) && self.shows(&account);
-                contact.then_some(Node::Leaf(entry))
+                let contact = matches!(account.kind, AccountKindView::Contact(_))
+                    && self.is_visible(&account);
+                contact.then_some(TreeNode::Leaf(entry))
             }
             _ => None,
         }
@@ -248,149 +251,159 @@ impl Tree {
     /// Returns the login name for a bind DN, even if the account is hidden, as most device accounts
     /// are. Devices configured for Active Directory use `cn=` and a container that need not exist
     /// here.
-    pub(crate) fn user_at(&self, name: &Dn) -> Option<String> {
-        let leaf = name.below(&Dn::parse(&self.base)?)?;
+    pub(crate) fn login_for_dn(&self, name: &Dn) -> Option<String> {
+        let leaf = name.strip_base(&Dn::parse(&self.base)?)?;
         let (attribute, own) = leaf.first().filter(|_| leaf.len() > 1)?;
         if !matches!(attribute.as_str(), "uid" | "cn") {
             return None;
         }
-        let called = match own.rsplit_once('@') {
-            Some((name, host)) => self.directory.user_called(name, host),
+        let account = match own.rsplit_once('@') {
+            Some((name, host)) => self.directory.user_by_name(name, host),
             None => None,
         };
-        signs_on_as(&self.directory, &*called.or_else(|| self.directory.login(own))?)
+        unambiguous_login(&self.directory, &*account.or_else(|| self.directory.user_by_login(own))?)
     }
 
     /// Returns the visible user with this login name.
-    pub(crate) fn user_named(&self, name: &str) -> Option<AccountId> {
-        let account = self.directory.login(name)?;
-        self.shows(&self.directory.entry(account.id)?.view()).then_some(account.id)
+    pub(crate) fn user_by_login(&self, name: &str) -> Option<AccountId> {
+        let account = self.directory.user_by_login(name)?;
+        self.is_visible(&self.directory.entry(account.id)?.view()).then_some(account.id)
     }
 
-    pub(crate) fn named(&self, name: &str, kind: impl Fn(&KindView<'_>) -> bool) -> Option<Node> {
+    pub(crate) fn find_by_name(
+        &self,
+        name: &str,
+        kind: impl Fn(&AccountKindView<'_>) -> bool,
+    ) -> Option<TreeNode> {
         let (name, domain) = match name.rsplit_once('@') {
-            Some((name, host)) => (name, self.directory.domain_named(host)?.id),
+            Some((name, host)) => (name, self.directory.domain_by_name(host)?.id),
             None => (name, self.primary.as_ref()?.id),
         };
-        let fits = |account: AccountView<'_>| kind(&account.kind) && self.shows(&account);
-        let mut found = self.directory.named(domain, name).into_iter();
-        found.find(|entry| fits(entry.view())).map(Node::Leaf)
+        let fits = |account: AccountView<'_>| kind(&account.kind) && self.is_visible(&account);
+        let mut found = self.directory.entries_by_name(domain, name).into_iter();
+        found.find(|entry| fits(entry.view())).map(TreeNode::Leaf)
     }
 
     /// Returns the visible account with this DN.
-    pub(crate) fn account_at(&self, name: &str) -> Option<AccountId> {
-        match self.node(&Dn::parse(name)?)? {
-            Node::Leaf(entry) => Some(entry.id()),
-            Node::Root | Node::Schema | Node::Base | Node::Unit(_) | Node::Folder(_) => None,
+    pub(crate) fn account_by_dn(&self, name: &str) -> Option<AccountId> {
+        match self.resolve(&Dn::parse(name)?)? {
+            TreeNode::Leaf(entry) => Some(entry.id()),
+            TreeNode::RootDse
+            | TreeNode::Schema
+            | TreeNode::Base
+            | TreeNode::Unit(_)
+            | TreeNode::Virtual(_) => None,
         }
     }
 
-    fn shown(&self, ids: impl ExactSizeIterator<Item = AccountId>) -> Vec<PersonEntry> {
-        self.steps.count_entries(ids.len());
+    fn visible_entries(&self, ids: impl ExactSizeIterator<Item = AccountId>) -> Vec<AccountEntry> {
+        self.cost.charge_lookups(ids.len());
         let entries = ids.filter_map(|id| self.directory.entry(id));
-        entries.filter(|entry| self.shows(&entry.view())).collect()
+        entries.filter(|entry| self.is_visible(&entry.view())).collect()
     }
 
     /// Returns the visible members of a group.
-    pub(crate) fn member_entries(&self, group: &AccountView<'_>) -> Vec<PersonEntry> {
-        self.shown(group.members())
+    pub(crate) fn member_entries(&self, group: &AccountView<'_>) -> Vec<AccountEntry> {
+        self.visible_entries(group.members())
     }
 
-    pub(crate) fn members(&self, group: &AccountView<'_>) -> Vec<String> {
+    pub(crate) fn member_dns(&self, group: &AccountView<'_>) -> Vec<String> {
         self.member_entries(group).iter().map(|member| self.dn(&member.view())).collect()
     }
 
     /// Returns the login names of the group members that are users.
-    pub(crate) fn member_names(&self, group: &AccountView<'_>) -> Vec<String> {
+    pub(crate) fn member_uids(&self, group: &AccountView<'_>) -> Vec<String> {
         let members = self.member_entries(group);
-        let users = members.iter().map(PersonEntry::view).filter(|member| member.user().is_some());
+        let users = members.iter().map(AccountEntry::view).filter(|member| member.user().is_some());
         users.map(|member| self.unique_name(&member)).collect()
     }
 
     /// Returns the DNs of the groups that contain an account.
-    pub(crate) fn groups_of(&self, account: &AccountView<'_>) -> Vec<String> {
-        let groups = self.shown(self.directory.groups(account.id).into_iter());
+    pub(crate) fn group_dns(&self, account: &AccountView<'_>) -> Vec<String> {
+        let groups = self.visible_entries(self.directory.groups(account.id).into_iter());
         groups.iter().map(|group| self.dn(&group.view())).collect()
     }
 
-    pub(crate) fn base_entry(&self) -> Fixed {
+    pub(crate) fn base_entry(&self) -> StaticEntry {
         let primary = self.primary.as_ref().map_or("", |domain| domain.name.as_str());
         let first = primary.split('.').next().unwrap_or_default().to_owned();
         let classes = vec!["top".to_owned(), "domain".to_owned()];
         let below = vec!["TRUE".to_owned()];
         let attributes =
             vec![("objectClass", classes), ("dc", vec![first]), ("hasSubordinates", below)];
-        Fixed { dn: self.base.clone(), attributes }
+        StaticEntry { dn: self.base.clone(), attributes }
     }
 
-    pub(crate) fn unit(&self, unit: Unit) -> Fixed {
+    pub(crate) fn unit_entry(&self, unit: OrgUnit) -> StaticEntry {
         let name = unit.name();
         let classes = vec!["top".to_owned(), "organizationalUnit".to_owned()];
         let below = vec!["TRUE".to_owned()];
         let ou = vec![name.to_owned()];
         let attributes = vec![("objectClass", classes), ("ou", ou), ("hasSubordinates", below)];
-        Fixed { dn: format!("ou={name},{}", self.base), attributes }
+        StaticEntry { dn: format!("ou={name},{}", self.base), attributes }
     }
 }
 
 /// Returns the subschema subentry (RFC 4512 §4.2).
-pub(crate) fn schema_entry() -> Fixed {
-    Fixed { dn: SCHEMA_DN.to_owned(), attributes: subschema() }
+pub(crate) fn schema_entry() -> StaticEntry {
+    StaticEntry { dn: SCHEMA_DN.to_owned(), attributes: subschema() }
 }
 
-impl Entry {
+impl TreeEntry {
     /// Returns the account id, which breaks ties when sorting.
     pub(crate) fn id(&self) -> Option<AccountId> {
         match self {
-            Self::Fixed(_) => None,
-            Self::Person(entry) => Some(entry.id()),
+            Self::Static(_) => None,
+            Self::Account(entry) => Some(entry.id()),
         }
     }
 
-    pub(crate) fn shown(&self) -> Shown<'_> {
+    pub(crate) fn view(&self) -> EntryView<'_> {
         match self {
-            Self::Fixed(fixed) => Shown::Fixed(fixed),
-            Self::Person(entry) => Shown::Person(entry.view()),
+            Self::Static(fixed) => EntryView::Static(fixed),
+            Self::Account(entry) => EntryView::Account(entry.view()),
         }
     }
 }
 
-impl Shown<'_> {
-    pub(crate) fn dn(&self, tree: &Tree) -> String {
+impl EntryView<'_> {
+    pub(crate) fn dn(&self, tree: &DirectoryTree) -> String {
         match self {
-            Self::Fixed(fixed) => fixed.dn.clone(),
-            Self::Person(account) => tree.dn(account),
+            Self::Static(fixed) => fixed.dn.clone(),
+            Self::Account(account) => tree.dn(account),
         }
     }
 
     /// Returns whether the entry is a large group, which is slow to render.
     pub(crate) fn is_large(&self) -> bool {
         match self {
-            Self::Fixed(_) => false,
-            Self::Person(account) => account.members().len() > LARGE,
+            Self::Static(_) => false,
+            Self::Account(account) => account.members().len() > LARGE_GROUP_MEMBERS,
         }
     }
 
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> EntryKind {
         match self {
-            Self::Fixed(fixed) => {
+            Self::Static(fixed) => {
                 let classes = fixed.attributes.iter().find(|(name, _)| *name == "objectClass");
-                Kind::of_class(classes.and_then(|(_, all)| all.last()).map_or("", String::as_str))
+                EntryKind::from_class(
+                    classes.and_then(|(_, all)| all.last()).map_or("", String::as_str),
+                )
             }
-            Self::Person(account) => Kind::of(&account.kind),
+            Self::Account(account) => EntryKind::from_account(&account.kind),
         }
     }
 
     /// Returns the values of an attribute and charges their cost.
-    pub(crate) fn values(&self, attribute: &AttributeSpec, tree: &Tree) -> Vec<String> {
+    pub(crate) fn values(&self, attribute: &AttributeSpec, tree: &DirectoryTree) -> Vec<String> {
         let values = match self {
-            Self::Fixed(fixed) => {
+            Self::Static(fixed) => {
                 let own = fixed.attributes.iter().find(|(name, _)| *name == attribute.name());
                 own.map(|(_, values)| values.clone()).unwrap_or_default()
             }
-            Self::Person(account) => (attribute.values)(account, tree),
+            Self::Account(account) => (attribute.values)(account, tree),
         };
-        tree.steps.count(1 + values.len());
+        tree.cost.charge(1 + values.len());
         values
     }
 }

@@ -1,17 +1,17 @@
 //! Splits commands into atoms, quoted strings, literals and numbers (RFC 5804 §4).
 
 /// The maximum length of a command before login, in bytes. It leaves room for a Kerberos ticket.
-pub const MAX_BEFORE: usize = 96 << 10;
+pub const MAX_COMMAND_PRE_LOGIN: usize = 96 << 10;
 /// The maximum length of a command after login, in bytes.
 pub const MAX_COMMAND: usize = 256 << 10;
 /// The maximum number of tokens in a command.
-const MAX_PARTS: usize = 8;
+const MAX_TOKENS: usize = 8;
 
 /// A token of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum Token {
     /// An atom, in upper case.
-    Word(String),
+    Atom(String),
     /// A quoted string or a literal.
     Text(Vec<u8>),
     Number(u64),
@@ -19,22 +19,22 @@ pub enum Part {
 
 /// A command exceeds the limits, or its end cannot be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TooLong;
+pub struct FramingError;
 
 /// Parses the first complete command in the buffer and returns its tokens and its length in bytes.
 /// Returns `None` if more input is needed.
-pub fn parse(buffer: &[u8], most: usize) -> Result<Option<(Vec<Part>, usize)>, TooLong> {
-    let (mut parts, mut at) = (Vec::new(), 0);
-    let incomplete = || if buffer.len() >= most { Err(TooLong) } else { Ok(None) };
+pub fn parse(buffer: &[u8], max_len: usize) -> Result<Option<(Vec<Token>, usize)>, FramingError> {
+    let (mut tokens, mut at) = (Vec::new(), 0);
+    let incomplete = || if buffer.len() >= max_len { Err(FramingError) } else { Ok(None) };
     loop {
         let Some(&byte) = buffer.get(at) else { return incomplete() };
         match byte {
             b' ' | b'\t' => at += 1,
-            b'\n' => return Ok(Some((parts, at + 1))),
+            b'\n' => return Ok(Some((tokens, at + 1))),
             b'\r' => at += 1,
-            b'"' => match quoted(buffer, at + 1) {
+            b'"' => match parse_quoted(buffer, at + 1) {
                 Some((text, end)) => {
-                    parts.push(Part::Text(text));
+                    tokens.push(Token::Text(text));
                     at = end;
                 }
                 None => return incomplete(),
@@ -48,11 +48,12 @@ pub fn parse(buffer: &[u8], most: usize) -> Result<Option<(Vec<Part>, usize)>, T
                 let size = std::str::from_utf8(line).ok().map(str::trim_end);
                 let size = size.and_then(|text| text.strip_prefix('{')?.strip_suffix('}'));
                 let size = size.map(|text| text.strip_suffix('+').unwrap_or(text));
-                let size = size.and_then(|text| text.parse::<usize>().ok()).ok_or(TooLong)?;
+                let size = size.and_then(|text| text.parse::<usize>().ok()).ok_or(FramingError)?;
                 let begin = at + line.len();
-                let end = begin.checked_add(size).filter(|end| *end <= most).ok_or(TooLong)?;
+                let end =
+                    begin.checked_add(size).filter(|end| *end <= max_len).ok_or(FramingError)?;
                 let Some(text) = buffer.get(begin..end) else { return Ok(None) };
-                parts.push(Part::Text(text.to_vec()));
+                tokens.push(Token::Text(text.to_vec()));
                 at = end;
             }
             _ => {
@@ -61,22 +62,22 @@ pub fn parse(buffer: &[u8], most: usize) -> Result<Option<(Vec<Part>, usize)>, T
                     return incomplete();
                 };
                 let word = String::from_utf8_lossy(rest.get(..length).unwrap_or_default());
-                parts.push(match word.parse() {
-                    Ok(number) => Part::Number(number),
-                    Err(_) => Part::Word(word.to_ascii_uppercase()),
+                tokens.push(match word.parse() {
+                    Ok(number) => Token::Number(number),
+                    Err(_) => Token::Atom(word.to_ascii_uppercase()),
                 });
                 at += length;
             }
         }
-        if parts.len() > MAX_PARTS {
-            return Err(TooLong);
+        if tokens.len() > MAX_TOKENS {
+            return Err(FramingError);
         }
     }
 }
 
 /// Parses a quoted string from just after its opening quote. Returns its value and the position
 /// after the closing quote.
-fn quoted(buffer: &[u8], mut at: usize) -> Option<(Vec<u8>, usize)> {
+fn parse_quoted(buffer: &[u8], mut at: usize) -> Option<(Vec<u8>, usize)> {
     let mut text = Vec::new();
     loop {
         match buffer.get(at)? {
@@ -94,9 +95,9 @@ fn quoted(buffer: &[u8], mut at: usize) -> Option<(Vec<u8>, usize)> {
 }
 
 /// Encodes a string for a response, quoted if possible and otherwise as a literal.
-pub fn written(text: &str) -> String {
-    let plain = text.len() <= 1024 && !text.contains(['\r', '\n', '\0']);
-    match plain {
+pub fn encode_string(text: &str) -> String {
+    let quotable = text.len() <= 1024 && !text.contains(['\r', '\n', '\0']);
+    match quotable {
         true => format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")),
         false => format!("{{{}}}\r\n{text}", text.len()),
     }
@@ -108,18 +109,18 @@ mod tests {
 
     use super::*;
 
-    fn text(text: &str) -> Part {
-        Part::Text(text.as_bytes().to_vec())
+    fn text(text: &str) -> Token {
+        Token::Text(text.as_bytes().to_vec())
     }
 
     #[test]
-    fn commands_are_read_in_all_their_forms() {
-        let word = |word: &str| Part::Word(word.into());
-        for (line, parts) in [
+    fn all_token_forms_are_parsed() {
+        let word = |word: &str| Token::Atom(word.into());
+        for (line, tokens) in [
             ("listscripts\r\n", vec![word("LISTSCRIPTS")]),
             (
                 "HAVESPACE \"my \\\"own\\\"\" 999\r\n",
-                vec![word("HAVESPACE"), text("my \"own\""), Part::Number(999)],
+                vec![word("HAVESPACE"), text("my \"own\""), Token::Number(999)],
             ),
             (
                 "PutScript {1+}\r\nx {5+}\r\nkeep;\r\n",
@@ -129,7 +130,7 @@ mod tests {
             ("NOOP\n", vec![word("NOOP")]),
         ] {
             let whole = format!("{line}NEXT");
-            assert_eq!(parse(whole.as_bytes(), 100), Ok(Some((parts, line.len()))), "{line:?}");
+            assert_eq!(parse(whole.as_bytes(), 100), Ok(Some((tokens, line.len()))), "{line:?}");
             for end in 0..line.len() {
                 assert_eq!(parse(&line.as_bytes()[..end], 100), Ok(None), "{line:?} up to {end}");
             }
@@ -139,22 +140,22 @@ mod tests {
             "PUTSCRIPT {x}\r\n",
             "PUTSCRIPT {99999999999999999999+}\r\n",
         ] {
-            assert_eq!(parse(bad.as_bytes(), 100), Err(TooLong), "{bad}");
+            assert_eq!(parse(bad.as_bytes(), 100), Err(FramingError), "{bad}");
         }
-        assert_eq!(parse(&[b'x'; 100], 100), Err(TooLong));
+        assert_eq!(parse(&[b'x'; 100], 100), Err(FramingError));
     }
 
     proptest! {
         #[test]
-        fn what_is_written_is_read_again(name in "\\PC{0,40}", script in "(\\PC|\r\n){0,60}") {
-            let line = format!("PUTSCRIPT {} {}\r\n", written(&name), written(&script));
-            let (parts, length) = parse(line.as_bytes(), MAX_COMMAND).unwrap().unwrap();
+        fn encoded_strings_round_trip(name in "\\PC{0,40}", script in "(\\PC|\r\n){0,60}") {
+            let line = format!("PUTSCRIPT {} {}\r\n", encode_string(&name), encode_string(&script));
+            let (tokens, length) = parse(line.as_bytes(), MAX_COMMAND).unwrap().unwrap();
             prop_assert_eq!(length, line.len());
-            prop_assert_eq!(&parts[1..], &[text(&name), text(&script)]);
+            prop_assert_eq!(&tokens[1..], &[text(&name), text(&script)]);
         }
 
         #[test]
-        fn no_input_makes_it_stumble(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_input_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             if let Ok(Some((_, length))) = parse(&bytes, 150) {
                 prop_assert!(length <= bytes.len() && length > 0);
             }

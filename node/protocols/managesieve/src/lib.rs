@@ -6,7 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod codec;
-mod serve;
+mod server;
 pub mod session;
 
-pub use serve::{Context, serve};
+pub use server::{ManageSieveContext, serve};

@@ -2,9 +2,9 @@
 
 /// The connection states in which a capability is advertised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum When {
+pub enum Availability {
     Always,
-    Clear,
+    Plaintext,
     Tls,
 }
 
@@ -13,27 +13,27 @@ pub enum When {
 pub struct CapabilitySpec {
     /// The line as it is sent to the client.
     pub line: &'static str,
-    pub when: When,
+    pub availability: Availability,
     /// The specification that defines the capability.
     pub rfc: &'static str,
 }
 
-const fn row(line: &'static str, when: When, rfc: &'static str) -> CapabilitySpec {
-    CapabilitySpec { line, when, rfc }
+const fn row(line: &'static str, availability: Availability, rfc: &'static str) -> CapabilitySpec {
+    CapabilitySpec { line, availability, rfc }
 }
 
 /// All capabilities except SASL, whose mechanisms depend on settings.
 pub const CAPABILITIES: &[CapabilitySpec] = &[
-    row("TOP", When::Always, "RFC 2449 §6.1"),
-    row("UIDL", When::Always, "RFC 2449 §6.8"),
-    row("USER", When::Tls, "RFC 2449 §6.2"),
-    row("STLS", When::Clear, "RFC 2595 §4"),
-    row("RESP-CODES", When::Always, "RFC 2449 §6.4"),
-    row("AUTH-RESP-CODE", When::Always, "RFC 3206 §6"),
-    row("PIPELINING", When::Always, "RFC 2449 §6.6"),
-    row("EXPIRE NEVER", When::Always, "RFC 2449 §6.7"),
-    row("UTF8 USER", When::Always, "RFC 6856 §2"),
-    row("IMPLEMENTATION Posthouse", When::Always, "RFC 2449 §6.9"),
+    row("TOP", Availability::Always, "RFC 2449 §6.1"),
+    row("UIDL", Availability::Always, "RFC 2449 §6.8"),
+    row("USER", Availability::Tls, "RFC 2449 §6.2"),
+    row("STLS", Availability::Plaintext, "RFC 2595 §4"),
+    row("RESP-CODES", Availability::Always, "RFC 2449 §6.4"),
+    row("AUTH-RESP-CODE", Availability::Always, "RFC 3206 §6"),
+    row("PIPELINING", Availability::Always, "RFC 2449 §6.6"),
+    row("EXPIRE NEVER", Availability::Always, "RFC 2449 §6.7"),
+    row("UTF8 USER", Availability::Always, "RFC 6856 §2"),
+    row("IMPLEMENTATION Posthouse", Availability::Always, "RFC 2449 §6.9"),
 ];
 
 /// The connection state that determines which capabilities are advertised.
@@ -49,14 +49,14 @@ impl Capabilities {
     /// Returns the lines of the CAPA response. They depend on TLS, but not on whether the client
     /// has logged in.
     pub fn lines(&self) -> Vec<String> {
-        let told = |when| match when {
-            When::Always => true,
-            When::Clear => !self.tls,
-            When::Tls => self.tls,
+        let is_advertised = |availability| match availability {
+            Availability::Always => true,
+            Availability::Plaintext => !self.tls,
+            Availability::Tls => self.tls,
         };
         let mut lines: Vec<String> = CAPABILITIES
             .iter()
-            .filter(|spec| told(spec.when))
+            .filter(|spec| is_advertised(spec.availability))
             .map(|spec| spec.line.to_owned())
             .collect();
         if !self.mechanisms.is_empty() {

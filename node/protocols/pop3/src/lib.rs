@@ -7,7 +7,7 @@
 
 pub mod capability;
 pub mod codec;
-pub mod serve;
+pub mod server;
 pub mod session;
 
-pub use serve::{Context, Mode, Services, serve};
+pub use server::{Pop3Context, Pop3Services, TlsMode, serve};

@@ -13,11 +13,11 @@ mod xtext;
 pub use address::{Address, Path};
 pub(crate) use command::decode_sasl;
 pub use command::{Auth, Chunk, Command, HeloName, MailFrom, RcptTo};
-pub use data::{ChunkReader, DataReader, Flaw};
+pub use data::{ChunkReader, DataError, DataReader};
 pub use line::{LineError, LineReader};
 pub use parameter::{BodyType, MAX_MAIL_LINE, MailParameters, RcptParameters};
-pub use reply::{Refused, Reply};
-pub use response::{Response, ResponseReader};
+pub use reply::{Rejection, Reply};
+pub use response::{ResponseReader, SmtpResponse};
 pub use xtext::{decode_xtext, encode_xtext};
 
 /// Fuzz target that parses an arbitrary command line. An accepted address must print without
@@ -29,7 +29,7 @@ pub fn fuzz_command(input: &[u8]) {
         Command::RcptTo(rcpt) => Some(rcpt.path.clone()),
         _ => None,
     };
-    let Some(path) = path.filter(|path| !path.bare) else { return };
+    let Some(path) = path.filter(|path| !path.unqualified) else { return };
     let text = path.address.to_string();
     assert!(!text.chars().any(char::is_control), "{text:?}");
     let again = Address::parse(&text).map(|path| path.address);

@@ -2,12 +2,12 @@
 //! for any input.
 
 use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector, TLSA};
-use posthouse_directory::{LocalTime, Times};
+use posthouse_directory::{LocalTime, TimeSchedule};
 
 use crate::{
     message::srs,
-    sender::{dane, sts},
-    serve::judge::trace,
+    queue::{dane, mta_sts},
+    server::filter::received,
 };
 
 /// Seed inputs for the text parsers.
@@ -24,32 +24,33 @@ pub const TEXTS: &[&[u8]] = &[
 /// Parses arbitrary input as an MTA-STS policy, a Received field, an SRS address, a time schedule
 /// and a message with an invitation.
 pub fn text(data: &[u8]) {
-    if let Some(calendar) = posthouse_mime::calendar(data) {
+    if let Some(calendar) = posthouse_mime::calendar_part(data) {
         assert!(calendar.chars().count() <= data.len());
     }
     let text = &*String::from_utf8_lossy(data);
-    if let Some(policy) = sts::Policy::parse("1", text) {
-        assert!(policy.max_age <= sts::MAX_AGE && (!policy.enforce || !policy.mx.is_empty()));
+    if let Some(policy) = mta_sts::StsPolicy::parse("1", text) {
+        assert!(policy.max_age <= mta_sts::MAX_AGE && (!policy.enforce || !policy.mx.is_empty()));
         let is_named =
             policy.mx.iter().any(|one| one == "*.else.example" || one == "a.else.example");
         assert_eq!(policy.allows("A.else.example."), is_named);
     }
-    if let Some((_, helo)) = trace::hop(text) {
+    if let Some((_, helo)) = received::parse_client(text) {
         assert!(text.contains(&helo) && text.contains('['));
     }
     let key = [7; 32];
-    assert_eq!(srs::unwrap(&key, 0, text), None, "nobody guesses a seal");
+    assert_eq!(srs::decode(&key, 0, text), None, "nobody guesses a seal");
     // A domain cannot contain `=`.
     let is_address = text.rsplit_once('@').is_some_and(|(_, domain)| !domain.contains('='));
-    if let Some(wrapped) = srs::wrap(&key, 1_023, text, "us.test").filter(|_| is_address) {
+    if let Some(wrapped) = srs::encode(&key, 1_023, text, "us.test").filter(|_| is_address) {
         let local = wrapped.strip_suffix("@us.test").unwrap_or_default();
-        assert_eq!(srs::unwrap(&key, 1_025, local).as_deref(), Some(text));
+        assert_eq!(srs::decode(&key, 1_025, local).as_deref(), Some(text));
     }
-    if let Ok(times) = Times::parse(text) {
+    if let Ok(times) = TimeSchedule::parse(text) {
         let at = LocalTime { date: (2026, 12, 25), minute: 600, weekday: 4 };
         assert_eq!(
-            Times::parse(&format!(" {text}")).map_or(times.holds(at), |same| same.holds(at)),
-            times.holds(at)
+            TimeSchedule::parse(&format!(" {text}"))
+                .map_or(times.contains(at), |same| same.contains(at)),
+            times.contains(at)
         );
     }
 }
@@ -62,11 +63,19 @@ pub fn certificate(data: &[u8]) {
     let other = [data, b"x"].concat();
     let others = [CertUsage::DaneEe, CertUsage::DaneTa]
         .map(|usage| [Selector::Full, Selector::Spki].map(|of| record(usage, of, &other)));
-    assert!(!dane::is_believed(others.concat(), data, data));
-    assert!(dane::is_believed(vec![record(CertUsage::DaneEe, Selector::Full, data)], data, b""));
+    assert!(!dane::verify_certificate(others.concat(), data, data));
+    assert!(dane::verify_certificate(
+        vec![record(CertUsage::DaneEe, Selector::Full, data)],
+        data,
+        b""
+    ));
     // As a trust anchor the input is parsed in full, and it cannot have signed this end-entity
     // certificate.
-    assert!(!dane::is_believed(vec![record(CertUsage::DaneTa, Selector::Full, data)], b"0", data));
+    assert!(!dane::verify_certificate(
+        vec![record(CertUsage::DaneTa, Selector::Full, data)],
+        b"0",
+        data
+    ));
 }
 
 #[cfg(test)]
@@ -76,13 +85,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mutated_policies_hops_addresses_times_and_invitations_keep_their_promises() {
+    fn text_parsers_hold_their_invariants_on_mutated_input() {
         TEXTS.iter().flat_map(|seed| mutated(seed, 3_000)).for_each(|data| text(&data));
     }
 
     #[test]
-    fn mutated_certificates_are_believed_by_their_own_record_only() {
-        let made = rcgen::generate_simple_self_signed(vec!["mx.test".to_owned()]).unwrap();
-        mutated(made.cert.der(), 1_000).for_each(|data| certificate(&data));
+    fn mutated_certificates_match_only_their_own_tlsa_record() {
+        let generated = rcgen::generate_simple_self_signed(vec!["mx.test".to_owned()]).unwrap();
+        mutated(generated.cert.der(), 1_000).for_each(|data| certificate(&data));
     }
 }

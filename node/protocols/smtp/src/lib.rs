@@ -9,17 +9,19 @@
 pub mod codec;
 #[doc(hidden)]
 pub mod fuzz;
-pub mod history;
 mod limits;
 pub mod message;
-mod outside;
-mod sender;
-mod serve;
+mod queue;
+mod rate_limit;
+mod server;
 pub mod session;
+pub mod tracking;
 
 pub use limits::{LIMITS, Limit};
-pub use sender::{
-    RecipientDescription, Resolver, SRS_SECRET, SenderContext, SpoolDescription, Web, describe,
-    run_sender, secret_name,
+pub use queue::{
+    HttpClient, QueueContext, RecipientDescription, Resolver, SRS_SECRET, SpoolDescription,
+    describe, dkim_secret_name, run_queue,
 };
-pub use serve::{Context, DnsRecord, RecordState, Rehearsal, Timeouts, serve, sts_id};
+pub use server::{
+    ConnectionTest, DnsRecord, RecordState, SmtpContext, Timeouts, mta_sts_id, serve,
+};

@@ -4,20 +4,21 @@
 //! [`Session::take_output`] returns the bytes for the client. A [`SessionAction`] that needs a
 //! result must be completed with [`Session::answer`] before `advance` is called again.
 
+mod auth;
 mod command;
 mod input;
-mod sign_on;
 mod transaction;
 
-use posthouse_directory::{AccountId, Target};
+use posthouse_directory::{AccountId, DeliveryTarget};
 
 use crate::codec::{
-    Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Refused, Reply,
+    Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Rejection,
+    Reply,
 };
 
 /// The role of a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Mode {
+pub enum ListenerMode {
     /// Port 25: mail from any client to local recipients.
     Transfer,
     /// Port 587: submission by local users, with STARTTLS.
@@ -26,7 +27,7 @@ pub enum Mode {
     SubmissionTls,
 }
 
-impl Mode {
+impl ListenerMode {
     /// Returns whether the listener is for message submission by authenticated users (RFC 6409).
     pub const fn is_submission(self) -> bool {
         !matches!(self, Self::Transfer)
@@ -35,19 +36,19 @@ impl Mode {
 
 /// The configurable limits of a session.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct SessionLimits {
     /// Maximum message size in bytes.
-    pub message: u64,
+    pub max_message_size: u64,
     /// Maximum number of recipients of one message.
-    pub recipients: usize,
+    pub max_recipients: usize,
     /// Maximum number of Received fields.
-    pub hops: usize,
+    pub max_hops: usize,
 }
 
 /// Maximum number of errors in one connection.
 pub const MAX_ERRORS: u32 = 20;
 /// Maximum number of failed authentication attempts in one connection.
-pub const MAX_SIGN_ON_FAILURES: u32 = 3;
+pub const MAX_AUTH_FAILURES: u32 = 3;
 /// Maximum number of commands, other than RCPT and BDAT, without an accepted message.
 pub const MAX_COMMANDS: u32 = 200;
 /// Maximum length of a line in a SASL exchange: 64 KiB in base64.
@@ -55,36 +56,36 @@ pub const MAX_SASL_LINE: usize = 64 * 1024 / 3 * 4 + 8;
 
 /// The initial configuration of a session.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct SessionConfig {
     /// This host's name.
     pub host: String,
-    pub mode: Mode,
+    pub mode: ListenerMode,
     /// STARTTLS can be offered.
     pub tls_available: bool,
     /// The connection already uses TLS.
     pub tls: bool,
-    pub limits: Limits,
+    pub limits: SessionLimits,
     /// The SASL mechanisms that are currently advertised.
     pub mechanisms: Vec<&'static str>,
     /// The domain that qualifies addresses without one, or `None` if the client is not on a private
     /// network.
-    pub home: Option<String>,
+    pub default_domain: Option<String>,
     /// The client's IP address as an address literal, such as `[192.0.2.1]`.
-    pub literal: String,
+    pub client_literal: String,
 }
 
 /// The user that a session has authenticated as.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct User {
+pub struct AuthenticatedUser {
     pub account: AccountId,
     /// The account that authenticated, if it acts as another account.
     pub acting: Option<AccountId>,
     /// The name to use in the log.
     pub name: String,
     /// The user's own maximum message size in bytes, if one is set.
-    pub largest: Option<u64>,
+    pub max_message_size: Option<u64>,
     /// The domain that qualifies addresses without one.
-    pub home: String,
+    pub default_domain: String,
 }
 
 /// An accepted recipient.
@@ -97,7 +98,7 @@ pub struct Recipient {
     /// The NOTIFY parameter as a bit set.
     pub notify: u8,
     /// The mailboxes and remote addresses that the recipient resolves to.
-    pub targets: Vec<Target>,
+    pub targets: Vec<DeliveryTarget>,
 }
 
 /// A message with its envelope.
@@ -119,15 +120,15 @@ impl Transaction {
 
 /// An action that the I/O layer must perform for the session.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum SessionAction {
     /// Send the output, start TLS and then call [`Session::tls_started`].
     StartTls,
     /// Start a SASL exchange. The result is [`ActionResult::Auth`].
-    SignOn(Auth),
+    StartAuth(Auth),
     /// Process the client's next SASL message. The result is [`ActionResult::Auth`].
     Sasl(Vec<u8>),
     /// Abandon the SASL exchange. This action has no result.
-    CancelSignOn,
+    CancelAuth,
     /// Check whether the user may send as this address. The result is [`ActionResult::Checked`].
     CheckSender(Address),
     /// Flush the queue for this domain (ETRN). The result is [`ActionResult::Checked`].
@@ -139,7 +140,7 @@ pub enum Action {
         /// The size declared with SIZE, or 0.
         size: u64,
         /// The transaction has the null sender, as a DSN does.
-        from_nobody: bool,
+        null_sender: bool,
     },
     /// Take responsibility for the message. The result is [`ActionResult::Accepted`].
     Accept(Box<Transaction>),
@@ -149,32 +150,32 @@ pub enum Action {
 
 /// The next step of a SASL exchange.
 #[derive(Debug, PartialEq, Eq)]
-pub enum SignOn {
+pub enum AuthStep {
     /// The challenge to send to the client.
     Challenge(Vec<u8>),
     /// Authentication succeeded. Any additional data must be sent to the client first.
-    Done(User, Vec<u8>),
+    Done(AuthenticatedUser, Vec<u8>),
     /// Authentication failed.
     Failed(Reply),
 }
 
 /// The result of a [`SessionAction`].
 #[derive(Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum ActionResult {
     /// The result of `StartAuth` or `Sasl`.
-    SignOn(SignOn),
+    Auth(AuthStep),
     /// The reply for `CheckSender` or `Flush`.
     Checked(Reply),
     /// The reply for `Accept`, and the log id of the message.
     Accepted(Reply, String),
     /// The rejection for `CheckSender` or `Accept`.
-    Refused(Refused),
+    Rejected(Rejection),
     /// The result of `Resolve`.
     Resolved(Result<Recipient, Reply>),
 }
 
 #[derive(Debug, Default)]
-enum State {
+enum SessionState {
     /// Reading commands outside a transaction.
     #[default]
     Idle,
@@ -191,9 +192,9 @@ enum State {
     /// The next line is a SASL message.
     Sasl,
     /// The next line acknowledges the server's final SASL data.
-    SaslLast(User),
+    SaslFinal(AuthenticatedUser),
     /// This state and the five that follow wait for the result of an action.
-    SigningOn,
+    Authenticating,
     CheckingSender(Box<MailFrom>),
     Flushing,
     Resolving(Box<Transaction>),
@@ -205,20 +206,20 @@ enum State {
 
 /// The input that the session expects, which determines the read timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expects {
+pub enum ExpectedInput {
     /// A command or SASL line.
     Line,
     /// Message data.
     Data,
     /// Message data whose last line is a dot with non-standard line endings, which the client may
     /// regard as the end of data.
-    BrokenData,
+    BareTerminator,
 }
 
 /// A sender, recipient or message that was rejected before the message reached the acceptance
 /// stage.
 #[derive(Debug, PartialEq, Eq)]
-pub struct NotTaken {
+pub struct EarlyRejection {
     /// The envelope sender, or empty for the null sender.
     pub sender: String,
     /// The affected recipients.
@@ -230,40 +231,40 @@ pub struct NotTaken {
 /// The protocol state of one connection.
 #[derive(Debug)]
 pub struct Session {
-    settings: Settings,
+    settings: SessionConfig,
     buffer: Vec<u8>,
     output: Vec<u8>,
     lines: LineReader,
-    state: State,
+    state: SessionState,
     helo: Option<HeloName>,
     extended: bool,
-    user: Option<User>,
+    user: Option<AuthenticatedUser>,
     errors: u32,
-    sign_on_failures: u32,
+    auth_failures: u32,
     commands: u32,
     /// The recipient that is being resolved.
-    asked: String,
-    not_taken: Vec<NotTaken>,
+    pending_recipient: String,
+    rejections: Vec<EarlyRejection>,
 }
 
 impl Session {
     /// Creates a session with the greeting in its output.
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: SessionConfig) -> Self {
         let output = format!("220 {} ESMTP Posthouse\r\n", settings.host).into_bytes();
         Self {
             settings,
             buffer: Vec::new(),
             output,
             lines: LineReader::default(),
-            state: State::Idle,
+            state: SessionState::Idle,
             helo: None,
             extended: false,
             user: None,
             errors: 0,
-            sign_on_failures: 0,
+            auth_failures: 0,
             commands: 0,
-            asked: String::new(),
-            not_taken: Vec::new(),
+            pending_recipient: String::new(),
+            rejections: Vec::new(),
         }
     }
 
@@ -273,27 +274,27 @@ impl Session {
     }
 
     /// Returns the rejections since the last call.
-    pub fn take_not_taken(&mut self) -> Vec<NotTaken> {
-        std::mem::take(&mut self.not_taken)
+    pub fn take_rejections(&mut self) -> Vec<EarlyRejection> {
+        std::mem::take(&mut self.rejections)
     }
 
-    fn note(&mut self, mail: &MailFrom, recipients: Vec<String>, reply: Reply) {
+    fn record_rejection(&mut self, mail: &MailFrom, recipients: Vec<String>, reply: Reply) {
         // Excess recipients follow in another transaction, and a command out of sequence is not a
         // delivery attempt.
         if !matches!(reply, Reply::TooManyRecipients | Reply::BadSequence) {
             let sender =
                 mail.path.as_ref().map(|path| path.address.to_string()).unwrap_or_default();
-            self.not_taken.push(NotTaken { sender, recipients, reply });
+            self.rejections.push(EarlyRejection { sender, recipients, reply });
         }
     }
 
-    fn note_message(&mut self, transaction: &Transaction, reply: Reply) {
+    fn record_message_rejection(&mut self, transaction: &Transaction, reply: Reply) {
         let recipients = transaction.recipients.iter().map(|to| to.address.to_string());
-        self.note(&transaction.mail, recipients.collect(), reply);
+        self.record_rejection(&transaction.mail, recipients.collect(), reply);
     }
 
     /// Returns the authenticated user.
-    pub fn user(&self) -> Option<&User> {
+    pub fn user(&self) -> Option<&AuthenticatedUser> {
         self.user.as_ref()
     }
 
@@ -313,11 +314,15 @@ impl Session {
     }
 
     /// Returns the input that is expected next.
-    pub fn expects(&self) -> Expects {
+    pub fn expects(&self) -> ExpectedInput {
         match &self.state {
-            State::Data(_, reader) if reader.seems_ended() => Expects::BrokenData,
-            State::Data(..) | State::Chunk(..) | State::SkipChunk(..) => Expects::Data,
-            _ => Expects::Line,
+            SessionState::Data(_, reader) if reader.has_bare_terminator() => {
+                ExpectedInput::BareTerminator
+            }
+            SessionState::Data(..) | SessionState::Chunk(..) | SessionState::SkipChunk(..) => {
+                ExpectedInput::Data
+            }
+            _ => ExpectedInput::Line,
         }
     }
 
@@ -331,14 +336,14 @@ impl Session {
         self.helo = None;
         self.extended = false;
         self.user = None;
-        self.state = State::Idle;
+        self.state = SessionState::Idle;
     }
 
     /// Closes the session because the client timed out.
     pub fn timed_out(&mut self) {
         let reply = match self.expects() {
-            Expects::BrokenData => Reply::NotEnded,
-            _ => Reply::TooSlow,
+            ExpectedInput::BareTerminator => Reply::BadEndOfData,
+            _ => Reply::Timeout,
         };
         self.close(reply);
     }
@@ -346,23 +351,23 @@ impl Session {
     /// Closes the session for shutdown, but only between commands, where the client can interpret
     /// the reply.
     pub fn stop(&mut self) {
-        if self.expects() == Expects::Line {
-            self.close(Reply::Stopping);
+        if self.expects() == ExpectedInput::Line {
+            self.close(Reply::ShuttingDown);
         }
     }
 
     /// Closes the session because the user's access was revoked, but only between commands, where
     /// the client can interpret the reply.
-    pub fn put_out(&mut self, reply: Reply) {
-        if self.expects() == Expects::Line {
+    pub fn revoke(&mut self, reply: Reply) {
+        if self.expects() == ExpectedInput::Line {
             self.close(reply);
         }
     }
 
     /// Returns the maximum message size in bytes and the reply for a larger message.
-    fn largest(&self) -> (u64, Reply) {
-        let all = self.settings.limits.message;
-        match self.user.as_ref().and_then(|user| user.largest) {
+    fn size_limit(&self) -> (u64, Reply) {
+        let all = self.settings.limits.max_message_size;
+        match self.user.as_ref().and_then(|user| user.max_message_size) {
             Some(own) if own < all => (own, Reply::TooLargeForAccount),
             _ => (all, Reply::TooLarge),
         }
@@ -372,31 +377,31 @@ impl Session {
         self.reply_with(reply, None);
     }
 
-    fn reply_with(&mut self, reply: Reply, word: Option<&str>) {
-        reply.write_with(word, &mut self.output);
+    fn reply_with(&mut self, reply: Reply, detail: Option<&str>) {
+        reply.write_with(detail, &mut self.output);
         if reply.code() == 421 || reply == Reply::BareLineEnding {
-            self.state = State::Closed;
+            self.state = SessionState::Closed;
         }
     }
 
     fn close(&mut self, reply: Reply) {
         self.reply(reply);
-        self.state = State::Closed;
+        self.state = SessionState::Closed;
     }
 
     /// Sends the reply to a failed command and closes the connection after too many errors.
-    fn refuse(&mut self, reply: Reply) {
-        self.refuse_for(reply, None);
+    fn reject(&mut self, reply: Reply) {
+        self.reject_with(reply, None);
     }
 
-    fn refuse_for(&mut self, reply: Reply, word: Option<&str>) {
-        self.reply_with(reply, word);
+    fn reject_with(&mut self, reply: Reply, detail: Option<&str>) {
+        self.reply_with(reply, detail);
         // Exceeding the recipient limit is not a client error, because the client sends the rest in
         // another transaction.
         if reply.is_error() && reply != Reply::TooManyRecipients {
             self.errors += 1;
         }
-        if self.errors >= MAX_ERRORS && !matches!(self.state, State::Closed) {
+        if self.errors >= MAX_ERRORS && !matches!(self.state, SessionState::Closed) {
             self.close(Reply::TooManyErrors);
         }
     }

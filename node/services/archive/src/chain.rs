@@ -3,27 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_store::{BodyHash, Gap, MailboxId, Recorded, Uid, Volume};
+use posthouse_store::{BodyHash, ChainGap, MailboxId, RecordContent, Uid, Volume};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::{
-    Archive, ArchiveError, Result, Seal, Sealing,
-    rows::{Row, Rows, between, hex},
-    seals::erasure,
+    Archive, ArchiveError, Result, Seal, SealState,
+    rows::{RecordCursor, RecordRow, hex, uid_range},
+    seals::erasure_hash,
 };
 
 /// The maximum number of problems reported for one volume.
-const PROBLEMS: usize = 100;
+const MAX_PROBLEMS: usize = 100;
 /// The number of records read per request.
-const PORTION: u32 = 1000;
+const BATCH_SIZE: u32 = 1000;
 /// The number of message bytes after which verification returns, to be continued by the next call.
-const BYTES: usize = 64 << 20;
+const MAX_BYTES_PER_CALL: usize = 64 << 20;
 
 /// The result of one stage of an integrity check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = ArchiveCheck)]
-pub struct Verified {
+pub struct VerificationReport {
     /// The number of messages that were read and are unchanged.
     pub messages: u32,
     /// The number of messages that retention has erased.
@@ -36,54 +36,56 @@ pub struct Verified {
 
 /// The state of a backwards pass over the hash chain.
 #[derive(Default)]
-pub(crate) struct Walk {
+pub(crate) struct ChainVerifier {
     pub(crate) problems: Vec<String>,
     /// The newest record that is never erased.
-    pub(crate) lasting: Option<(Uid, BodyHash)>,
+    pub(crate) newest_permanent: Option<(Uid, BodyHash)>,
     erased: u64,
     /// The numbers of the erasure records, with their hashes in the announced form.
     erasures: Vec<(Uid, String)>,
     /// The hash that the next record must have according to its successor, or `None` if unknown.
     expected: Option<BodyHash>,
-    gaps: BTreeMap<BodyHash, Gap>,
+    gaps: BTreeMap<BodyHash, ChainGap>,
     /// The seals whose records have not been reached yet.
-    unseen: BTreeSet<(Uid, String)>,
+    unmatched_seals: BTreeSet<(Uid, String)>,
 }
 
-impl Walk {
-    fn problem(&mut self, text: String) {
-        if self.problems.len() < PROBLEMS {
+impl ChainVerifier {
+    fn report_problem(&mut self, text: String) {
+        if self.problems.len() < MAX_PROBLEMS {
             self.problems.push(text);
         }
     }
 
     /// Returns whether the chain leads to `link`, skipping erased gaps.
-    fn arrives_at(&mut self, link: BodyHash) -> bool {
+    fn links_to(&mut self, link: BodyHash) -> bool {
         while let Some(gap) = self.expected.and_then(|expected| self.gaps.remove(&expected)) {
             self.expected = Some(gap.previous);
         }
         self.expected.is_none_or(|expected| expected == link)
     }
 
-    fn step(&mut self, Row { stored, record, .. }: Row) {
+    fn check_record(&mut self, RecordRow { stored, record, .. }: RecordRow) {
         let number = stored.number;
-        if !self.arrives_at(stored.link) {
-            self.problem(format!("record {number} was changed, or one behind it was removed"));
+        if !self.links_to(stored.link) {
+            self.report_problem(format!(
+                "record {number} was changed, or one behind it was removed"
+            ));
         }
         self.expected = record.as_ref().map(|record| record.previous);
         let Some(record) = record else {
-            return self.problem(format!("record {number} was changed"));
+            return self.report_problem(format!("record {number} was changed"));
         };
-        if let Recorded::Mail { body, .. } = record.what {
+        if let RecordContent::Mail { body, .. } = record.content {
             if stored.message != Some(body) {
-                self.problem(format!("message {number} was removed or replaced"));
+                self.report_problem(format!("message {number} was removed or replaced"));
             }
             return;
         }
-        self.lasting.get_or_insert((number, stored.link));
-        self.unseen.remove(&(number, hex(&stored.link.0)));
-        if let Recorded::Erased(gaps) = record.what {
-            self.erasures.push((number, erasure(&gaps)));
+        self.newest_permanent.get_or_insert((number, stored.link));
+        self.unmatched_seals.remove(&(number, hex(&stored.link.0)));
+        if let RecordContent::Erased(gaps) = record.content {
+            self.erasures.push((number, erasure_hash(&gaps)));
             self.erased += gaps.iter().map(|gap| u64::from(gap.count)).sum::<u64>();
             self.gaps.extend(gaps.into_iter().map(|gap| (gap.link, gap)));
         }
@@ -93,49 +95,55 @@ impl Walk {
 impl Archive {
     /// Verifies the records from `first` onwards, and that each seal matches one of them. Messages
     /// are not read.
-    pub(crate) async fn walk(&self, volume: Volume, first: Uid, seals: &[Seal]) -> Result<Walk> {
-        let unseen = seals.iter().map(|seal| (seal.number, seal.hash.clone())).collect();
-        let mut walk = Walk { unseen, ..Walk::default() };
-        let mut rows = Rows { ascending: false, ..self.rows(volume, between(first, volume.last)) };
-        while let Some(some) = rows.next(PORTION).await? {
-            some.into_iter().for_each(|row| walk.step(row));
+    pub(crate) async fn verify_chain(
+        &self,
+        volume: Volume,
+        first: Uid,
+        seals: &[Seal],
+    ) -> Result<ChainVerifier> {
+        let unmatched_seals = seals.iter().map(|seal| (seal.number, seal.hash.clone())).collect();
+        let mut chain = ChainVerifier { unmatched_seals, ..ChainVerifier::default() };
+        let mut rows =
+            RecordCursor { ascending: false, ..self.rows(volume, uid_range(first, volume.last)) };
+        while let Some(batch) = rows.next(BATCH_SIZE).await? {
+            batch.into_iter().for_each(|row| chain.check_record(row));
         }
-        if first <= 1 && !walk.arrives_at(volume.id.first_link()) {
-            walk.problem("records at its beginning were removed".into());
+        if first <= 1 && !chain.links_to(volume.id.first_link()) {
+            chain.report_problem("records at its beginning were removed".into());
         }
-        for (number, _) in std::mem::take(&mut walk.unseen) {
-            walk.problem(format!(
+        for (number, _) in std::mem::take(&mut chain.unmatched_seals) {
+            chain.report_problem(format!(
                 "the seal at record {number} is broken: it was cut off or written anew"
             ));
         }
-        let Sealing { seal, erased: allowed, announced, .. } =
-            Sealing::of(&self.directory, volume.id);
+        let SealState { seal, erased: allowed, announced, .. } =
+            SealState::load(&self.directory, volume.id);
         // Earlier erasures were checked before they were sealed.
         let sealed = seal.map_or(0, |seal| seal.number);
-        let forged = (walk.erasures.iter())
+        let forged = (chain.erasures.iter())
             .find(|(number, hash)| *number > sealed && !announced.contains(hash))
             .map(|(number, _)| *number);
-        if walk.erased > allowed {
-            walk.problem(format!(
+        if chain.erased > allowed {
+            chain.report_problem(format!(
                 "{} messages were erased, only {allowed} by retention",
-                walk.erased
+                chain.erased
             ));
         } else if let Some(number) = forged {
-            walk.problem(format!("the erasure in record {number} is not of retention"));
+            chain.report_problem(format!("the erasure in record {number} is not of retention"));
         }
-        if !walk.problems.is_empty() && self.has_erased_since(volume).await? {
+        if !chain.problems.is_empty() && self.has_erased_since(volume).await? {
             return Err(ArchiveError::Unavailable(
                 "retention is erasing from it: try again".into(),
             ));
         }
-        Ok(walk)
+        Ok(chain)
     }
 
     async fn has_erased_since(&self, volume: Volume) -> Result<bool> {
-        let mut rows = self.rows(volume, between(volume.last + 1, Uid::MAX));
-        while let Some(some) = rows.next(PORTION).await? {
-            let mut records = some.into_iter().filter_map(|row| row.record);
-            if records.any(|record| matches!(record.what, Recorded::Erased(_))) {
+        let mut rows = self.rows(volume, uid_range(volume.last + 1, Uid::MAX));
+        while let Some(batch) = rows.next(BATCH_SIZE).await? {
+            let mut records = batch.into_iter().filter_map(|row| row.record);
+            if records.any(|record| matches!(record.content, RecordContent::Erased(_))) {
                 return Ok(true);
             }
         }
@@ -145,12 +153,20 @@ impl Archive {
     /// Verifies one stage of a volume. The first stage (`after` is 0) checks the whole chain
     /// against the last seal and any externally stored seals. Every stage reads a batch of
     /// messages. The result reveals nothing about their content.
-    pub async fn verify(&self, id: MailboxId, after: Uid, kept: &[Seal]) -> Result<Verified> {
+    pub async fn verify(
+        &self,
+        id: MailboxId,
+        after: Uid,
+        external_seals: &[Seal],
+    ) -> Result<VerificationReport> {
         // The seal is read before the volume, because a newer seal would refer to a record outside
         // the checked range.
-        let seals = Sealing::of(&self.directory, id).seal.into_iter().chain(kept.iter().cloned());
+        let seals = SealState::load(&self.directory, id)
+            .seal
+            .into_iter()
+            .chain(external_seals.iter().cloned());
         let seals: Vec<_> = seals.collect();
-        let mut found = Verified::default();
+        let mut found = VerificationReport::default();
         let volume = match self.volume(id).await {
             Err(ArchiveError::NotFound) if !seals.is_empty() => {
                 found.problems.push("it was sealed, and no store has it".into());
@@ -159,12 +175,12 @@ impl Archive {
             other => other?,
         };
         if after == 0 {
-            let walk = self.walk(volume, 1, &seals).await?;
-            (found.problems, found.erased) = (walk.problems, walk.erased);
+            let chain = self.verify_chain(volume, 1, &seals).await?;
+            (found.problems, found.erased) = (chain.problems, chain.erased);
         }
-        let mut rows = self.rows(volume, between(after.saturating_add(1), volume.last));
+        let mut rows = self.rows(volume, uid_range(after.saturating_add(1), volume.last));
         let mut bytes = 0;
-        for row in rows.next(PORTION).await?.unwrap_or_default() {
+        for row in rows.next(BATCH_SIZE).await?.unwrap_or_default() {
             found.next = Some(row.stored.number).filter(|number| *number < volume.last);
             // The chain verification has already reported the other cases.
             let (Some(_), Some(body)) = (row.record, row.stored.message) else { continue };
@@ -179,7 +195,7 @@ impl Archive {
                 }
                 Err(error) => return Err(error),
             }
-            if bytes >= BYTES {
+            if bytes >= MAX_BYTES_PER_CALL {
                 break;
             }
         }

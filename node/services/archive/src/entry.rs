@@ -2,122 +2,143 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use posthouse_directory::{AccountId, Directory, Target};
-use posthouse_mime::{Header, addresses, decode_words};
-use posthouse_store::{Addressed, Arriving, Direction, Entry, Party, Reached, Recipient};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory};
+use posthouse_mime::{Header, decode_words, parse_addresses};
+use posthouse_store::{
+    ArchiveEnvelope, ArchiveParty, ArchiveRecipient, Direction, IncomingMessage, RecipientTarget,
+    ResolvedRecipient,
+};
 use uuid::Uuid;
 
-use crate::Rules;
+use crate::ArchivePolicy;
 
 /// The maximum length of the subject or author that is stored with the message.
-const LONGEST: usize = 500;
+const MAX_FIELD_CHARS: usize = 500;
 /// The number of expanded recipients after which duplicates are omitted. Hundreds of addresses may
 /// expand to the same thousands of users, and a store would reject a request of that size.
-const REPEATED: usize = 1000;
+const DEDUP_THRESHOLD: usize = 1000;
 
 /// Returns the envelope to archive for a message, or `None` if the rules exclude the message. This
 /// function performs no I/O.
-pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
-    let Arriving { delivery, sender, provenance, message } = *arriving;
-    let header = Header::of(message);
+pub fn build_entry(
+    directory: &Directory,
+    arriving: &IncomingMessage<'_>,
+) -> Option<ArchiveEnvelope> {
+    let IncomingMessage { delivery, sender, provenance, message } = *arriving;
+    let header = Header::parse(message);
     let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
-    let author = addresses(&first("From").unwrap_or_default(), 10).into_iter();
+    let author = parse_addresses(&first("From").unwrap_or_default(), 10).into_iter();
     let mut author = author.filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
-    let author: String = author.next().unwrap_or_default().chars().take(LONGEST).collect();
+    let author: String = author.next().unwrap_or_default().chars().take(MAX_FIELD_CHARS).collect();
 
     // An external sender can forge a local address.
-    let is_ours = !provenance.signed_on.is_empty() || provenance.client.is_none();
-    let written = if sender.is_empty() { &author } else { sender };
-    let owner = if is_ours { directory.with_address(written) } else { Vec::new() };
-    let sender = Party { address: sender.to_owned(), account: owner.first().map(|one| one.id.0) };
-    let signed_on: Vec<_> = provenance.signed_on.iter().map(|id| person(directory, id.0)).collect();
+    let is_local_origin = !provenance.authenticated.is_empty() || provenance.client.is_none();
+    let claimed_sender = if sender.is_empty() { &author } else { sender };
+    let owner =
+        if is_local_origin { directory.accounts_by_address(claimed_sender) } else { Vec::new() };
+    let sender =
+        ArchiveParty { address: sender.to_owned(), account: owner.first().map(|one| one.id.0) };
+    let authenticated: Vec<_> =
+        provenance.authenticated.iter().map(|id| account_party(directory, id.0)).collect();
     let recipients = recipients(directory, &provenance.recipients);
 
-    let mut from = BTreeSet::from_iter(domain_of(directory, written));
-    from.extend(signed_on.iter().filter_map(|one| home_of(directory, one)));
-    let rules = Rules::of(directory);
-    let mut ways = ways(directory, (is_ours, &from), &recipients);
-    ways.retain(|way| rules.want(*way));
-    if ways.is_empty() {
+    let mut from = BTreeSet::from_iter(domain_of(directory, claimed_sender));
+    from.extend(authenticated.iter().filter_map(|one| party_domain(directory, one)));
+    let rules = ArchivePolicy::load(directory);
+    let mut directions = directions(directory, (is_local_origin, &from), &recipients);
+    directions.retain(|direction| rules.includes(*direction));
+    if directions.is_empty() {
         return None;
     }
     let subject = decode_words(&first("Subject").unwrap_or_default());
-    let subject = subject.trim().chars().take(LONGEST).collect();
-    let (ways, client) = (ways.into_iter().collect(), provenance.client);
-    Some(Entry { delivery, ways, sender, recipients, signed_on, client, author, subject })
+    let subject = subject.trim().chars().take(MAX_FIELD_CHARS).collect();
+    let (directions, client) = (directions.into_iter().collect(), provenance.client);
+    Some(ArchiveEnvelope {
+        delivery,
+        matched_scopes: directions,
+        sender,
+        recipients,
+        authenticated,
+        client,
+        author,
+        subject,
+    })
 }
 
 /// Returns the domains and directions under which a message is classified.
-fn ways(
+fn directions(
     directory: &Directory,
-    (is_ours, from): (bool, &BTreeSet<Uuid>),
-    recipients: &[Recipient],
+    (is_local_origin, from): (bool, &BTreeSet<Uuid>),
+    recipients: &[ArchiveRecipient],
 ) -> BTreeSet<(Option<Uuid>, Direction)> {
-    let (here, away) = match is_ours {
+    let (local, external) = match is_local_origin {
         true => (Direction::Internal, Direction::Out),
         false => (Direction::In, Direction::Relayed),
     };
-    let mut ways = BTreeSet::new();
-    let (mut stays, mut leaves) = (false, false);
+    let mut directions = BTreeSet::new();
+    let (mut has_local, mut has_external) = (false, false);
     for to in recipients {
         let given = domain_of(directory, &to.address);
-        let homes: Vec<_> = to.reached.iter().map(|one| home_of(directory, one)).collect();
-        for domain in homes.iter().flatten().chain(&given) {
-            ways.insert((Some(*domain), here));
-            stays = true;
+        let domains: Vec<_> = to.targets.iter().map(|one| party_domain(directory, one)).collect();
+        for domain in domains.iter().flatten().chain(&given) {
+            directions.insert((Some(*domain), local));
+            has_local = true;
         }
-        if homes.contains(&None) || (homes.is_empty() && given.is_none()) {
+        if domains.contains(&None) || (domains.is_empty() && given.is_none()) {
             // A local address may forward the message to an external one.
-            ways.extend(given.map(|domain| (Some(domain), away)));
-            leaves |= is_ours || given.is_none();
+            directions.extend(given.map(|domain| (Some(domain), external)));
+            has_external |= is_local_origin || given.is_none();
         }
     }
-    if is_ours && stays {
-        ways.extend(from.iter().map(|domain| (Some(*domain), here)));
+    if is_local_origin && has_local {
+        directions.extend(from.iter().map(|domain| (Some(*domain), local)));
     }
-    if leaves {
-        ways.extend(from.iter().map(|domain| (Some(*domain), away)));
-        ways.extend(from.is_empty().then_some((None, away)));
+    if has_external {
+        directions.extend(from.iter().map(|domain| (Some(*domain), external)));
+        directions.extend(from.is_empty().then_some((None, external)));
     }
-    ways
+    directions
 }
 
-fn recipients(directory: &Directory, all: &[Addressed]) -> Vec<Recipient> {
-    let (mut named, mut count) = (HashSet::new(), 0);
-    let recipient = |to: &Addressed| {
-        let target = |one: &Reached| match one {
-            Reached::Mailbox(mailbox) => Target::Mailbox(AccountId(mailbox.0)),
-            Reached::Address(address) => Target::Remote(address.clone()),
+fn recipients(directory: &Directory, all: &[ResolvedRecipient]) -> Vec<ArchiveRecipient> {
+    let (mut seen, mut count) = (HashSet::new(), 0);
+    let recipient = |to: &ResolvedRecipient| {
+        let target = |one: &RecipientTarget| match one {
+            RecipientTarget::Mailbox(mailbox) => DeliveryTarget::Mailbox(AccountId(mailbox.0)),
+            RecipientTarget::Address(address) => DeliveryTarget::Remote(address.clone()),
         };
-        let mut targets: Vec<_> = to.reached.iter().map(target).collect();
+        let mut targets: Vec<_> = to.targets.iter().map(target).collect();
         if targets.is_empty() {
             targets.extend(directory.resolve(&to.address).targets);
         }
         // Duplicates are tracked per domain, because directions are determined per domain.
         let domain = domain_of(directory, &to.address);
-        targets.retain(|one| named.insert((domain, one.clone())) || count < REPEATED);
+        targets.retain(|one| seen.insert((domain, one.clone())) || count < DEDUP_THRESHOLD);
         count += targets.len();
         let party = |one| match one {
-            Target::Mailbox(account) => person(directory, account.0),
-            Target::Remote(address) => Party { address, account: None },
+            DeliveryTarget::Mailbox(account) => account_party(directory, account.0),
+            DeliveryTarget::Remote(address) => ArchiveParty { address, account: None },
         };
-        Recipient { address: to.address.clone(), reached: targets.into_iter().map(party).collect() }
+        ArchiveRecipient {
+            address: to.address.clone(),
+            targets: targets.into_iter().map(party).collect(),
+        }
     };
     all.iter().map(recipient).collect()
 }
 
-fn person(directory: &Directory, id: Uuid) -> Party {
+fn account_party(directory: &Directory, id: Uuid) -> ArchiveParty {
     let account = directory.account(AccountId(id));
     let name = account.map(|one| directory.address_of(&one).unwrap_or_else(|| one.name.clone()));
-    Party { address: name.unwrap_or_default(), account: Some(id) }
+    ArchiveParty { address: name.unwrap_or_default(), account: Some(id) }
 }
 
 /// Returns the local domain that a party belongs to.
-fn home_of(directory: &Directory, party: &Party) -> Option<Uuid> {
+fn party_domain(directory: &Directory, party: &ArchiveParty) -> Option<Uuid> {
     let account = party.account.and_then(|id| directory.account(AccountId(id)));
     account.map(|account| account.domain.0).or_else(|| domain_of(directory, &party.address))
 }
 
 fn domain_of(directory: &Directory, address: &str) -> Option<Uuid> {
-    Some(directory.domain_named(address.rsplit_once('@')?.1)?.id.0)
+    Some(directory.domain_by_name(address.rsplit_once('@')?.1)?.id.0)
 }

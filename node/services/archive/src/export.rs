@@ -1,6 +1,6 @@
 //! Exports search results as a streamed ZIP file.
 
-mod check;
+mod verify;
 
 use std::{
     io::{self, Write},
@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use posthouse_store::{MailboxId, Record, UidSet, Volume};
+use posthouse_store::{ArchiveRecord, MailboxId, UidSet, Volume};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
@@ -20,24 +20,24 @@ use zip::{
 };
 
 use crate::{
-    ArchiveError, ArchivedMessage, Question, Result, Searcher,
+    ArchiveError, ArchiveSearcher, ArchivedMessage, Result, SearchQuery,
     rows::{hash, hex},
-    search::Finder,
-    shown::time_in_words,
+    search::VolumeSearch,
+    views::format_time,
 };
-pub use check::{CheckedExport, check_export};
+pub use verify::{ExportVerification, verify_export};
 
 /// The prefix of the audit log entry that records an export's fingerprint.
-pub const EXPORT_DONE: &str = "an export of the archive is complete, with the fingerprint ";
+pub const EXPORT_AUDIT_PREFIX: &str = "an export of the archive is complete, with the fingerprint ";
 /// The maximum number of messages in one export. The ZIP central directory stays in memory until
 /// the end.
-const MOST: u64 = 100_000;
-const SUMS: &str = "SHA256SUMS";
-const ABOUT: &str = "export.json";
+const MAX_EXPORT_MESSAGES: u64 = 100_000;
+const CHECKSUMS_FILE: &str = "SHA256SUMS";
+const METADATA_FILE: &str = "export.json";
 
 /// The JSON file that accompanies an exported message.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct Beside {
+struct Sidecar {
     #[serde(flatten)]
     envelope: ArchivedMessage,
     /// The hash of [`Self::record`], which the next record in the volume refers to.
@@ -46,16 +46,16 @@ struct Beside {
     record: String,
 }
 
-impl Beside {
-    fn of(volume: MailboxId, record: &[u8]) -> Option<Self> {
-        let envelope = ArchivedMessage::of(volume, &Record::decode(record)?)?;
+impl Sidecar {
+    fn from_record(volume: MailboxId, record: &[u8]) -> Option<Self> {
+        let envelope = ArchivedMessage::from_record(volume, &ArchiveRecord::decode(record)?)?;
         Some(Self { envelope, record_blake3: hex(&hash(record).0), record: hex(record) })
     }
 }
 
 /// The metadata of an export.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct About {
+struct ExportMetadata {
     made: String,
     by: String,
     question: String,
@@ -65,45 +65,51 @@ struct About {
 }
 
 /// An export that has been recorded in the audit log and is ready to be downloaded.
-pub struct Export {
-    searcher: Searcher,
-    about: About,
+pub struct ArchiveExport {
+    searcher: ArchiveSearcher,
+    metadata: ExportMetadata,
     found: Vec<(Volume, UidSet)>,
 }
 
-impl Searcher {
+impl ArchiveSearcher {
     /// Logs the export and finds the messages to include.
-    pub async fn export(&self, question: &Question) -> Result<Export> {
-        question.check()?;
-        self.log(format!("exports from the archive: {}", question.in_words())).await?;
-        let (sought, mut found, mut count) = (self.sought(question), Vec::new(), 0);
+    pub async fn export(&self, query: &SearchQuery) -> Result<ArchiveExport> {
+        query.validate()?;
+        self.audit(format!("exports from the archive: {}", query.describe())).await?;
+        let (filter, mut found, mut count) = (self.filter(query), Vec::new(), 0);
         let volumes = self.archive.stores.volumes().await?;
-        for volume in volumes.into_iter().filter(|volume| question.reaches(volume)) {
-            let mut finder = Finder::new(&self.archive, (volume, volume.last), (question, &sought));
+        for volume in volumes.into_iter().filter(|volume| query.may_match(volume)) {
+            let mut finder =
+                VolumeSearch::new(&self.archive, (volume, volume.last), (query, &filter));
             let mut numbers = Vec::new();
             while let Some(rows) = finder.next(1000).await? {
                 count += rows.len() as u64;
-                if count > MOST {
-                    let text =
-                        format!("these are more than {MOST} messages: export a shorter time");
+                if count > MAX_EXPORT_MESSAGES {
+                    let text = format!(
+                        "these are more than {MAX_EXPORT_MESSAGES} messages: export a shorter time"
+                    );
                     return Err(ArchiveError::Invalid(text));
                 }
                 numbers.extend(rows.iter().map(|row| row.stored.number));
             }
             found.push((volume, UidSet::from_uids(numbers.into_iter().rev())));
         }
-        let made = time_in_words(self.archive.env.clock.now().0);
-        let about =
-            About { made, by: self.name(), question: question.in_words(), ..About::default() };
-        Ok(Export { searcher: self.clone(), about, found })
+        let made = format_time(self.archive.env.clock.now().0);
+        let metadata = ExportMetadata {
+            made,
+            by: self.name(),
+            question: query.describe(),
+            ..ExportMetadata::default()
+        };
+        Ok(ArchiveExport { searcher: self.clone(), metadata, found })
     }
 }
 
-impl Export {
+impl ArchiveExport {
     /// Streams the ZIP file in chunks. A failed export ends with the error and is not a valid ZIP
     /// file.
-    pub fn pieces(self) -> mpsc::Receiver<Result<Bytes>> {
-        let (out, pieces) = mpsc::channel(2);
+    pub fn stream(self) -> mpsc::Receiver<Result<Bytes>> {
+        let (out, chunks) = mpsc::channel(2);
         let spawner = self.searcher.archive.env.spawner.clone();
         let work = async move {
             if let Err(error) = self.write(&out).await {
@@ -112,60 +118,67 @@ impl Export {
             }
         };
         spawner.spawn("archive-export", Box::pin(work));
-        pieces
+        chunks
     }
 
     async fn write(self, out: &mpsc::Sender<Result<Bytes>>) -> Result<()> {
-        let Self { searcher, mut about, found } = self;
-        let (archive, mut packer) = (&searcher.archive, Packer::new());
-        let send = async |piece| out.send(Ok(piece)).await.map_err(failed);
+        let Self { searcher, mut metadata, found } = self;
+        let (archive, mut packer) = (&searcher.archive, ZipPacker::new());
+        let send = async |chunk| out.send(Ok(chunk)).await.map_err(export_error);
         for (volume, numbers) in found {
             let mut rows = archive.rows(volume, numbers);
-            while let Some(some) = rows.next(200).await? {
-                for row in some {
-                    let (shown, message) = match archive.message(&volume, &row).await {
+            while let Some(batch) = rows.next(200).await? {
+                for row in batch {
+                    let (envelope, message) = match archive.read_message(&volume, &row).await {
                         Err(ArchiveError::Damaged(problem)) => {
-                            about.problems.push(problem);
+                            metadata.problems.push(problem);
                             continue;
                         }
                         other => other?,
                     };
-                    let name = format!("{}/{}", volume.id.month(), shown.id);
+                    let name = format!("{}/{}", volume.id.month(), envelope.id);
                     let pack = move || {
-                        let beside = serde_json::to_vec_pretty(&Beside::of(volume.id, &row.bytes))?;
+                        let sidecar = serde_json::to_vec_pretty(&Sidecar::from_record(
+                            volume.id, &row.bytes,
+                        ))?;
                         packer.add(&format!("{name}.eml"), &message)?;
-                        packer.add(&format!("{name}.json"), &beside)?;
+                        packer.add(&format!("{name}.json"), &sidecar)?;
                         io::Result::Ok(packer)
                     };
-                    packer = archive.env.blocking(pack).await.map_err(failed)?.map_err(failed)?;
-                    about.messages += 1;
-                    send(packer.written.take()).await?;
+                    packer = archive
+                        .env
+                        .blocking(pack)
+                        .await
+                        .map_err(export_error)?
+                        .map_err(export_error)?;
+                    metadata.messages += 1;
+                    send(packer.buffer.take()).await?;
                 }
             }
         }
-        let count = about.messages;
-        let finished = archive.env.blocking(move || packer.finish(&about)).await;
-        let (end, fingerprint) = finished.map_err(failed)?.map_err(failed)?;
-        searcher.log(format!("{EXPORT_DONE}{fingerprint}: {count} messages")).await?;
+        let count = metadata.messages;
+        let finished = archive.env.blocking(move || packer.finish(&metadata)).await;
+        let (end, fingerprint) = finished.map_err(export_error)?.map_err(export_error)?;
+        searcher.audit(format!("{EXPORT_AUDIT_PREFIX}{fingerprint}: {count} messages")).await?;
         send(end).await
     }
 }
 
-fn failed(error: impl std::fmt::Display) -> ArchiveError {
+fn export_error(error: impl std::fmt::Display) -> ArchiveError {
     ArchiveError::Unavailable(format!("the export broke off: {error}"))
 }
 
 /// Compressed bytes that have not been sent yet.
 #[derive(Clone, Default)]
-struct Written(Arc<Mutex<Vec<u8>>>);
+struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
-impl Written {
+impl SharedBuffer {
     fn take(&self) -> Bytes {
         mem::take(&mut *self.0.lock()).into()
     }
 }
 
-impl Write for Written {
+impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.lock().write(bytes)
     }
@@ -175,17 +188,17 @@ impl Write for Written {
     }
 }
 
-struct Packer {
-    zip: ZipWriter<StreamWriter<Written>>,
-    written: Written,
+struct ZipPacker {
+    zip: ZipWriter<StreamWriter<SharedBuffer>>,
+    buffer: SharedBuffer,
     /// The checksums in `sha256sum` format.
     sums: String,
 }
 
-impl Packer {
+impl ZipPacker {
     fn new() -> Self {
-        let written = Written::default();
-        Self { zip: ZipWriter::new_stream(written.clone()), written, sums: String::new() }
+        let buffer = SharedBuffer::default();
+        Self { zip: ZipWriter::new_stream(buffer.clone()), buffer, sums: String::new() }
     }
 
     /// Adds a file and returns its SHA-256 hash.
@@ -198,11 +211,11 @@ impl Packer {
     }
 
     /// Returns the remaining bytes and the hash of the checksum file.
-    fn finish(mut self, about: &About) -> io::Result<(Bytes, String)> {
-        self.add(ABOUT, &serde_json::to_vec_pretty(about)?)?;
+    fn finish(mut self, metadata: &ExportMetadata) -> io::Result<(Bytes, String)> {
+        self.add(METADATA_FILE, &serde_json::to_vec_pretty(metadata)?)?;
         let sums = mem::take(&mut self.sums);
-        let fingerprint = self.add(SUMS, sums.as_bytes())?;
+        let fingerprint = self.add(CHECKSUMS_FILE, sums.as_bytes())?;
         self.zip.finish()?;
-        Ok((self.written.take(), fingerprint))
+        Ok((self.buffer.take(), fingerprint))
     }
 }

@@ -2,8 +2,8 @@
 //! mailboxes.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Change, Directory, Space};
-use posthouse_store::Entry;
+use posthouse_directory::{AccountId, Change, Directory, DocumentSpace};
+use posthouse_store::ArchiveEnvelope;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -29,62 +29,63 @@ pub struct Hold {
 
 impl Hold {
     /// Returns whether the time range includes `at`.
-    pub fn spans(&self, at: Timestamp) -> bool {
+    pub fn covers_time(&self, at: Timestamp) -> bool {
         self.since.is_none_or(|since| since <= at.0)
             && self.before.is_none_or(|before| at.0 < before)
     }
 
     /// Returns whether the hold protects an archived message.
-    pub(crate) fn covers(&self, at: Timestamp, entry: &Entry) -> bool {
-        let is_meant = |(address, account): (&str, Option<Uuid>)| {
+    pub(crate) fn covers(&self, at: Timestamp, entry: &ArchiveEnvelope) -> bool {
+        let is_subject = |(address, account): (&str, Option<Uuid>)| {
             (account.is_some() && account == self.account)
                 || self.address.as_ref().is_some_and(|own| *own == address.to_lowercase())
         };
-        self.spans(at) && (self.is_for_everybody() || entry.people().any(is_meant))
+        self.covers_time(at) && (self.is_global() || entry.participants().any(is_subject))
     }
 
-    fn is_for_everybody(&self) -> bool {
+    fn is_global(&self) -> bool {
         self.account.is_none() && self.address.is_none()
     }
 
     /// Returns the change that places a hold, or releases it for `None`.
     pub fn set(id: Uuid, hold: Option<&Self>) -> Change {
         let value = hold.and_then(|hold| serde_json::to_string(hold).ok());
-        Change::PutDocument { space: Space::Hold, key: id.as_bytes().to_vec(), value }
+        Change::PutDocument { space: DocumentSpace::Hold, key: id.as_bytes().to_vec(), value }
     }
 }
 
 /// Returns all holds with their ids. A hold that cannot be parsed covers all mail.
 pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
-    let unread = || Hold { reason: "it cannot be read".into(), ..Hold::default() };
-    let all = directory.documents(Space::Hold, &[]).into_iter();
+    let unreadable = || Hold { reason: "it cannot be read".into(), ..Hold::default() };
+    let all = directory.documents(DocumentSpace::Hold, &[]).into_iter();
     all.map(|(key, text)| {
         let id = Uuid::from_slice(&key).unwrap_or_default();
-        (id, serde_json::from_str(&text).unwrap_or_else(|_| unread()))
+        (id, serde_json::from_str(&text).unwrap_or_else(|_| unreadable()))
     })
     .collect()
 }
 
 /// The holds on one mailbox.
 #[derive(Clone, Debug, Default)]
-pub struct Held(pub Vec<Hold>);
+pub struct MailboxHolds(pub Vec<Hold>);
 
-impl Held {
+impl MailboxHolds {
     /// Returns the holds on an account's mailbox, even if the account was removed. This reads from
     /// memory and should be called again before each batch that is erased.
-    pub fn of(directory: &Directory, account: AccountId) -> Self {
+    pub fn for_account(directory: &Directory, account: AccountId) -> Self {
         // A hold names one account, but several retained mailboxes may have had its address.
-        let kept = directory.kept_mailbox(account);
-        let had = |address: &String| {
-            kept.as_ref()
-                .is_some_and(|kept| kept.addresses.contains(address) || kept.guess == *address)
+        let retained = directory.retained_mailbox(account);
+        let had_address = |address: &String| {
+            retained.as_ref().is_some_and(|retained| {
+                retained.addresses.contains(address) || retained.guess == *address
+            })
         };
-        let is_on_it = |hold: &Hold| {
-            hold.is_for_everybody()
+        let applies = |hold: &Hold| {
+            hold.is_global()
                 || hold.account == Some(account.0)
-                || hold.address.as_ref().is_some_and(had)
+                || hold.address.as_ref().is_some_and(had_address)
         };
-        Self(holds(directory).into_iter().map(|(_, hold)| hold).filter(is_on_it).collect())
+        Self(holds(directory).into_iter().map(|(_, hold)| hold).filter(applies).collect())
     }
 
     /// Returns whether any hold applies, in which case the mailbox must not be erased.
@@ -94,6 +95,6 @@ impl Held {
 
     /// Returns whether an item received at this time is on hold.
     pub fn covers(&self, received: Timestamp) -> bool {
-        self.0.iter().any(|hold| hold.spans(received))
+        self.0.iter().any(|hold| hold.covers_time(received))
     }
 }

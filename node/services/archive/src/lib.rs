@@ -9,30 +9,30 @@ mod chain;
 mod entry;
 mod export;
 mod holds;
-mod moving;
+mod relocation;
 mod retention;
 mod rights;
 mod rows;
 mod rules;
 mod seals;
 mod search;
-mod shown;
 #[cfg(test)]
 mod tests;
+mod views;
 
 use posthouse_cluster::Environment;
 use posthouse_directory::{ChangeError, Directory};
 use posthouse_store::{StoreError, Stores};
 
-pub use chain::Verified;
-pub use entry::entry;
-pub use export::{CheckedExport, EXPORT_DONE, Export, check_export};
-pub use holds::{Held, Hold, holds};
-pub use rights::{Right, Searcher};
-pub use rules::{Retention, Rules, Scope, archives};
-pub use seals::{Seal, Sealing};
-pub use search::{Page, Question};
-pub use shown::{ArchivedMessage, OpenedMessage, time_in_words};
+pub use chain::VerificationReport;
+pub use entry::build_entry;
+pub use export::{ArchiveExport, EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
+pub use holds::{Hold, MailboxHolds, holds};
+pub use rights::{ArchiveSearcher, SearchRight};
+pub use rules::{ArchivePolicy, ArchiveRetentionRule, DomainScope, is_enabled};
+pub use seals::{Seal, SealState};
+pub use search::{SearchPage, SearchQuery};
+pub use views::{ArchivedMessage, OpenedMessage, format_time};
 
 /// The cluster-wide archive. The value is cheap to clone.
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! The right to search the archive, which no other right implies.
 
-use posthouse_directory::{AccountId, Actor, Change, Directory, Space};
+use posthouse_directory::{AccountId, Actor, Change, Directory, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -8,20 +8,23 @@ use crate::{Archive, Result};
 
 /// One user's right to search the archive. It is removed with the account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Right {
+pub struct SearchRight {
     /// The domains whose mail may be searched, or `None` for all domains.
     pub domains: Option<Vec<Uuid>>,
 }
 
-impl Right {
+impl SearchRight {
     /// Returns an account's right, if it has one.
-    pub fn of(directory: &Directory, account: AccountId) -> Option<Self> {
-        serde_json::from_str(&directory.document(Space::ArchiveRight, account.0.as_bytes())?).ok()
+    pub fn for_account(directory: &Directory, account: AccountId) -> Option<Self> {
+        serde_json::from_str(
+            &directory.document(DocumentSpace::ArchiveRight, account.0.as_bytes())?,
+        )
+        .ok()
     }
 
     /// Returns all accounts that have the right.
     pub fn all(directory: &Directory) -> Vec<(AccountId, Self)> {
-        let all = directory.documents(Space::ArchiveRight, &[]).into_iter();
+        let all = directory.documents(DocumentSpace::ArchiveRight, &[]).into_iter();
         all.filter_map(|(key, text)| {
             Some((AccountId(Uuid::from_slice(&key).ok()?), serde_json::from_str(&text).ok()?))
         })
@@ -32,7 +35,7 @@ impl Right {
     pub fn set(account: AccountId, right: Option<&Self>) -> Change {
         let value = right.and_then(|right| serde_json::to_string(right).ok());
         Change::PutDocument {
-            space: Space::ArchiveRight,
+            space: DocumentSpace::ArchiveRight,
             key: account.0.as_bytes().to_vec(),
             value,
         }
@@ -42,9 +45,9 @@ impl Right {
 /// Access to the archive for an authorised account, and the only way to read archived mail. Every
 /// operation is written to the audit log before it returns results.
 #[derive(Clone)]
-pub struct Searcher {
+pub struct ArchiveSearcher {
     pub(crate) archive: Archive,
-    pub(crate) right: Right,
+    pub(crate) right: SearchRight,
     pub(crate) account: AccountId,
     actor: Actor,
 }
@@ -52,13 +55,13 @@ pub struct Searcher {
 impl Archive {
     /// Returns `None` if the account lacks the right. `actor` is the requester: the account itself,
     /// or the command line acting on its behalf.
-    pub fn searcher(&self, actor: Actor, account: AccountId) -> Option<Searcher> {
-        let right = Right::of(&self.directory, account)?;
-        Some(Searcher { archive: self.clone(), right, account, actor })
+    pub fn searcher(&self, actor: Actor, account: AccountId) -> Option<ArchiveSearcher> {
+        let right = SearchRight::for_account(&self.directory, account)?;
+        Some(ArchiveSearcher { archive: self.clone(), right, account, actor })
     }
 }
 
-impl Searcher {
+impl ArchiveSearcher {
     /// Returns the address of the account whose right is being used.
     pub(crate) fn name(&self) -> String {
         let directory = &self.archive.directory;
@@ -67,7 +70,7 @@ impl Searcher {
     }
 
     /// Writes an audit log entry. The entry is durable on a quorum when the call returns.
-    pub(crate) async fn log(&self, mut text: String) -> Result<()> {
+    pub(crate) async fn audit(&self, mut text: String) -> Result<()> {
         if self.actor != Actor::Account(self.account) {
             text += &format!(" (with the right of {})", self.name());
         }

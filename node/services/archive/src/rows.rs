@@ -2,29 +2,29 @@
 
 use bytes::Bytes;
 use posthouse_store::{
-    ArchiveAnswer, ArchiveChange, ArchiveQuestion, ArchiveRow, BodyHash, MailboxId, Record,
-    Refusal, Request, Response, Sought, UidSet, Volume,
+    ArchiveChange, ArchiveFilter, ArchiveQuery, ArchiveRecord, ArchiveResponse, ArchiveRow,
+    BodyHash, MailboxId, Refusal, Request, Response, UidSet, Volume,
 };
 
 use crate::{Archive, ArchiveError, Result};
 
 /// A record as read from the store.
-pub(crate) struct Row {
+pub(crate) struct RecordRow {
     pub(crate) stored: ArchiveRow,
     /// The encoded record, or empty if it cannot be read.
     pub(crate) bytes: Bytes,
     /// The decoded record, or `None` if it is damaged or was altered.
-    pub(crate) record: Option<Record>,
+    pub(crate) record: Option<ArchiveRecord>,
 }
 
 /// Reads a set of records from a volume in batches.
-pub(crate) struct Rows<'a> {
+pub(crate) struct RecordCursor<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) volume: Volume,
     /// The record numbers that remain to be read.
     pub(crate) numbers: UidSet,
     pub(crate) ascending: bool,
-    pub(crate) sought: Option<&'a Sought>,
+    pub(crate) filter: Option<&'a ArchiveFilter>,
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> BodyHash {
@@ -37,27 +37,27 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// Returns the inclusive range from `first` to `last`, which is empty if `last` is less than
 /// `first`.
-pub(crate) fn between(first: u32, last: u32) -> UidSet {
+pub(crate) fn uid_range(first: u32, last: u32) -> UidSet {
     UidSet(Vec::from_iter((first <= last).then_some((first, last))))
 }
 
-impl Rows<'_> {
+impl RecordCursor<'_> {
     /// Returns the next batch, which may be empty, or `None` at the end. Damaged records are
     /// returned regardless of the filter.
-    pub(crate) async fn next(&mut self, limit: u32) -> Result<Option<Vec<Row>>> {
+    pub(crate) async fn next(&mut self, limit: u32) -> Result<Option<Vec<RecordRow>>> {
         if self.numbers.is_empty() {
             return Ok(None);
         }
-        let question = ArchiveQuestion::Rows {
+        let query = ArchiveQuery::Rows {
             volume: self.volume.id,
             numbers: self.numbers.clone(),
             ascending: self.ascending,
-            sought: self.sought.cloned().map(Box::new),
+            filter: self.filter.cloned().map(Box::new),
             limit,
         };
-        let answer = self.archive.ask(&self.volume, Request::Archive(question)).await?;
-        let Response::Archive(ArchiveAnswer::Rows { rows, rest }) = answer else {
-            return Err(wrong_answer());
+        let response = self.archive.request(&self.volume, Request::Archive(query)).await?;
+        let Response::Archive(ArchiveResponse::Rows { rows, rest }) = response else {
+            return Err(unexpected_response());
         };
         self.numbers = rest;
         let mut found = Vec::with_capacity(rows.len());
@@ -70,23 +70,24 @@ impl Rows<'_> {
                     other => other?,
                 },
             };
-            let record = Record::decode(&bytes).filter(|record| record.number == stored.number);
-            if record.as_ref().zip(self.sought).is_none_or(|(one, sought)| sought.matches(one)) {
-                found.push(Row { stored, bytes, record });
+            let record =
+                ArchiveRecord::decode(&bytes).filter(|record| record.number == stored.number);
+            if record.as_ref().zip(self.filter).is_none_or(|(one, filter)| filter.matches(one)) {
+                found.push(RecordRow { stored, bytes, record });
             }
         }
         Ok(Some(found))
     }
 }
 
-pub(crate) fn wrong_answer() -> ArchiveError {
+pub(crate) fn unexpected_response() -> ArchiveError {
     ArchiveError::Unavailable("a store gave a wrong answer".into())
 }
 
 impl Archive {
     /// Returns a cursor over the given records, oldest first.
-    pub(crate) fn rows(&self, volume: Volume, numbers: UidSet) -> Rows<'_> {
-        Rows { archive: self, volume, numbers, ascending: true, sought: None }
+    pub(crate) fn rows(&self, volume: Volume, numbers: UidSet) -> RecordCursor<'_> {
+        RecordCursor { archive: self, volume, numbers, ascending: true, filter: None }
     }
 
     pub(crate) async fn volume(&self, id: MailboxId) -> Result<Volume> {
@@ -94,7 +95,7 @@ impl Archive {
         all.into_iter().find(|volume| volume.id == id).ok_or(ArchiveError::NotFound)
     }
 
-    pub(crate) async fn ask(&self, volume: &Volume, request: Request) -> Result<Response> {
+    pub(crate) async fn request(&self, volume: &Volume, request: Request) -> Result<Response> {
         let is_body = matches!(request, Request::Body { .. });
         match self.stores.request_in(volume.store, request).await? {
             Response::Refused(Refusal::NotFound) if is_body => Err(ArchiveError::NotFound),
@@ -103,19 +104,19 @@ impl Archive {
                 volume.store.0,
                 volume.id.month()
             ))),
-            answer => Ok(answer),
+            response => Ok(response),
         }
     }
 
     pub(crate) async fn change(&self, volume: &Volume, change: ArchiveChange) -> Result<()> {
-        self.ask(volume, Request::ChangeArchive(change)).await.map(drop)
+        self.request(volume, Request::ChangeArchive(change)).await.map(drop)
     }
 
     /// Reads a body, which the store has verified against its hash.
     pub(crate) async fn body(&self, volume: &Volume, body: BodyHash) -> Result<Bytes> {
-        match self.ask(volume, Request::Body { mailbox: volume.id, body }).await? {
+        match self.request(volume, Request::Body { mailbox: volume.id, body }).await? {
             Response::Body(bytes) => Ok(bytes),
-            _ => Err(wrong_answer()),
+            _ => Err(unexpected_response()),
         }
     }
 }

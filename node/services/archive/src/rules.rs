@@ -1,25 +1,25 @@
 //! The rules for which mail is archived, and for how long.
 
-use posthouse_directory::{Change, Directory, Space};
-use posthouse_store::{Direction, Entry};
+use posthouse_directory::{Change, Directory, DocumentSpace};
+use posthouse_store::{ArchiveEnvelope, Direction};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-const KEY: [u8; 16] = [0; 16];
+const RULES_KEY: [u8; 16] = [0; 16];
 
 /// All archiving rules. Without any, nothing is archived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Rules {
+pub struct ArchivePolicy {
     /// The mail that is archived.
-    pub scopes: Vec<Scope>,
+    pub scopes: Vec<DomainScope>,
     /// The retention periods.
-    pub retention: Vec<Retention>,
+    pub retention: Vec<ArchiveRetentionRule>,
 }
 
 /// The mail that is archived for a domain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Scope {
+pub struct DomainScope {
     /// The domain, or `None` for all domains without their own scope.
     pub domain: Option<Uuid>,
     /// The mail directions that are archived.
@@ -28,7 +28,7 @@ pub struct Scope {
 
 /// A retention rule. Unset criteria match all mail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Retention {
+pub struct ArchiveRetentionRule {
     /// Matches mail of this domain.
     pub domain: Option<Uuid>,
     /// Matches mail from or to this lower-case address.
@@ -40,49 +40,55 @@ pub struct Retention {
 }
 
 /// Returns whether any mail is archived.
-pub fn archives(directory: &Directory) -> bool {
-    Rules::of(directory).scopes.iter().any(|scope| !scope.directions.is_empty())
+pub fn is_enabled(directory: &Directory) -> bool {
+    ArchivePolicy::load(directory).scopes.iter().any(|scope| !scope.directions.is_empty())
 }
 
-impl Rules {
+impl ArchivePolicy {
     /// Loads the current rules. If they cannot be parsed, all mail is archived indefinitely.
-    pub fn of(directory: &Directory) -> Self {
-        let Some(text) = directory.document(Space::Archive, &KEY) else { return Self::default() };
+    pub fn load(directory: &Directory) -> Self {
+        let Some(text) = directory.document(DocumentSpace::Archive, &RULES_KEY) else {
+            return Self::default();
+        };
         serde_json::from_str(&text).unwrap_or_else(|_| Self::everything())
     }
 
     /// Returns rules that archive all mail indefinitely.
     pub fn everything() -> Self {
         use Direction::{In, Internal, Out, Relayed};
-        let scopes = vec![Scope { domain: None, directions: vec![In, Out, Internal, Relayed] }];
+        let scopes =
+            vec![DomainScope { domain: None, directions: vec![In, Out, Internal, Relayed] }];
         Self { scopes, retention: Vec::new() }
     }
 
     /// Returns the change that stores these rules.
     pub fn set(&self) -> Change {
         let value = serde_json::to_string(self).ok();
-        Change::PutDocument { space: Space::Archive, key: KEY.to_vec(), value }
+        Change::PutDocument { space: DocumentSpace::Archive, key: RULES_KEY.to_vec(), value }
     }
 
-    pub(crate) fn want(&self, (domain, direction): (Option<Uuid>, Direction)) -> bool {
-        let of = |domain| self.scopes.iter().find(|scope| scope.domain == domain);
-        of(domain).or_else(|| of(None)).is_some_and(|scope| scope.directions.contains(&direction))
+    pub(crate) fn includes(&self, (domain, direction): (Option<Uuid>, Direction)) -> bool {
+        let scope_for = |domain| self.scopes.iter().find(|scope| scope.domain == domain);
+        scope_for(domain)
+            .or_else(|| scope_for(None))
+            .is_some_and(|scope| scope.directions.contains(&direction))
     }
 
     /// Returns a message's retention period in days, or `None` for indefinite retention. The
     /// longest matching rule applies. If any of the message's domains or directions has no rule,
     /// the message is kept, so one domain's short rule cannot erase another domain's mail.
-    pub(crate) fn days(&self, entry: &Entry) -> Option<u32> {
-        let concerns = |own: &String| entry.people().any(|(one, _)| one.to_lowercase() == *own);
+    pub(crate) fn retention_days(&self, entry: &ArchiveEnvelope) -> Option<u32> {
+        let concerns =
+            |own: &String| entry.participants().any(|(one, _)| one.to_lowercase() == *own);
         let mut longest = None;
-        for (domain, direction) in &entry.ways {
+        for (domain, direction) in &entry.matched_scopes {
             let mut matching = self.retention.iter().filter(|rule| {
                 (rule.domain.is_none() || rule.domain == *domain)
                     && rule.direction.is_none_or(|own| own == *direction)
                     && rule.address.as_ref().is_none_or(concerns)
             });
             let first = matching.next()?.days?;
-            let days = matching.try_fold(first, |most, rule| Some(most.max(rule.days?)))?;
+            let days = matching.try_fold(first, |max, rule| Some(max.max(rule.days?)))?;
             longest = longest.max(Some(days));
         }
         longest

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::{Actor, Change, Directory, Space};
-use posthouse_store::{ArchiveChange, Gap, MailboxId, Volume};
+use posthouse_directory::{Actor, Change, Directory, DocumentSpace};
+use posthouse_store::{ArchiveChange, ChainGap, MailboxId, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -24,7 +24,7 @@ pub struct Seal {
 /// The state of a volume that is stored in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Sealing {
+pub struct SealState {
     /// The last seal.
     pub seal: Option<Seal>,
     /// The number of messages whose erasure retention has announced.
@@ -37,7 +37,7 @@ pub struct Sealing {
 }
 
 /// Returns the hash that identifies an erasure in [`SealState::announced`].
-pub(crate) fn erasure(gaps: &[Gap]) -> String {
+pub(crate) fn erasure_hash(gaps: &[ChainGap]) -> String {
     let mut hasher = blake3::Hasher::new();
     for gap in gaps {
         hasher.update(&gap.previous.0).update(&gap.link.0).update(&gap.count.to_be_bytes());
@@ -45,62 +45,69 @@ pub(crate) fn erasure(gaps: &[Gap]) -> String {
     hex(hasher.finalize().as_bytes())
 }
 
-impl Sealing {
-    pub fn of(directory: &Directory, volume: MailboxId) -> Self {
-        let text = directory.document(Space::Archive, volume.0.as_bytes());
+impl SealState {
+    pub fn load(directory: &Directory, volume: MailboxId) -> Self {
+        let text = directory.document(DocumentSpace::Archive, volume.0.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
     /// Returns the state of every volume that has one, including volumes that no store holds.
     pub fn all(directory: &Directory) -> Vec<(MailboxId, Self)> {
-        let all = directory.documents(Space::Archive, &[]).into_iter();
+        let all = directory.documents(DocumentSpace::Archive, &[]).into_iter();
         let ids = all.filter_map(|(key, _)| Uuid::from_slice(&key).ok()).map(MailboxId);
-        ids.filter(|id| id.is_archive()).map(|id| (id, Self::of(directory, id))).collect()
+        ids.filter(|id| id.is_archive()).map(|id| (id, Self::load(directory, id))).collect()
     }
 }
 
 impl Archive {
     /// Saves the state together with an audit log entry about the volume.
-    pub(crate) async fn note(&self, volume: MailboxId, now: &Sealing, what: &str) -> Result<()> {
-        let (key, value) = (volume.0.as_bytes().to_vec(), serde_json::to_string(now).ok());
+    pub(crate) async fn save_seal_state(
+        &self,
+        volume: MailboxId,
+        state: &SealState,
+        what: &str,
+    ) -> Result<()> {
+        let (key, value) = (volume.0.as_bytes().to_vec(), serde_json::to_string(state).ok());
         let line = format!("volume {} of {}: {what}", volume.0.simple(), volume.month());
-        let put = Change::PutDocument { space: Space::Archive, key, value };
+        let put = Change::PutDocument { space: DocumentSpace::Archive, key, value };
         let both = Change::All(vec![put, Change::Audit(line)]);
         Ok(self.directory.change(Actor::System("archive".into()), both).await?)
     }
 
-    pub(crate) async fn note_problem(&self, volume: MailboxId, problem: &str) -> Result<()> {
+    pub(crate) async fn record_problem(&self, volume: MailboxId, problem: &str) -> Result<()> {
         tracing::error!(target: "security", volume = %volume.0.simple(), "the archive is not what it was: {problem}");
-        let before = Sealing::of(&self.directory, volume);
+        let before = SealState::load(&self.directory, volume);
         if before.problem == problem {
             return Ok(());
         }
-        self.note(volume, &Sealing { problem: problem.to_owned(), ..before }, problem).await
+        self.save_seal_state(volume, &SealState { problem: problem.to_owned(), ..before }, problem)
+            .await
     }
 
     /// Seals the records added since the last seal, provided that the last seal is still valid. A
     /// new seal must not conceal tampering.
     pub(crate) async fn seal(&self, volume: Volume) -> Result<()> {
-        let before = Sealing::of(&self.directory, volume.id);
+        let before = SealState::load(&self.directory, volume.id);
         let sealed = before.seal.as_ref().map_or(0, |seal| seal.number);
-        let is_sound = before.problem.is_empty();
-        if sealed == volume.last && is_sound {
+        let is_healthy = before.problem.is_empty();
+        if sealed == volume.last && is_healthy {
             return Ok(());
         }
-        if is_sound && sealed < volume.last {
+        if is_healthy && sealed < volume.last {
             self.change(&volume, ArchiveChange::Seal(volume.id)).await?;
         }
-        let first = if is_sound { sealed } else { 0 };
-        let walk = self.walk(self.volume(volume.id).await?, first, before.seal.as_slice()).await?;
-        if let Some(problem) = walk.problems.first() {
-            return self.note_problem(volume.id, problem).await;
+        let first = if is_healthy { sealed } else { 0 };
+        let chain =
+            self.verify_chain(self.volume(volume.id).await?, first, before.seal.as_slice()).await?;
+        if let Some(problem) = chain.problems.first() {
+            return self.record_problem(volume.id, problem).await;
         }
-        let seal = walk.lasting.map(|(number, link)| Seal { number, hash: hex(&link.0) });
+        let seal = chain.newest_permanent.map(|(number, link)| Seal { number, hash: hex(&link.0) });
         let what = seal.as_ref().map_or_else(
             || "it is in order again".to_owned(),
             |seal| format!("sealed at record {}, {}", seal.number, seal.hash),
         );
-        let now = Sealing { seal, erased: before.erased, ..Sealing::default() };
-        self.note(volume.id, &now, &what).await
+        let state = SealState { seal, erased: before.erased, ..SealState::default() };
+        self.save_seal_state(volume.id, &state, &what).await
     }
 }

@@ -5,26 +5,27 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    Direction, MailboxId, Month, Query, Recorded, Request, Response, Sought, Uid, UidSet, Volume,
+    ArchiveFilter, Direction, MailboxId, Month, Query, RecordContent, Request, Response, Uid,
+    UidSet, Volume,
 };
 
 use crate::{
-    Archive, ArchiveError, ArchivedMessage, Result, Searcher,
-    rows::{Row, Rows, between, wrong_answer},
-    shown::{id_of, parse_id, time_in_words, word},
+    Archive, ArchiveError, ArchiveSearcher, ArchivedMessage, Result,
+    rows::{RecordCursor, RecordRow, uid_range, unexpected_response},
+    views::{direction_name, format_time, message_id, parse_id},
 };
 
-const PAGE: usize = 200;
+const MAX_PAGE_SIZE: usize = 200;
 /// The limits on the length of each search field and on the number of words.
-const LONGEST: usize = 400;
-const WORDS: usize = 16;
+const MAX_TERM_BYTES: usize = 400;
+const MAX_WORDS: usize = 16;
 /// The number of messages covered by one full-text search request. Messages that are not indexed
 /// yet are read on demand.
-const WINDOW: Uid = 5000;
+const FULL_TEXT_WINDOW: Uid = 5000;
 
 /// Search criteria, all of which must match. Addresses and words match by substring, ignoring case.
 #[derive(Clone, Debug, Default)]
-pub struct Question {
+pub struct SearchQuery {
     /// Matches mail accepted at or after this time, in milliseconds since the Unix epoch.
     pub since: Option<u64>,
     /// Matches mail accepted before this time.
@@ -45,7 +46,7 @@ pub struct Question {
 
 /// A page of search results.
 #[derive(Clone, Debug, Default)]
-pub struct Page {
+pub struct SearchPage {
     /// The messages, newest first.
     pub messages: Vec<ArchivedMessage>,
     /// The cursor for the next page.
@@ -54,7 +55,7 @@ pub struct Page {
     pub damaged: u32,
 }
 
-impl Question {
+impl SearchQuery {
     fn texts(&self) -> [(&'static str, &str); 5] {
         [
             ("sender", self.sender.trim()),
@@ -65,60 +66,68 @@ impl Question {
         ]
     }
 
-    pub(crate) fn check(&self) -> Result<()> {
-        if let Some((name, _)) = self.texts().iter().find(|(_, text)| text.len() > LONGEST) {
-            return Err(ArchiveError::Invalid(format!("{name} has at most {LONGEST} bytes")));
+    pub(crate) fn validate(&self) -> Result<()> {
+        if let Some((name, _)) = self.texts().iter().find(|(_, text)| text.len() > MAX_TERM_BYTES) {
+            return Err(ArchiveError::Invalid(format!(
+                "{name} has at most {MAX_TERM_BYTES} bytes"
+            )));
         }
-        if self.words.split_whitespace().count() > WORDS {
-            return Err(ArchiveError::Invalid(format!("look for at most {WORDS} words")));
+        if self.words.split_whitespace().count() > MAX_WORDS {
+            return Err(ArchiveError::Invalid(format!("look for at most {MAX_WORDS} words")));
         }
         Ok(())
     }
 
     /// Describes the query for the audit log.
-    pub(crate) fn in_words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let texts = self.texts().into_iter().filter(|(_, text)| !text.is_empty());
         let mut parts: Vec<_> = texts.map(|(name, text)| format!("{name} {text:?}")).collect();
-        parts.extend(self.direction.map(|direction| format!("direction {}", word(direction))));
-        parts.extend(self.since.map(|at| format!("since {}", time_in_words(at))));
-        parts.extend(self.before.map(|at| format!("before {}", time_in_words(at))));
+        parts.extend(
+            self.direction.map(|direction| format!("direction {}", direction_name(direction))),
+        );
+        parts.extend(self.since.map(|at| format!("since {}", format_time(at))));
+        parts.extend(self.before.map(|at| format!("before {}", format_time(at))));
         if parts.is_empty() { "all mail".to_owned() } else { parts.join(", ") }
     }
 
     /// Returns whether a volume can contain matching mail.
-    pub(crate) fn reaches(&self, volume: &Volume) -> bool {
-        let (month, of) = (volume.id.month().0, |at| Month::of(Timestamp(at)).0);
+    pub(crate) fn may_match(&self, volume: &Volume) -> bool {
+        let (month, month_of) = (volume.id.month().0, |at| Month::from_timestamp(Timestamp(at)).0);
         volume.messages > 0
-            && self.since.is_none_or(|since| of(since) <= month)
-            && self.before.is_none_or(|before| month.saturating_sub(1) <= of(before))
+            && self.since.is_none_or(|since| month_of(since) <= month)
+            && self.before.is_none_or(|before| month.saturating_sub(1) <= month_of(before))
     }
 }
 
 /// A search in one volume, from the newest record backwards.
-pub(crate) struct Finder<'a> {
-    rows: Rows<'a>,
+pub(crate) struct VolumeSearch<'a> {
+    rows: RecordCursor<'a>,
     words: Vec<String>,
     /// The highest record number that has not been added to [`Self::rows`] yet.
     unread: Uid,
 }
 
-impl<'a> Finder<'a> {
+impl<'a> VolumeSearch<'a> {
     pub(crate) fn new(
         archive: &'a Archive,
         (volume, last): (Volume, Uid),
-        (question, sought): (&Question, &'a Sought),
+        (query, filter): (&SearchQuery, &'a ArchiveFilter),
     ) -> Self {
-        let (numbers, sought) = (UidSet::default(), Some(sought));
-        let words = question.words.split_whitespace().map(str::to_owned);
-        let rows = Rows { archive, volume, numbers, ascending: false, sought };
+        let (numbers, filter) = (UidSet::default(), Some(filter));
+        let words = query.words.split_whitespace().map(str::to_owned);
+        let rows = RecordCursor { archive, volume, numbers, ascending: false, filter };
         Self { rows, words: words.collect(), unread: last.min(volume.last) }
     }
 
     /// Returns the next batch, which may be empty, or `None` at the end.
-    pub(crate) async fn next(&mut self, limit: usize) -> Result<Option<Vec<Row>>> {
+    pub(crate) async fn next(&mut self, limit: usize) -> Result<Option<Vec<RecordRow>>> {
         while self.rows.numbers.is_empty() && self.unread > 0 {
-            let left = if self.words.is_empty() { 0 } else { self.unread.saturating_sub(WINDOW) };
-            self.rows.numbers = self.with_words(between(left + 1, self.unread)).await?;
+            let left = if self.words.is_empty() {
+                0
+            } else {
+                self.unread.saturating_sub(FULL_TEXT_WINDOW)
+            };
+            self.rows.numbers = self.match_words(uid_range(left + 1, self.unread)).await?;
             self.unread = left;
         }
         self.rows.next(limit as u32).await
@@ -126,15 +135,17 @@ impl<'a> Finder<'a> {
 
     /// Returns the records whose body or subject contains every word. Bodies are in the full-text
     /// index and subjects are in the records, so no message has to be read.
-    async fn with_words(&self, mut numbers: UidSet) -> Result<UidSet> {
-        let Rows { archive, volume, .. } = self.rows;
+    async fn match_words(&self, mut numbers: UidSet) -> Result<UidSet> {
+        let RecordCursor { archive, volume, .. } = self.rows;
         for word in &self.words {
-            let mut found = self.in_texts(&numbers, word).await?;
-            let sought = Sought { subject: word.to_lowercase(), ..Sought::default() };
-            let mut rows =
-                Rows { sought: Some(&sought), ..archive.rows(volume, numbers.minus(&found)) };
-            while let Some(some) = rows.next(WINDOW).await? {
-                found.0.extend(some.iter().map(|row| (row.stored.number, row.stored.number)));
+            let mut found = self.search_bodies(&numbers, word).await?;
+            let sought = ArchiveFilter { subject: word.to_lowercase(), ..ArchiveFilter::default() };
+            let mut rows = RecordCursor {
+                filter: Some(&sought),
+                ..archive.rows(volume, numbers.minus(&found))
+            };
+            while let Some(batch) = rows.next(FULL_TEXT_WINDOW).await? {
+                found.0.extend(batch.iter().map(|row| (row.stored.number, row.stored.number)));
             }
             numbers = UidSet::from_ranges(found.0);
             if numbers.is_empty() {
@@ -144,7 +155,7 @@ impl<'a> Finder<'a> {
         Ok(numbers)
     }
 
-    async fn in_texts(&self, numbers: &UidSet, word: &str) -> Result<UidSet> {
+    async fn search_bodies(&self, numbers: &UidSet, word: &str) -> Result<UidSet> {
         let volume = &self.rows.volume;
         let query = Query::And(vec![Query::Uids(numbers.clone()), Query::Body(word.to_owned())]);
         let request = Request::Search { mailbox: volume.id, folder: volume.folder, query };
@@ -157,7 +168,7 @@ impl<'a> Finder<'a> {
                         "words are not found: {refusal}"
                     )));
                 }
-                _ => return Err(wrong_answer()),
+                _ => return Err(unexpected_response()),
             }
         }
     }
@@ -165,47 +176,47 @@ impl<'a> Finder<'a> {
 
 /// The position at which a search resumes: for each volume of one month, the highest record that
 /// remains to be examined.
-type Place = BTreeMap<MailboxId, Uid>;
+type SearchCursor = BTreeMap<MailboxId, Uid>;
 
-fn parse_place(text: &str) -> Result<Place> {
-    let place: Option<Place> = text.split('.').map(parse_id).collect();
-    place.ok_or_else(|| ArchiveError::Invalid("this is no place in a search: begin anew".into()))
+fn parse_cursor(text: &str) -> Result<SearchCursor> {
+    let cursor: Option<SearchCursor> = text.split('.').map(parse_id).collect();
+    cursor.ok_or_else(|| ArchiveError::Invalid("this is no place in a search: begin anew".into()))
 }
 
-impl Searcher {
-    pub(crate) fn sought(&self, question: &Question) -> Sought {
+impl ArchiveSearcher {
+    pub(crate) fn filter(&self, query: &SearchQuery) -> ArchiveFilter {
         let [sender, recipient, person, subject, _] =
-            question.texts().map(|(_, text)| text.to_lowercase());
-        let (since, before) = (question.since.map(Timestamp), question.before.map(Timestamp));
-        let (direction, domains) = (question.direction, self.right.domains.clone());
-        Sought { since, before, sender, recipient, person, subject, direction, domains }
+            query.texts().map(|(_, text)| text.to_lowercase());
+        let (since, before) = (query.since.map(Timestamp), query.before.map(Timestamp));
+        let (direction, domains) = (query.direction, self.right.domains.clone());
+        ArchiveFilter { since, before, sender, recipient, person, subject, direction, domains }
     }
 
     /// Returns a page of matches. The search fails unless all stores respond, so that a partial
     /// result is never mistaken for a complete one.
     pub async fn search(
         &self,
-        question: &Question,
+        query: &SearchQuery,
         from: Option<&str>,
         limit: usize,
-    ) -> Result<Page> {
-        question.check()?;
-        let place = from.map(parse_place).transpose()?.unwrap_or_default();
+    ) -> Result<SearchPage> {
+        query.validate()?;
+        let cursor = from.map(parse_cursor).transpose()?.unwrap_or_default();
         let further = if from.is_some() { " (a further page)" } else { "" };
-        self.log(format!("searched the archive for {}{further}", question.in_words())).await?;
-        let (sought, limit) = (self.sought(question), limit.clamp(1, PAGE));
-        let newest = place.keys().map(|volume| volume.month()).max();
+        self.audit(format!("searched the archive for {}{further}", query.describe())).await?;
+        let (filter, limit) = (self.filter(query), limit.clamp(1, MAX_PAGE_SIZE));
+        let newest = cursor.keys().map(|volume| volume.month()).max();
         let mut volumes = self.archive.stores.volumes().await?;
-        volumes.retain(|one| question.reaches(one) && newest.is_none_or(|m| one.id.month() <= m));
-        let mut page = Page::default();
+        volumes.retain(|one| query.may_match(one) && newest.is_none_or(|m| one.id.month() <= m));
+        let mut page = SearchPage::default();
         for month in volumes.chunk_by(|a, b| a.id.month() == b.id.month()).rev() {
             let begin = |volume: &Volume| {
                 // A volume that was created after the first page holds only newer mail.
                 let unknown = if Some(volume.id.month()) == newest { 0 } else { Uid::MAX };
-                let last = place.get(&volume.id).copied().unwrap_or(unknown);
-                Finder::new(&self.archive, (*volume, last), (question, &sought))
+                let last = cursor.get(&volume.id).copied().unwrap_or(unknown);
+                VolumeSearch::new(&self.archive, (*volume, last), (query, &filter))
             };
-            fill(&mut page, month.iter().map(begin).collect(), limit).await?;
+            fill_page(&mut page, month.iter().map(begin).collect(), limit).await?;
             if page.next.is_some() {
                 break;
             }
@@ -216,68 +227,78 @@ impl Searcher {
     /// Reads a message with its envelope.
     pub async fn read(&self, id: &str) -> Result<(ArchivedMessage, Bytes)> {
         let (volume, number) = parse_id(id).ok_or(ArchiveError::NotFound)?;
-        let (volume, sought) =
-            (self.archive.volume(volume).await?, self.sought(&Question::default()));
-        let mut rows =
-            Rows { sought: Some(&sought), ..self.archive.rows(volume, between(number, number)) };
+        let (volume, filter) =
+            (self.archive.volume(volume).await?, self.filter(&SearchQuery::default()));
+        let mut rows = RecordCursor {
+            filter: Some(&filter),
+            ..self.archive.rows(volume, uid_range(number, number))
+        };
         let row = rows.next(1).await?.unwrap_or_default().pop().ok_or(ArchiveError::NotFound)?;
-        let (shown, message) = self.archive.message(&volume, &row).await?;
-        let sender = if shown.sender.is_empty() { &shown.author } else { &shown.sender };
-        let at = time_in_words(shown.at);
-        self.log(format!("read the message {} of the archive, from {sender:?} of {at}", shown.id))
-            .await?;
-        Ok((shown, message))
+        let (envelope, message) = self.archive.read_message(&volume, &row).await?;
+        let sender = if envelope.sender.is_empty() { &envelope.author } else { &envelope.sender };
+        let at = format_time(envelope.at);
+        self.audit(format!(
+            "read the message {} of the archive, from {sender:?} of {at}",
+            envelope.id
+        ))
+        .await?;
+        Ok((envelope, message))
     }
 }
 
 impl Archive {
     /// Reads the message that a record refers to.
-    pub(crate) async fn message(
+    pub(crate) async fn read_message(
         &self,
         volume: &Volume,
-        row: &Row,
+        row: &RecordRow,
     ) -> Result<(ArchivedMessage, Bytes)> {
-        let id = id_of(volume.id, row.stored.number);
+        let id = message_id(volume.id, row.stored.number);
         let damaged =
             |what| ArchiveError::Damaged(format!("the {what} {id} is missing or changed"));
         let record = row.record.as_ref().ok_or_else(|| damaged("record"))?;
-        let (Recorded::Mail { body, .. }, Some(shown)) =
-            (&record.what, ArchivedMessage::of(volume.id, record))
+        let (RecordContent::Mail { body, .. }, Some(envelope)) =
+            (&record.content, ArchivedMessage::from_record(volume.id, record))
         else {
             return Err(ArchiveError::NotFound);
         };
         match self.body(volume, *body).await {
             Err(ArchiveError::Damaged(_) | ArchiveError::NotFound) => Err(damaged("message")),
-            other => Ok((shown, other?)),
+            other => Ok((envelope, other?)),
         }
     }
 }
 
 /// Adds the newest messages from these volumes until the page is full and one further match is
 /// known.
-async fn fill(page: &mut Page, finders: Vec<Finder<'_>>, limit: usize) -> Result<()> {
-    let mut all: Vec<_> = finders.into_iter().map(|one| (one, VecDeque::<Row>::new())).collect();
+async fn fill_page(
+    page: &mut SearchPage,
+    searches: Vec<VolumeSearch<'_>>,
+    limit: usize,
+) -> Result<()> {
+    let mut all: Vec<_> =
+        searches.into_iter().map(|one| (one, VecDeque::<RecordRow>::new())).collect();
     loop {
-        for (finder, found) in &mut all {
+        for (search, found) in &mut all {
             while found.is_empty()
-                && let Some(rows) = finder.next(limit + 1).await?
+                && let Some(rows) = search.next(limit + 1).await?
             {
                 found.extend(rows);
             }
         }
         all.retain(|(_, found)| !found.is_empty());
         if page.messages.len() >= limit && !all.is_empty() {
-            let places = all.iter().filter_map(|(finder, found)| {
-                Some(id_of(finder.rows.volume.id, found.front()?.stored.number))
+            let positions = all.iter().filter_map(|(search, found)| {
+                Some(message_id(search.rows.volume.id, found.front()?.stored.number))
             });
-            page.next = Some(places.collect::<Vec<_>>().join("."));
+            page.next = Some(positions.collect::<Vec<_>>().join("."));
             return Ok(());
         }
         let newest = all.iter_mut().max_by_key(|(_, found)| found.front().map(|row| row.stored.at));
-        let Some((finder, found)) = newest else { return Ok(()) };
+        let Some((search, found)) = newest else { return Ok(()) };
         match found.pop_front().and_then(|row| row.record) {
             Some(record) => {
-                page.messages.extend(ArchivedMessage::of(finder.rows.volume.id, &record))
+                page.messages.extend(ArchivedMessage::from_record(search.rows.volume.id, &record))
             }
             None => page.damaged += 1,
         }

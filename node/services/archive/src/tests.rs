@@ -1,8 +1,8 @@
 //! Tests the archive with a real directory and two real stores.
 
+mod capture;
 mod exporting;
-mod filing;
-mod keeping;
+mod retention;
 mod searching;
 mod tampering;
 
@@ -12,19 +12,20 @@ use std::sync::{
 };
 
 use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::Alone,
+    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, network::NoNetwork,
 };
 use posthouse_directory::{
-    Account, AccountId, Actor, AliasInfo, Change, Directory, DirectoryOptions, Domain, DomainId,
-    Kind, Origin, State, User,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
+    Directory, DirectoryOptions, Domain, DomainId, User,
 };
 use posthouse_store::{
-    Addressed, Arriving, Call, DeliveryId, Entry, LocalRecipient, Locate, MailboxId, Outgoing,
-    Provenance, Quota, Request, RequestId, Response, Store, StoreOptions, Stores, Volume,
+    ArchiveEnvelope, Call, DeliveryId, IncomingMessage, LocalRecipient, MailboxId, OutgoingMessage,
+    Provenance, Quota, Request, RequestId, ResolvedRecipient, Response, Store, StoreLocator,
+    StoreOptions, Stores, Volume,
 };
 use uuid::Uuid;
 
-use crate::{Archive, ArchivedMessage, Question, Right, Rules, Searcher};
+use crate::{Archive, ArchivePolicy, ArchiveSearcher, ArchivedMessage, SearchQuery, SearchRight};
 
 const DAY: u64 = 24 * 3600 * 1000;
 /// 15 January 2026.
@@ -36,9 +37,9 @@ const ANNA: AccountId = AccountId(Uuid::from_u128(0xa));
 const BOB: AccountId = AccountId(Uuid::from_u128(0xb));
 const CHEN: AccountId = AccountId(Uuid::from_u128(0xc));
 
-struct Places(Directory);
+struct TestLocator(Directory);
 
-impl Locate for Places {
+impl StoreLocator for TestLocator {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
         GroupId(if mailbox.0 == CHEN.0 { 2 } else { 1 })
     }
@@ -55,16 +56,16 @@ impl Locate for Places {
         posthouse_cluster::LEVEL
     }
 
-    fn archives(&self) -> bool {
-        crate::archives(&self.0)
+    fn is_archiving_enabled(&self) -> bool {
+        crate::is_enabled(&self.0)
     }
 
-    fn entry(&self, arriving: &Arriving<'_>) -> Option<Entry> {
-        crate::entry(&self.0, arriving)
+    fn archive_envelope(&self, arriving: &IncomingMessage<'_>) -> Option<ArchiveEnvelope> {
+        crate::build_entry(&self.0, arriving)
     }
 }
 
-struct Site {
+struct ArchiveFixture {
     archive: Archive,
     stores: Stores,
     ids: AtomicU64,
@@ -72,15 +73,15 @@ struct Site {
     folder: tempfile::TempDir,
 }
 
-fn account(id: AccountId, domain: Uuid, name: &str, kind: Kind) -> Change {
+fn account(id: AccountId, domain: Uuid, name: &str, kind: AccountKind) -> Change {
     Change::PutAccount(Box::new(Account {
         id,
         domain: DomainId(domain),
         name: name.to_owned(),
         display_name: String::new(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
         kind,
@@ -94,27 +95,33 @@ fn text(subject: &str) -> String {
 }
 
 /// Returns the provenance of mail from an unauthenticated external client.
-fn stranger(to: &[&str]) -> Provenance {
-    let to = to.iter().map(|to| Addressed { address: (*to).to_owned(), reached: Vec::new() });
-    Provenance { client: "192.0.2.7".parse().ok(), signed_on: Vec::new(), recipients: to.collect() }
+fn external_provenance(to: &[&str]) -> Provenance {
+    let to =
+        to.iter().map(|to| ResolvedRecipient { address: (*to).to_owned(), targets: Vec::new() });
+    Provenance {
+        client: "192.0.2.7".parse().ok(),
+        authenticated: Vec::new(),
+        recipients: to.collect(),
+    }
 }
 
-impl Site {
+impl ArchiveFixture {
     /// Creates a fixture with archiving disabled, in which Bob has the right to search.
-    async fn off() -> Self {
+    async fn disabled() -> Self {
         let (folder, env) = (tempfile::tempdir().unwrap(), Environment::real());
-        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
         let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
-        let stores = Stores::new(env.clone(), Arc::new(Alone), Arc::new(Places(directory.clone())));
+        let stores =
+            Stores::new(env.clone(), Arc::new(NoNetwork), Arc::new(TestLocator(directory.clone())));
         for store in [1, 2] {
             let (group, folder) = (GroupId(store), folder.path().join(store.to_string()));
             let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
             stores.add(Store::open(&node, options).await.unwrap());
         }
         let archive = Archive { directory, stores: stores.clone(), env };
-        let site = Self { archive, stores, ids: AtomicU64::new(1), node, folder };
+        let fixture = Self { archive, stores, ids: AtomicU64::new(1), node, folder };
         let domain = |id, name: &str| {
             let (name, aliases, description) = (name.to_owned(), Vec::new(), String::new());
             Change::PutDomain(Domain {
@@ -125,37 +132,38 @@ impl Site {
                 description,
             })
         };
-        let user = || Kind::User(User::default());
+        let user = || AccountKind::User(User::default());
         let targets = vec!["anna@one.test".into(), "agent@far.test".into()];
-        site.change(Change::All(vec![
-            domain(ONE, "one.test"),
-            domain(TWO, "two.test"),
-            account(ANNA, ONE, "anna", user()),
-            account(BOB, ONE, "bob", user()),
-            account(CHEN, TWO, "chen", user()),
-            account(
-                AccountId(Uuid::from_u128(0xd)),
-                ONE,
-                "sales",
-                Kind::Alias(AliasInfo { targets }),
-            ),
-        ]))
-        .await;
-        site.change(Right::set(BOB, Some(&Right::default()))).await;
+        fixture
+            .change(Change::All(vec![
+                domain(ONE, "one.test"),
+                domain(TWO, "two.test"),
+                account(ANNA, ONE, "anna", user()),
+                account(BOB, ONE, "bob", user()),
+                account(CHEN, TWO, "chen", user()),
+                account(
+                    AccountId(Uuid::from_u128(0xd)),
+                    ONE,
+                    "sales",
+                    AccountKind::Alias(AliasInfo { targets }),
+                ),
+            ]))
+            .await;
+        fixture.change(SearchRight::set(BOB, Some(&SearchRight::default()))).await;
         for user in [ANNA, BOB, CHEN] {
             let (mailbox, quota) = (MailboxId(user.0), Quota::default());
-            site.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+            fixture.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
         }
-        site
+        fixture
     }
 
-    async fn on() -> Self {
-        let site = Self::off().await;
-        site.change(Rules::everything().set()).await;
-        site
+    async fn enabled() -> Self {
+        let fixture = Self::disabled().await;
+        fixture.change(ArchivePolicy::everything().set()).await;
+        fixture
     }
 
-    async fn end(self) {
+    async fn shutdown(self) {
         self.node.shutdown().await.unwrap();
     }
 
@@ -169,8 +177,8 @@ impl Site {
 
     /// Builds a request that delivers to one mailbox.
     fn delivery(&self, from: &str, to: AccountId, message: &str) -> Request {
-        let Outgoing { delivery, envelope, message, .. } =
-            Outgoing::new(0, from, &[], message.into());
+        let OutgoingMessage { delivery, envelope, message, .. } =
+            OutgoingMessage::new(0, from, &[], message.into());
         let local = vec![LocalRecipient { mailbox: MailboxId(to.0), address: self.address(to) }];
         let delivery = DeliveryId(delivery.0 + self.id());
         Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message }
@@ -185,25 +193,29 @@ impl Site {
     async fn receive_at(&self, at: u64, (from, to): (&str, AccountId), message: &str) {
         let (id, at) = (RequestId(self.id()), Timestamp(START + at));
         let call = Call { id, at, request: self.delivery(from, to, message) };
-        let answer = self.stores.accepting(|| stranger(&[&self.address(to)])).call(call).await;
-        assert!(matches!(answer, Ok(Response::Accepted { .. })), "{answer:?}");
+        let response = self
+            .stores
+            .with_provenance(|| external_provenance(&[&self.address(to)]))
+            .call(call)
+            .await;
+        assert!(matches!(response, Ok(Response::Accepted { .. })), "{response:?}");
     }
 
     async fn receive(&self, day: u64, to: AccountId, subject: &str) {
         self.receive_at(day * DAY, ("pal@far.test", to), &text(subject)).await;
     }
 
-    fn bob(&self) -> Searcher {
+    fn bob(&self) -> ArchiveSearcher {
         self.archive.searcher(Actor::Account(BOB), BOB).unwrap()
     }
 
-    async fn find(&self, question: Question) -> Vec<ArchivedMessage> {
-        self.bob().search(&question, None, 200).await.unwrap().messages
+    async fn find(&self, query: SearchQuery) -> Vec<ArchivedMessage> {
+        self.bob().search(&query, None, 200).await.unwrap().messages
     }
 
     /// Returns the subjects of all archived mail, oldest first.
     async fn subjects(&self) -> Vec<String> {
-        self.find(Question::default()).await.into_iter().rev().map(|one| one.subject).collect()
+        self.find(SearchQuery::default()).await.into_iter().rev().map(|one| one.subject).collect()
     }
 
     async fn volumes(&self) -> Vec<Volume> {
@@ -224,12 +236,12 @@ impl Site {
         all
     }
 
-    async fn keep_up(&self, day: u64) -> u64 {
-        self.archive.keep_up(Timestamp(START + day * DAY)).await.unwrap()
+    async fn run_maintenance(&self, day: u64) -> u64 {
+        self.archive.run_maintenance(Timestamp(START + day * DAY)).await.unwrap()
     }
 
     async fn audit(&self) -> Vec<String> {
-        let lines = self.archive.directory.audit(None, 100, |_| true).await.unwrap();
+        let lines = self.archive.directory.search_audit_log(None, 100, |_| true).await.unwrap();
         lines.into_iter().map(|line| line.text).collect()
     }
 

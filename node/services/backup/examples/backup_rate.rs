@@ -8,13 +8,13 @@
 use std::{path::Path, sync::Arc, time::Instant};
 
 use posthouse_auth::{AuthOptions, Authenticator};
-use posthouse_backup::{Job, Parts, Plans, Runner, file::Start};
+use posthouse_backup::{BackupJob, BackupPlans, BackupRunner, NodeState, file::BackupHeader};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, User, new_id,
 };
-use posthouse_remote_storage::Location;
+use posthouse_remote_storage::StorageLocation;
 use posthouse_store::{
     FlagChange, Flags, MailboxId, Message, NewItem, Quota, Request, Response, Store, StoreOptions,
     Stores, UidSet,
@@ -22,73 +22,77 @@ use posthouse_store::{
 use serde_json::json;
 
 const MAILBOXES: u32 = 20;
-const SIZE: usize = 40_000;
+const MESSAGE_SIZE: usize = 40_000;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 fn actor() -> Actor {
     Actor::System("bench".into())
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() -> Result<(), BoxError> {
     let mut arguments = std::env::args().skip(1);
     let folder =
         std::path::absolute(arguments.next().ok_or("usage: backup_rate FOLDER [MESSAGES]")?)?;
-    let each = arguments.next().map_or(Ok(50_000u32), |text| text.parse())? / MAILBOXES;
-    let (node, parts) = open(&folder).await?;
-    let mailboxes = users(&parts).await?;
+    let per_mailbox = arguments.next().map_or(Ok(50_000u32), |text| text.parse())? / MAILBOXES;
+    let (node, parts) = open_node(&folder).await?;
+    let mailboxes = create_users(&parts).await?;
     for mailbox in &mailboxes {
-        append(&parts, *mailbox, 0..each).await?;
+        append(&parts, *mailbox, 0..per_mailbox).await?;
     }
     std::fs::create_dir_all(folder.join("place"))?;
-    let plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
-    let location = Location::folder(folder.join("place"));
+    let plans = BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
+    let location = StorageLocation::folder(folder.join("place"));
     let input = json!({ "name": "bench", "location": location, "passphrase": "only for measuring", "paused": true });
     let plan = plans.save(actor(), None, serde_json::from_value(input)?).await?.id;
     let start = |at| {
-        let (program, domain, host, site, vault_key, certificates) = Default::default();
-        Start { program, domain, host, site, at, vault_key, certificates }
+        let (version, domain, host, site, vault_key, certificates) = Default::default();
+        BackupHeader { version, domain, host, site, at, vault_key, certificates }
     };
-    let runner = Runner::new(parts.clone(), plans.clone(), folder.join("backups"), Arc::new(start));
+    let runner =
+        BackupRunner::new(parts.clone(), plans.clone(), folder.join("backups"), Arc::new(start));
     let measure = async |job| {
-        plans.ask(actor(), plan, job).await?;
-        let began = Instant::now();
-        runner.look().await;
-        let (seconds, view) = (began.elapsed().as_secs_f64(), plans.view(plan)?);
-        match view.last.filter(|_| view.troubles.is_empty() && view.asked.is_empty()) {
+        plans.request_job(actor(), plan, job).await?;
+        let started = Instant::now();
+        runner.run_due_jobs().await;
+        let (seconds, view) = (started.elapsed().as_secs_f64(), plans.view(plan)?);
+        match view.last.filter(|_| view.alerts.is_empty() && view.asked.is_empty()) {
             Some(last) => Ok((seconds, last)),
-            None => Err(Failure::from(format!("it has failed: {:?}", view.troubles))),
+            None => Err(BoxError::from(format!("it has failed: {:?}", view.alerts))),
         }
     };
-    let (full, idle) = (measure(Job::Backup).await?, measure(Job::Backup).await?);
+    let (full, idle) = (measure(BackupJob::Backup).await?, measure(BackupJob::Backup).await?);
     for mailbox in mailboxes {
         let inbox = parts.stores.request(Request::Folder { mailbox, name: "INBOX".into() }).await?;
         let Response::Folder(inbox) = inbox else { return Err("no INBOX".into()) };
-        let (folder, uids) = (inbox.id, UidSet(vec![(each - each / 100, each)]));
+        let (folder, uids) =
+            (inbox.id, UidSet(vec![(per_mailbox - per_mailbox / 100, per_mailbox)]));
         let flags = Flags { system: Flags::FLAGGED, keywords: Vec::new() };
         let (change, unchanged_since) = (FlagChange::Add, None);
         let request = Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since };
         parts.stores.request(request).await?;
-        append(&parts, mailbox, each..each + each / 100).await?;
+        append(&parts, mailbox, per_mailbox..per_mailbox + per_mailbox / 100).await?;
     }
-    let (next, rehearsal) = (measure(Job::Backup).await?, measure(Job::Rehearsal).await?.0);
+    let (next, restore_test) =
+        (measure(BackupJob::Backup).await?, measure(BackupJob::RestoreTest).await?.0);
     let figures = json!({
-        "messages": each * MAILBOXES,
+        "messages": per_mailbox * MAILBOXES,
         "full": { "seconds": full.0, "read": full.1.read, "sent": full.1.sent },
         "unchanged": { "seconds": idle.0, "read": idle.1.read, "sent": idle.1.sent },
         "one_percent": { "seconds": next.0, "read": next.1.read, "sent": next.1.sent },
         "ratio_of_times": next.0 / full.0,
         "ratio_of_bytes": next.1.sent as f64 / full.1.sent as f64,
-        "rehearsal_seconds": rehearsal,
+        "rehearsal_seconds": restore_test,
     });
     println!("{figures}");
     Ok(node.shutdown().await?)
 }
 
-async fn open(folder: &Path) -> Result<(Node, Parts), Failure> {
+async fn open_node(folder: &Path) -> Result<(Node, NodeState), BoxError> {
     let env = Environment::real();
-    let node = Node::open(env.clone(), NodeOptions::alone(NodeId(1), folder.join("log"))).await?;
+    let node =
+        Node::open(env.clone(), NodeOptions::standalone(NodeId(1), folder.join("log"))).await?;
     let options = DirectoryOptions { folder: folder.join("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await?;
     let options = StoreOptions {
@@ -101,28 +105,28 @@ async fn open(folder: &Path) -> Result<(Node, Parts), Failure> {
     let options = AuthOptions { folder: folder.join("auth"), host: "mail.example.test".into() };
     std::fs::create_dir_all(&options.folder)?;
     let auth = Authenticator::open(directory.clone(), options).await?;
-    Ok((node, Parts { directory, auth, stores, env, node: 1 }))
+    Ok((node, NodeState { directory, auth, stores, env, node: 1 }))
 }
 
-async fn users(parts: &Parts) -> Result<Vec<MailboxId>, Failure> {
-    let (name, id) = ("example.test".into(), DomainId(fresh_id()));
+async fn create_users(parts: &NodeState) -> Result<Vec<MailboxId>, BoxError> {
+    let (name, id) = ("example.test".into(), DomainId(new_id()));
     let domain =
         Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
-    parts.directory.change(actor(), Change::SetLevel(Request::BIN_LEVEL)).await?;
+    parts.directory.change(actor(), Change::SetLevel(Request::RECOVERABLE_ITEMS_LEVEL)).await?;
     parts.directory.change(actor(), Change::PutDomain(domain)).await?;
     let mut all = Vec::new();
     for number in 0..MAILBOXES {
         let account = Account {
-            id: AccountId(fresh_id()),
+            id: AccountId(new_id()),
             domain: id,
             name: format!("user{number}"),
             display_name: String::new(),
             addresses: Vec::new(),
-            origin: Origin::Local,
-            state: State::Enabled,
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
             published: true,
             description: String::new(),
-            kind: Kind::User(User::default()),
+            kind: AccountKind::User(User::default()),
             created: Timestamp(0),
             changed: Timestamp(0),
         };
@@ -135,11 +139,11 @@ async fn users(parts: &Parts) -> Result<Vec<MailboxId>, Failure> {
 }
 
 async fn append(
-    parts: &Parts,
+    parts: &NodeState,
     mailbox: MailboxId,
     numbers: std::ops::Range<u32>,
-) -> Result<(), Failure> {
-    let text = format!("{}\r\n", "x".repeat(78)).repeat(SIZE / 80);
+) -> Result<(), BoxError> {
+    let text = format!("{}\r\n", "x".repeat(78)).repeat(MESSAGE_SIZE / 80);
     let item = |number: &u32| {
         let message =
             format!("From: a@example.net\r\nSubject: {number} for {}\r\n\r\n{text}", mailbox.0);
@@ -151,9 +155,9 @@ async fn append(
     };
     for some in numbers.collect::<Vec<_>>().chunks(100) {
         let messages = some.iter().map(item).collect();
-        let answer =
+        let response =
             parts.stores.request(Request::Append { mailbox, folder: "INBOX".into(), messages });
-        let Response::Appended { .. } = answer.await? else { return Err("not appended".into()) };
+        let Response::Appended { .. } = response.await? else { return Err("not appended".into()) };
     }
     Ok(())
 }

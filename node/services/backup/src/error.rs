@@ -5,19 +5,19 @@
 pub enum BackupError {
     /// The input does not start with a backup header.
     #[error("this is no backup of Posthouse")]
-    Foreign,
+    NotABackup,
     /// The first chunk cannot be decrypted.
     #[error("the passphrase does not open this backup")]
-    Passphrase,
+    WrongPassphrase,
     /// A later chunk cannot be decrypted or decoded. The value is the offset of its first byte.
     #[error("the backup is damaged at byte {0}: take another copy of it")]
     Damaged(u64),
     /// The final chunk is missing.
     #[error("the backup has no end: it was not written, or not copied, to its end")]
-    CutOff,
+    Truncated,
     /// A newer release created the backup.
     #[error("the backup was made by a newer program: restore it with that one")]
-    Newer,
+    NewerFormat,
     /// A store or the directory is unavailable. The caller can retry later.
     #[error("{0}")]
     Unavailable(String),
@@ -29,29 +29,29 @@ pub enum BackupError {
     Stopped,
     /// The backup target returned an error.
     #[error(transparent)]
-    Place(#[from] posthouse_remote_storage::Error),
+    Target(#[from] posthouse_remote_storage::StorageError),
     /// The named repository file is missing or damaged.
     #[error("{0} is missing or damaged: try another restore point")]
-    Lost(String),
+    MissingOrDamaged(String),
     /// The plan, restore point or other object does not exist.
     #[error("there is no such {0}")]
-    NoSuch(&'static str),
+    NotFound(&'static str),
     /// The value of the named field is invalid.
     #[error("{1}")]
     Invalid(&'static str, String),
     /// The backup target holds no repository.
     #[error("there are no backups at this place: check the path")]
-    Empty,
+    NoRepository,
     /// The backup target holds the repository of another plan.
     #[error("other backups lie at this place: give each plan a folder of its own")]
-    Another,
+    DifferentRepository,
     /// Another cluster writes to the repository: either this cluster was restored from it, or it
     /// was restored from this cluster.
     #[error("another cluster writes its backups to this place")]
-    NotOurs,
+    OwnedByOtherCluster,
     /// Another node has started a run of the same plan.
     #[error("another node has gone on with this backup")]
-    Overtaken,
+    Fenced,
 }
 
 pub type Result<T, E = BackupError> = std::result::Result<T, E>;

@@ -7,16 +7,16 @@
 //! 18). A restore point can be read as the same sequence of records, so it is restored in the same
 //! way.
 
-pub(crate) mod make;
-pub(crate) mod of_point;
+pub(crate) mod encryption;
+pub(crate) mod point_reader;
 mod reader;
 pub(crate) mod record;
 mod restore;
-pub(crate) mod seal;
 #[cfg(test)]
 mod tests;
+pub(crate) mod writer;
 
-pub use make::{Pieces, make, make_of_point};
-pub use record::{Contents, Start};
-pub use restore::Restore;
-pub use seal::passphrase_problem;
+pub use encryption::passphrase_problem;
+pub use record::{BackupHeader, BackupTotals};
+pub use restore::FullRestore;
+pub use writer::{ChunkSender, export_restore_point, write_backup};

@@ -8,39 +8,41 @@
 
 mod error;
 pub mod file;
-mod mailbox;
+mod mailbox_reader;
 mod mailboxes;
-mod parts;
+mod node_state;
 mod plans;
-mod rehearsal;
 mod repository;
 pub mod restore;
+mod restore_test;
 mod retention;
 mod run;
 mod runner;
+mod schedule;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
-mod timetable;
 mod views;
 
 pub use error::{BackupError, Result};
-pub use parts::Parts;
-pub use plans::Plans;
+pub use node_state::NodeState;
+pub use plans::BackupPlans;
 pub use repository::{
-    Address, Holder, Piece, Point, PointInfo, Repository, SavedFolder, SavedItem, SavedMailbox,
-    Whose, fuzz,
+    BlobAddress, FolderSegment, MailboxOwner, OwnerKind, Repository, RestorePoint,
+    RestorePointInfo, SavedFolder, SavedItem, SavedMailbox, fuzz,
 };
-pub use retention::Retention;
-pub use runner::{Runner, Starter};
-pub use timetable::Timetable;
-pub use views::{Job, PlanInput, PlanView, Progress, RehearsalReport, RunReport, Trouble};
+pub use retention::BackupRetention;
+pub use runner::{BackupRunner, HeaderFactory};
+pub use schedule::BackupSchedule;
+pub use views::{
+    BackupAlert, BackupJob, BackupProgress, BackupReport, PlanInput, PlanView, RestoreTestReport,
+};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
 pub mod stored {
-    pub use crate::plans::Plan;
+    pub use crate::plans::BackupPlan;
 }
 
 /// Runs blocking work outside the async worker threads.

@@ -8,42 +8,44 @@ use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, Timestamp};
-use posthouse_directory::{Actor, Change, Directory, Space};
-use posthouse_remote_storage::{Location, Place};
+use posthouse_directory::{Actor, Change, Directory, DocumentSpace};
+use posthouse_remote_storage::{RemoteStorage, StorageLocation};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-pub(crate) use self::state::State;
+pub(crate) use self::state::PlanState;
 use crate::{
-    BackupError, Job, PlanInput, PlanView, Repository, Result, Retention, Timetable,
+    BackupError, BackupJob, BackupRetention, BackupSchedule, PlanInput, PlanView, Repository,
+    Result,
     file::passphrase_problem,
-    repository::keys::{Key, Wrapped},
+    repository::keys::{RepositoryKey, WrappedKey},
 };
 
 /// The cluster level that backup plans require.
-const LEVEL: u32 = 12;
-const MOST: usize = 16;
+const MIN_LEVEL_BACKUP_PLANS: u32 = 12;
+const MAX_PLANS: usize = 16;
 /// The vault contexts of the repository key and the target's secret.
-const KEY: &str = "backup key";
-const SECRET: &str = "backup place";
+const KEY_CONTEXT: &str = "backup key";
+const SECRET_CONTEXT: &str = "backup place";
 
 /// A backup plan as stored in the directory.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Plan {
+pub struct BackupPlan {
     pub(crate) id: Uuid,
     pub(crate) name: String,
-    pub(crate) location: Location,
+    pub(crate) location: StorageLocation,
     /// The target's password or secret key, encrypted by the vault.
     secret: Vec<u8>,
     /// The repository key, encrypted by the vault.
     key: Vec<u8>,
     /// The repository key wrapped with the passphrase, so that it can be rewritten if the target
     /// loses it.
-    pub(crate) wrapped: Wrapped,
-    pub(crate) timetable: Timetable,
-    pub(crate) retention: Retention,
-    pub(crate) rehearsal_days: u32,
+    pub(crate) wrapped: WrappedKey,
+    pub(crate) timetable: BackupSchedule,
+    pub(crate) retention: BackupRetention,
+    #[serde(rename = "rehearsal_days")]
+    pub(crate) restore_test_days: u32,
     pub(crate) paused: bool,
     /// The time at which the plan was created or resumed. No earlier run counts as missed.
     pub(crate) since: Timestamp,
@@ -52,45 +54,53 @@ pub struct Plan {
 }
 
 /// Opens the backup target at a location, given its secret.
-pub(crate) type Opener = Arc<dyn Fn(&Location, &str) -> Result<Arc<dyn Place>> + Send + Sync>;
+pub(crate) type TargetOpener =
+    Arc<dyn Fn(&StorageLocation, &str) -> Result<Arc<dyn RemoteStorage>> + Send + Sync>;
 /// A repository with the location and the encrypted secret that were used to open it.
-type Opened = (Location, Vec<u8>, Repository);
+type CachedRepository = (StorageLocation, Vec<u8>, Repository);
 
 /// The cluster's backup plans. The value is cheap to clone and should be reused, because it caches
 /// open repositories.
 #[derive(Clone)]
-pub struct Plans {
+pub struct BackupPlans {
     pub(crate) directory: Directory,
     auth: Authenticator,
     pub(crate) env: Environment,
     pub(crate) zone: TimeZone,
-    pub(crate) opener: Opener,
-    open: Arc<Mutex<HashMap<Uuid, Opened>>>,
+    pub(crate) opener: TargetOpener,
+    repositories: Arc<Mutex<HashMap<Uuid, CachedRepository>>>,
 }
 
-fn invalid(field: &'static str, problem: Option<impl Into<String>>) -> Result<()> {
+fn reject_if(field: &'static str, problem: Option<impl Into<String>>) -> Result<()> {
     problem.map_or(Ok(()), |problem| Err(BackupError::Invalid(field, problem.into())))
 }
 
-impl Plans {
+impl BackupPlans {
     /// Creates the service. Schedules use this machine's time zone.
     pub fn new(directory: Directory, auth: Authenticator, env: Environment) -> Self {
-        let opener: Opener = Arc::new(|location, secret| Ok(location.open(secret)?));
-        Self { directory, auth, env, zone: TimeZone::system(), opener, open: Arc::default() }
+        let opener: TargetOpener = Arc::new(|location, secret| Ok(location.open(secret)?));
+        Self {
+            directory,
+            auth,
+            env,
+            zone: TimeZone::system(),
+            opener,
+            repositories: Arc::default(),
+        }
     }
 
-    pub(crate) fn all(&self) -> Vec<Plan> {
-        let all = self.directory.documents(Space::BackupPlan, &[]);
-        let mut all: Vec<Plan> =
+    pub(crate) fn all(&self) -> Vec<BackupPlan> {
+        let all = self.directory.documents(DocumentSpace::BackupPlan, &[]);
+        let mut all: Vec<BackupPlan> =
             all.iter().filter_map(|one| serde_json::from_str(&one.1).ok()).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
-        self.open.lock().retain(|id, _| all.iter().any(|plan| plan.id == *id));
+        self.repositories.lock().retain(|id, _| all.iter().any(|plan| plan.id == *id));
         all
     }
 
-    pub(crate) fn plan(&self, id: Uuid) -> Result<Plan> {
-        let text = self.directory.document(Space::BackupPlan, id.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).ok_or(BackupError::NoSuch("plan"))
+    pub(crate) fn plan(&self, id: Uuid) -> Result<BackupPlan> {
+        let text = self.directory.document(DocumentSpace::BackupPlan, id.as_bytes());
+        text.and_then(|text| serde_json::from_str(&text).ok()).ok_or(BackupError::NotFound("plan"))
     }
 
     /// Returns all plans, sorted by name.
@@ -109,65 +119,74 @@ impl Plans {
         })
     }
 
-    fn key(&self, plan: &Plan) -> Result<Key> {
-        Key::of(&self.unseal(KEY, &plan.key)?).ok_or(BackupError::Newer)
+    fn key(&self, plan: &BackupPlan) -> Result<RepositoryKey> {
+        RepositoryKey::from_bytes(&self.unseal(KEY_CONTEXT, &plan.key)?)
+            .ok_or(BackupError::NewerFormat)
     }
 
-    fn place(&self, location: &Location, secret: &[u8]) -> Result<Arc<dyn Place>> {
-        (self.opener)(location, &String::from_utf8_lossy(&self.unseal(SECRET, secret)?))
+    fn open_target(
+        &self,
+        location: &StorageLocation,
+        secret: &[u8],
+    ) -> Result<Arc<dyn RemoteStorage>> {
+        (self.opener)(location, &String::from_utf8_lossy(&self.unseal(SECRET_CONTEXT, secret)?))
     }
 
     /// Returns the repository of a plan without contacting its target.
     pub fn repository(&self, plan: Uuid) -> Result<Repository> {
         let plan = self.plan(plan)?;
-        if let Some((location, secret, repository)) = self.open.lock().get(&plan.id)
+        if let Some((location, secret, repository)) = self.repositories.lock().get(&plan.id)
             && (location, secret) == (&plan.location, &plan.secret)
         {
             return Ok(repository.clone());
         }
         let repository =
-            Repository::new(self.place(&plan.location, &plan.secret)?, self.key(&plan)?);
-        self.open.lock().insert(plan.id, (plan.location, plan.secret, repository.clone()));
+            Repository::new(self.open_target(&plan.location, &plan.secret)?, self.key(&plan)?);
+        self.repositories.lock().insert(plan.id, (plan.location, plan.secret, repository.clone()));
         Ok(repository)
     }
 
-    pub(crate) fn cluster(&self) -> u128 {
+    pub(crate) fn cluster_id(&self) -> u128 {
         self.directory.cluster_id().unwrap_or_default()
     }
 
-    fn check(&self, id: Uuid, input: &PlanInput) -> Result<()> {
-        if self.directory.level() < LEVEL {
+    fn validate(&self, id: Uuid, input: &PlanInput) -> Result<()> {
+        if self.directory.level() < MIN_LEVEL_BACKUP_PLANS {
             return Err(BackupError::unavailable(
                 "plans for backups need all nodes to have this release",
             ));
         }
         let (name, others) = (input.name.trim(), self.all());
         let others: Vec<_> = others.iter().filter(|plan| plan.id != id).collect();
-        let is_name = (1..=64).contains(&name.chars().count()) && !name.contains(char::is_control);
-        invalid("name", (!is_name).then_some("a name has 1 to 64 characters"))?;
+        let is_valid_name =
+            (1..=64).contains(&name.chars().count()) && !name.contains(char::is_control);
+        reject_if("name", (!is_valid_name).then_some("a name has 1 to 64 characters"))?;
         let is_taken = others.iter().any(|plan| plan.name.eq_ignore_ascii_case(name));
-        invalid("name", is_taken.then_some("another plan has this name"))?;
-        invalid("name", (others.len() >= MOST).then(|| format!("there are at most {MOST} plans")))?;
-        invalid("timetable", input.timetable.problem())?;
-        invalid("retention", input.retention.problem())?;
-        invalid("rehearsal_days", (input.rehearsal_days > 366).then_some("at most 366 days"))?;
-        invalid("passphrase", input.passphrase.as_ref().and_then(|text| passphrase_problem(text)))
+        reject_if("name", is_taken.then_some("another plan has this name"))?;
+        reject_if(
+            "name",
+            (others.len() >= MAX_PLANS).then(|| format!("there are at most {MAX_PLANS} plans")),
+        )?;
+        reject_if("timetable", input.timetable.problem())?;
+        reject_if("retention", input.retention.problem())?;
+        reject_if("rehearsal_days", (input.restore_test_days > 366).then_some("at most 366 days"))?;
+        reject_if("passphrase", input.passphrase.as_ref().and_then(|text| passphrase_problem(text)))
     }
 
     /// Creates a plan if `id` is `None`, or updates one. A new target is tested first, and the
     /// wrapped key is written to it.
     pub async fn save(&self, actor: Actor, id: Option<Uuid>, input: PlanInput) -> Result<PlanView> {
-        let before = id.map(|id| self.plan(id)).transpose()?;
+        let previous = id.map(|id| self.plan(id)).transpose()?;
         let (id, now) = (id.unwrap_or_else(Uuid::new_v4), self.env.clock.now());
-        self.check(id, &input)?;
-        let same = before.as_ref().filter(|before| before.location == input.location);
+        self.validate(id, &input)?;
+        let same = previous.as_ref().filter(|previous| previous.location == input.location);
         let location = match same {
             Some(_) => input.location,
-            None => input.location.settled().await?,
+            None => input.location.resolve().await?,
         };
-        let same = before.as_ref().filter(|before| before.location == location);
+        let same = previous.as_ref().filter(|previous| previous.location == location);
         let secret = match (&input.secret, same) {
-            (Some(secret), _) => self.auth.seal(SECRET, secret.as_bytes()),
+            (Some(secret), _) => self.auth.seal(SECRET_CONTEXT, secret.as_bytes()),
             (None, Some(same)) => same.secret.clone(),
             // The secret for one server is never sent to another.
             (None, None) if location.needs_secret() => {
@@ -176,38 +195,44 @@ impl Plans {
                     "this place needs its password or secret key".into(),
                 ));
             }
-            (None, None) => self.auth.seal(SECRET, &[]),
+            (None, None) => self.auth.seal(SECRET_CONTEXT, &[]),
         };
         let passphrase = input.passphrase.as_ref().map(|text| text.as_str());
         let (key, wrapped) = match same.filter(|_| input.secret.is_none() && passphrase.is_none()) {
             // This path does not contact the target, so it works while the target is unavailable.
             Some(same) => (same.key.clone(), same.wrapped.clone()),
             None => {
-                self.settle(self.place(&location, &secret)?, before.as_ref(), passphrase).await?
+                self.prepare_repository(
+                    self.open_target(&location, &secret)?,
+                    previous.as_ref(),
+                    passphrase,
+                )
+                .await?
             }
         };
-        let goes_on =
-            before.as_ref().filter(|before| !before.paused && before.timetable == input.timetable);
-        let plan = Plan {
+        let continued = previous
+            .as_ref()
+            .filter(|previous| !previous.paused && previous.timetable == input.timetable);
+        let plan = BackupPlan {
             id,
             name: input.name.trim().to_owned(),
             location,
             secret,
             key,
             wrapped,
-            since: goes_on.map_or(now, |before| before.since),
+            since: continued.map_or(now, |previous| previous.since),
             placed: same.map_or(now, |same| same.placed),
             timetable: input.timetable,
             retention: input.retention,
-            rehearsal_days: input.rehearsal_days,
+            restore_test_days: input.restore_test_days,
             paused: input.paused,
         };
         let mut text = format!("let the backups {:?} go to {}", plan.name, plan.location);
-        if before.is_some() && passphrase.is_some() {
+        if previous.is_some() && passphrase.is_some() {
             text.push_str(", under another passphrase");
         }
-        if plan.paused && before.is_some_and(|before| !before.paused) {
-            self.change(actor.clone(), self.unwishing(id)).await?;
+        if plan.paused && previous.is_some_and(|previous| !previous.paused) {
+            self.change(actor.clone(), self.clear_requests(id)).await?;
         }
         self.put(actor, &plan, text).await?;
         Ok(self.view_of(plan))
@@ -215,46 +240,48 @@ impl Plans {
 
     /// Ensures that the target holds the plan's key, wrapped with the passphrase. Returns the key
     /// in vault-encrypted and in wrapped form.
-    async fn settle(
+    async fn prepare_repository(
         &self,
-        place: Arc<dyn Place>,
-        before: Option<&Plan>,
+        target: Arc<dyn RemoteStorage>,
+        previous: Option<&BackupPlan>,
         passphrase: Option<&str>,
-    ) -> Result<(Vec<u8>, Wrapped)> {
-        let (repository, wrapped) = match (before, passphrase) {
-            (Some(before), _) => {
-                let repository = Repository::new(place, self.key(before)?);
-                let mut wrapped = repository.newest_key(&before.wrapped).await?;
+    ) -> Result<(Vec<u8>, WrappedKey)> {
+        let (repository, wrapped) = match (previous, passphrase) {
+            (Some(previous), _) => {
+                let repository = Repository::new(target, self.key(previous)?);
+                let mut wrapped = repository.newest_key(&previous.wrapped).await?;
                 if let Some(passphrase) = passphrase {
-                    repository.is_of(self.cluster()).await?;
-                    wrapped = repository.key().wrap(passphrase, wrapped.number() + 1).await?;
+                    repository.check_owner(self.cluster_id()).await?;
+                    wrapped = repository.key().wrap(passphrase, wrapped.generation() + 1).await?;
                 }
                 (repository, wrapped)
             }
-            (None, Some(passphrase)) => match Repository::find(place.clone(), passphrase).await? {
-                Some(found) if self.all().iter().any(|plan| found.0.key().is_in(&plan.wrapped)) => {
-                    return Err(BackupError::Another);
+            (None, Some(passphrase)) => match Repository::find(target.clone(), passphrase).await? {
+                Some(found)
+                    if self.all().iter().any(|plan| found.0.key().authenticates(&plan.wrapped)) =>
+                {
+                    return Err(BackupError::DifferentRepository);
                 }
                 Some(found) => found,
-                None => Repository::begin(place, passphrase).await?,
+                None => Repository::create(target, passphrase).await?,
             },
             (None, None) => {
                 return Err(BackupError::Invalid("passphrase", "a plan needs a passphrase".into()));
             }
         };
-        match repository.is_of(self.cluster()).await {
-            Ok(()) => drop(repository.keep_key(&wrapped).await?),
+        match repository.check_owner(self.cluster_id()).await {
+            Ok(()) => drop(repository.ensure_key_files(&wrapped).await?),
             // Another cluster's repository can still be read.
-            Err(BackupError::NotOurs) => {}
+            Err(BackupError::OwnedByOtherCluster) => {}
             Err(error) => return Err(error),
         }
-        Ok((self.auth.seal(KEY, repository.key().bytes()), wrapped))
+        Ok((self.auth.seal(KEY_CONTEXT, repository.key().bytes()), wrapped))
     }
 
-    async fn put(&self, actor: Actor, plan: &Plan, text: String) -> Result<()> {
+    async fn put(&self, actor: Actor, plan: &BackupPlan, text: String) -> Result<()> {
         let value = Some(serde_json::to_string(plan).map_err(BackupError::storage)?);
         let put = Change::PutDocument {
-            space: Space::BackupPlan,
+            space: DocumentSpace::BackupPlan,
             key: plan.id.as_bytes().to_vec(),
             value,
         };
@@ -268,16 +295,16 @@ impl Plans {
     /// Removes a plan and stops its running job. The backups stay on the target.
     pub async fn remove(&self, actor: Actor, id: Uuid) -> Result<()> {
         let key = self.plan(id)?.id.as_bytes().to_vec();
-        let mut all = self.forgetting(id);
-        all.push(Change::PutDocument { space: Space::BackupPlan, key, value: None });
+        let mut all = self.clear_state(id);
+        all.push(Change::PutDocument { space: DocumentSpace::BackupPlan, key, value: None });
         self.change(actor, all).await
     }
 
     /// Requests a job, which starts immediately or after the running job.
-    pub async fn ask(&self, actor: Actor, id: Uuid, job: Job) -> Result<PlanView> {
-        let what = if job == Job::Backup { "backup" } else { "rehearsal" };
+    pub async fn request_job(&self, actor: Actor, id: Uuid, job: BackupJob) -> Result<PlanView> {
+        let what = if job == BackupJob::Backup { "backup" } else { "rehearsal" };
         let text = format!("asked for a {what} by the plan {:?}", self.plan(id)?.name);
-        self.change(actor, vec![self.wishing(id, job), Change::Audit(text)]).await?;
+        self.change(actor, vec![self.request_change(id, job), Change::Audit(text)]).await?;
         self.view(id)
     }
 
@@ -289,9 +316,9 @@ impl Plans {
         // restored.
         plan.wrapped = repository.newest_key(&plan.wrapped).await?;
         plan.placed = self.env.clock.now();
-        repository.take_turn(self.cluster(), true).await?;
+        repository.acquire_token(self.cluster_id(), true).await?;
         let text = format!("took over the backups at {}", plan.location);
         self.put(actor.clone(), &plan, text).await?;
-        self.ask(actor, id, Job::Backup).await
+        self.request_job(actor, id, BackupJob::Backup).await
     }
 }

@@ -7,6 +7,7 @@
 
 pub mod browse;
 mod compare;
+mod execution;
 mod jobs;
 mod live;
 mod runner;
@@ -14,60 +15,61 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod views;
-mod work;
 
 use posthouse_directory::{Actor, Change, Directory};
 use posthouse_store::Stores;
 use uuid::Uuid;
 
 use self::{
-    compare::Fate,
-    jobs::{Job, Jobs, Part},
-    live::Live,
-    target::Target,
+    compare::ItemAction,
+    jobs::{JobRecord, JobStore, RestoreJob},
+    live::LiveMailbox,
+    target::RestoreTarget,
 };
 pub use self::{
     runner::run,
     views::{
-        ChangeList, ChangeView, Counts, Deed, FolderKind, Line, Order, Report, RestoreView, State,
-        Way,
+        FolderKind, PreviewLine, RestoreAction, RestoreChangePage, RestoreChangeView,
+        RestoreCounts, RestoreMode, RestoreReport, RestoreRequest, RestoreState, RestoreView,
     },
 };
-use crate::{BackupError, Plans, Result};
+use crate::{BackupError, BackupPlans, Result};
 
 /// The maximum number of restores that may be queued or running.
-const MAX_OPEN: usize = 50;
+const MAX_ACTIVE_JOBS: usize = 50;
 /// The maximum number of individually selected items in a request.
 const MAX_ITEMS: usize = 1000;
 
 /// The reason why a restore cannot proceed.
 #[derive(Debug)]
-enum Halt {
+enum RestoreError {
     /// The job was cancelled, or this node lost the leadership.
-    Leave,
+    Aborted,
     /// A temporary failure, which is retried.
-    Later(String),
+    Transient(String),
     /// The current folder cannot be restored.
     Folder(String),
     /// The current mailbox cannot be restored.
     Mailbox(String),
 }
 
-impl From<BackupError> for Halt {
+impl From<BackupError> for RestoreError {
     fn from(error: BackupError) -> Self {
         match error {
-            BackupError::Lost(_) | BackupError::Newer => Self::Folder(error.to_string()),
-            error => Self::Later(error.to_string()),
+            BackupError::MissingOrDamaged(_) | BackupError::NewerFormat => {
+                Self::Folder(error.to_string())
+            }
+            error => Self::Transient(error.to_string()),
         }
     }
 }
 
-impl From<Halt> for BackupError {
-    fn from(halt: Halt) -> Self {
-        match halt {
-            Halt::Leave => Self::Stopped,
-            Halt::Later(text) => Self::Unavailable(text),
-            Halt::Folder(text) | Halt::Mailbox(text) => invalid("mailbox", text),
+impl From<RestoreError> for BackupError {
+    fn from(error: RestoreError) -> Self {
+        match error {
+            RestoreError::Aborted => Self::Stopped,
+            RestoreError::Transient(text) => Self::Unavailable(text),
+            RestoreError::Folder(text) | RestoreError::Mailbox(text) => invalid("mailbox", text),
         }
     }
 }
@@ -78,24 +80,24 @@ fn invalid(field: &'static str, text: impl Into<String>) -> BackupError {
 
 /// Manages the cluster's restore jobs from any node.
 #[derive(Clone)]
-pub struct Restores {
+pub struct RestoreService {
     directory: Directory,
     stores: Stores,
-    plans: Plans,
+    plans: BackupPlans,
 }
 
-impl Restores {
+impl RestoreService {
     /// Creates the service without performing any I/O.
-    pub fn new(directory: Directory, stores: Stores, plans: Plans) -> Self {
+    pub fn new(directory: Directory, stores: Stores, plans: BackupPlans) -> Self {
         Self { directory, stores, plans }
     }
 
-    fn jobs(&self) -> Jobs<'_> {
-        Jobs(&self.directory)
+    fn jobs(&self) -> JobStore<'_> {
+        JobStore(&self.directory)
     }
 
-    fn job(&self, id: Uuid) -> Result<Job> {
-        self.jobs().job(id).ok_or(BackupError::NoSuch("restore"))
+    fn job(&self, id: Uuid) -> Result<RestoreJob> {
+        self.jobs().job(id).ok_or(BackupError::NotFound("restore"))
     }
 
     /// Returns the restores of the last 30 days, newest first, without the per-folder lines of
@@ -112,32 +114,41 @@ impl Restores {
     }
 
     /// Creates a restore job and queues its preview. No mailbox is changed.
-    pub async fn prepare(&self, by: Actor, order: Order) -> Result<RestoreView> {
-        check(&order)?;
+    pub async fn prepare(&self, by: Actor, request: RestoreRequest) -> Result<RestoreView> {
+        validate(&request)?;
         let jobs = self.jobs();
-        if jobs.all().iter().filter(|job| jobs.state(job.id).is_open()).count() >= MAX_OPEN {
-            let text = format!("{MAX_OPEN} restores are under way: wait for one, or cancel one");
+        if jobs.all().iter().filter(|job| jobs.state(job.id).is_active()).count() >= MAX_ACTIVE_JOBS
+        {
+            let text =
+                format!("{MAX_ACTIVE_JOBS} restores are under way: wait for one, or cancel one");
             return Err(BackupError::Unavailable(text));
         }
-        let repository = self.plans.repository(order.plan)?;
-        let point = repository.point(order.point).await?;
-        let mailboxes = target::mailboxes(&point, &order);
-        let what = match (&order.domain, mailboxes.first()) {
-            (Some(_), None) => return Err(BackupError::NoSuch("domain in this restore point")),
-            (None, None) => return Err(BackupError::NoSuch("mailbox in this restore point")),
+        let repository = self.plans.repository(request.plan)?;
+        let point = repository.point(request.point).await?;
+        let mailboxes = target::mailboxes(&point, &request);
+        let what = match (&request.domain, mailboxes.first()) {
+            (Some(_), None) => return Err(BackupError::NotFound("domain in this restore point")),
+            (None, None) => return Err(BackupError::NotFound("mailbox in this restore point")),
             (Some(domain), _) => format!("all mailboxes of {domain}"),
             (None, Some(saved)) => {
-                let target = Target::of(&self.directory, &order, point.info.at, saved);
+                let target = RestoreTarget::new(&self.directory, &request, point.info.at, saved);
                 let target = target.map_err(|text| invalid("to", text))?;
                 target.describe(&repository).await?
             }
         };
         let env = self.directory.environment();
-        let (id, asked) = (Uuid::from_u128(env.random.u128()), env.clock.now());
+        let (id, requested_at) = (Uuid::from_u128(env.random.u128()), env.clock.now());
         let cluster = self.directory.cluster_id();
-        let job = Job { id, order, at: point.info.at, asked, what, cluster };
-        let text = format!("asked for a preview of restoring {}", job.shown());
-        jobs.put_audited(id, Part::Job, &job, (by, text)).await?;
+        let job = RestoreJob {
+            id,
+            order: request,
+            at: point.info.at,
+            asked: requested_at,
+            what,
+            cluster,
+        };
+        let text = format!("asked for a preview of restoring {}", job.describe());
+        jobs.put_audited(id, JobRecord::Job, &job, (by, text)).await?;
         self.get(id)
     }
 
@@ -147,26 +158,28 @@ impl Restores {
         let job = self.job(id)?;
         let view = self.jobs().view(&job);
         match view.state {
-            State::Ready => {}
+            RestoreState::Ready => {}
             // The response was lost, or two clients sent the request.
-            State::Running | State::Done | State::Incomplete => return Ok(view),
-            State::Previewing => {
+            RestoreState::Running | RestoreState::Done | RestoreState::Incomplete => {
+                return Ok(view);
+            }
+            RestoreState::Previewing => {
                 return Err(invalid("id", "the preview is not ready: wait for it"));
             }
-            State::Failed | State::Cancelled => {
+            RestoreState::Failed | RestoreState::Cancelled => {
                 return Err(invalid("id", "this restore is over: ask for a new preview"));
             }
         }
         if let (Some(mailbox), Some(preview)) = (job.order.to.or(job.order.mailbox), &view.preview)
         {
-            let live = Live::new(&self.stores, mailbox);
-            if let Some(text) = live.lacks_room(&preview.counts).await? {
+            let live = LiveMailbox::new(&self.stores, mailbox);
+            if let Some(text) = live.check_quota(&preview.counts).await? {
                 return Err(invalid("to", text));
             }
         }
-        let text = format!("began to restore {}", job.shown());
-        self.jobs().put_audited(id, Part::Job, &job, (by.clone(), text)).await?;
-        self.jobs().put_once(id, Part::Started, &by).await?;
+        let text = format!("began to restore {}", job.describe());
+        self.jobs().put_audited(id, JobRecord::Job, &job, (by.clone(), text)).await?;
+        self.jobs().put_once(id, JobRecord::Started, &by).await?;
         self.get(id)
     }
 
@@ -174,9 +187,9 @@ impl Restores {
     pub async fn cancel(&self, by: Actor, id: Uuid) -> Result<RestoreView> {
         let job = self.job(id)?;
         let state = self.jobs().state(id);
-        if state.is_open() || state == State::Ready {
-            let text = format!("cancelled restoring {}", job.shown());
-            self.jobs().put_audited(id, Part::Cancelled, &true, (by, text)).await?;
+        if state.is_active() || state == RestoreState::Ready {
+            let text = format!("cancelled restoring {}", job.describe());
+            self.jobs().put_audited(id, JobRecord::Cancelled, &true, (by, text)).await?;
         }
         self.get(id)
     }
@@ -189,66 +202,83 @@ impl Restores {
         id: Uuid,
         (mailbox, path): (Uuid, &str),
         (offset, limit): (usize, usize),
-    ) -> Result<ChangeList> {
+    ) -> Result<RestoreChangePage> {
         let job = self.job(id)?;
         let repository = self.plans.repository(job.order.plan)?;
         let point = repository.point(job.order.point).await?;
         let mailboxes = target::mailboxes(&point, &job.order);
         let found =
-            mailboxes.iter().zip(self.jobs().marks(id)).find(|(one, _)| one.id.0 == mailbox);
-        let Some((saved, Some(mark))) = found else { return Err(BackupError::NoSuch("mailbox")) };
-        let target = Target::of(&self.directory, &job.order, job.at, saved);
+            mailboxes.iter().zip(self.jobs().watermarks(id)).find(|(one, _)| one.id.0 == mailbox);
+        let Some((saved, Some(mark))) = found else { return Err(BackupError::NotFound("mailbox")) };
+        let target = RestoreTarget::new(&self.directory, &job.order, job.at, saved);
         let target = target.map_err(|text| invalid("to", text))?;
-        let (from, to) = (browse::called(saved), &target.address);
+        let (from, to) = (browse::mailbox_label(saved), &target.address);
         let text = format!(
             "looked at senders and subjects of {from} in the preview of a restore for {to}"
         );
         self.directory.change(by, Change::Audit(text)).await.map_err(BackupError::unavailable)?;
-        let live = Live::new(&self.stores, target.mailbox);
+        let live = LiveMailbox::new(&self.stores, target.mailbox);
         let pairs = target.pairs(&repository, &live).await?;
         let pair = pairs.iter().find(|pair| pair.path == path);
-        let both = pair.ok_or(BackupError::NoSuch("folder"))?;
-        let both = target.compare(&repository, &live, both, mark).await?;
+        let diff = pair.ok_or(BackupError::NotFound("folder"))?;
+        let diff = target.compare(&repository, &live, diff, mark).await?;
 
-        let deeds = both.fates.iter().zip(&both.saved).filter_map(|(fate, saved)| match fate {
-            Fate::Same => None,
-            Fate::Add => Some((Deed::Add, saved)),
-            Fate::Change(_) => Some((Deed::Change, saved)),
+        let actions = diff.actions.iter().zip(&diff.saved).filter_map(|(fate, saved)| match fate {
+            ItemAction::Same => None,
+            ItemAction::Add => Some((RestoreAction::Add, saved)),
+            ItemAction::Change(_) => Some((RestoreAction::Change, saved)),
         });
-        let brought = deeds.clone().count();
-        let view = |(deed, saved)| ChangeView { deed, item: browse::ItemView::of(saved) };
-        let mut items: Vec<_> = deeds.skip(offset).take(limit).map(view).collect();
-        let (preview, extra) = (self.jobs().get(id, Part::Preview), both.extra().count());
-        let goes = preview.is_none_or(|preview: Report| preview.lets_go((mailbox, path), extra));
-        let going = if goes { extra } else { 0 };
-        let extra = both.extra().take(going).skip(offset.saturating_sub(brought));
-        for here in extra.take(limit - items.len()).collect::<Vec<_>>() {
-            items.push(ChangeView { deed: Deed::Remove, item: live.describe(here).await? });
+        let restored = actions.clone().count();
+        let view = |(action, saved)| RestoreChangeView {
+            action,
+            item: browse::SavedItemView::from_saved(saved),
+        };
+        let mut items: Vec<_> = actions.skip(offset).take(limit).map(view).collect();
+        let (preview, extra) = (self.jobs().get(id, JobRecord::Preview), diff.extra().count());
+        let may_remove = preview
+            .is_none_or(|preview: RestoreReport| preview.allows_removal((mailbox, path), extra));
+        let removed = if may_remove { extra } else { 0 };
+        let extra = diff.extra().take(removed).skip(offset.saturating_sub(restored));
+        for item in extra.take(limit - items.len()).collect::<Vec<_>>() {
+            items.push(RestoreChangeView {
+                action: RestoreAction::Remove,
+                item: live.describe(item).await?,
+            });
         }
-        Ok(ChangeList { items, total: brought + going })
+        Ok(RestoreChangePage { items, total: restored + removed })
     }
 }
 
 /// Returns the restore points of a plan that a preview or restore is reading.
 pub(crate) fn points_in_use(directory: &Directory, plan: Uuid) -> Vec<u64> {
-    let jobs = Jobs(directory);
-    let open = jobs.all().into_iter().filter(|job| job.order.plan == plan && jobs.is_open(job.id));
-    open.map(|job| job.order.point).collect()
+    let jobs = JobStore(directory);
+    let active =
+        jobs.all().into_iter().filter(|job| job.order.plan == plan && jobs.is_active(job.id));
+    active.map(|job| job.order.point).collect()
 }
 
 /// Performs the checks on a request that do not depend on the restore point.
-fn check(order: &Order) -> Result<()> {
-    let need = |holds: bool, field, text: &str| holds.then_some(()).ok_or(invalid(field, text));
-    let Order { domain, mailbox, folder, items, to, under, .. } = order;
-    need(domain.is_some() != mailbox.is_some(), "mailbox", "name either a mailbox or a domain")?;
-    need(mailbox.is_some() || folder.is_none(), "folder", "a folder needs its mailbox")?;
-    need(mailbox.is_some() || to.is_none(), "to", "only one mailbox can go to somebody else")?;
-    need(folder.is_some() || items.is_empty(), "items", "messages need their folder")?;
+fn validate(request: &RestoreRequest) -> Result<()> {
+    let require =
+        |condition: bool, field, text: &str| condition.then_some(()).ok_or(invalid(field, text));
+    let RestoreRequest { domain, mailbox, folder, items, to, under, .. } = request;
+    require(domain.is_some() != mailbox.is_some(), "mailbox", "name either a mailbox or a domain")?;
+    require(mailbox.is_some() || folder.is_none(), "folder", "a folder needs its mailbox")?;
+    require(mailbox.is_some() || to.is_none(), "to", "only one mailbox can go to somebody else")?;
+    require(folder.is_some() || items.is_empty(), "items", "messages need their folder")?;
     let many = format!("name at most {MAX_ITEMS} messages, or take the whole folder");
-    need(items.len() <= MAX_ITEMS, "items", &many)?;
-    need(under.is_none() || order.way == Way::Beside, "under", "it is only for restoring beside")?;
-    let is_name = |name: &String| {
+    require(items.len() <= MAX_ITEMS, "items", &many)?;
+    require(
+        under.is_none() || request.way == RestoreMode::Beside,
+        "under",
+        "it is only for restoring beside",
+    )?;
+    let is_valid_name = |name: &String| {
         (1..=200).contains(&name.len()) && !name.chars().any(|c| c == '/' || c.is_control())
     };
-    need(under.as_ref().is_none_or(is_name), "under", "a name has 1 to 200 bytes, and no /")
+    require(
+        under.as_ref().is_none_or(is_valid_name),
+        "under",
+        "a name has 1 to 200 bytes, and no /",
+    )
 }

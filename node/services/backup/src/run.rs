@@ -1,11 +1,11 @@
 //! One backup run: repairs damaged packs, saves new data, verifies the packs, writes the restore
 //! point and prunes.
 
-mod known;
+mod dedup_index;
 pub(crate) mod label;
-mod mend;
 mod packer;
 mod prune;
+mod repair;
 mod save;
 
 use std::{
@@ -20,108 +20,109 @@ use parking_lot::Mutex;
 use tokio::io::AsyncReadExt;
 use uuid::Uuid;
 
-use self::{known::Known, packer::Packer, prune::Census};
+use self::{dedup_index::DedupIndex, packer::Packer, prune::PointCensus};
 use crate::{
-    Address, BackupError, Holder, Parts, Point, PointInfo, Progress, Repository, Result, Retention,
-    RunReport, SavedMailbox,
-    file::{Start, make::copy_directory},
-    mailbox::Source,
+    BackupError, BackupProgress, BackupReport, BackupRetention, BlobAddress, NodeState, OwnerKind,
+    Repository, RestorePoint, RestorePointInfo, Result, SavedMailbox,
+    file::{BackupHeader, writer::copy_directory},
+    mailbox_reader::MailboxReader,
     mailboxes,
-    repository::{Turn, keys::Wrapped, pack::PackId, packs::Inventory},
-    views::note,
+    repository::{FencingToken, keys::WrappedKey, pack::PackId, packs::PackInventory},
+    views::add_report_line,
 };
 
 /// The target size of a pack: large enough that 1 TB takes 65,000 files, and small enough to upload
 /// again after a failure.
-pub(crate) const PACK: usize = 16 << 20;
+pub(crate) const PACK_SIZE: usize = 16 << 20;
 /// The size of a directory chunk. Chunks whose database pages are unchanged are not uploaded again.
-const PART: u64 = 64 << 10;
+const DIRECTORY_CHUNK_SIZE: u64 = 64 << 10;
 
 /// The parameters of a backup run.
-pub(crate) struct Order<'a> {
-    pub(crate) parts: &'a Parts,
+pub(crate) struct RunOptions<'a> {
+    pub(crate) parts: &'a NodeState,
     pub(crate) plan: Uuid,
-    pub(crate) start: Start,
+    pub(crate) header: BackupHeader,
     /// The wrapped key that the target should hold.
-    pub(crate) wrapped: &'a Wrapped,
+    pub(crate) wrapped: &'a WrappedKey,
     /// The local directory for this node's cache of the repository.
     pub(crate) folder: &'a Path,
-    pub(crate) retention: Retention,
+    pub(crate) retention: BackupRetention,
     pub(crate) zone: &'a TimeZone,
     /// The newest restore point that the cluster knows of.
     pub(crate) last_point: Option<u64>,
     /// Whether the run may read all manifests to reclaim the space of individual messages.
-    pub(crate) may_thin: bool,
+    pub(crate) may_compact: bool,
     /// See [`PACK_SIZE`].
-    pub(crate) pack: usize,
-    pub(crate) progress: &'a Mutex<Progress>,
+    pub(crate) pack_size: usize,
+    pub(crate) progress: &'a Mutex<BackupProgress>,
 }
 
-struct Run<'a> {
-    order: &'a Order<'a>,
+struct BackupRun<'a> {
+    options: &'a RunOptions<'a>,
     repository: &'a Repository,
-    turn: Turn,
+    token: FencingToken,
     packer: Packer,
     /// The packs that may be missing blobs.
-    hurt: BTreeSet<PackId>,
-    report: &'a mut RunReport,
-    has_thinned: bool,
+    damaged: BTreeSet<PackId>,
+    report: &'a mut BackupReport,
+    has_compacted: bool,
     /// Whether an expected restore point could not be read.
-    misses_points: bool,
+    has_missing_points: bool,
 }
 
 /// Creates a restore point and returns whether packs were compacted. `report` records the progress
 /// even if the run fails.
 pub(crate) async fn run(
     repository: &Repository,
-    order: &Order<'_>,
-    report: &mut RunReport,
+    options: &RunOptions<'_>,
+    report: &mut BackupReport,
 ) -> Result<bool> {
-    let cluster = order.parts.directory.cluster_id().unwrap_or_default();
-    order.progress.lock().step = "looking at the place".into();
-    let wrapped = repository.newest_key(order.wrapped).await?;
-    repository.is_of(cluster).await?;
+    let cluster = options.parts.directory.cluster_id().unwrap_or_default();
+    options.progress.lock().step = "looking at the place".into();
+    let wrapped = repository.newest_key(options.wrapped).await?;
+    repository.check_owner(cluster).await?;
     // Expiry runs before anything is written, so that a shorter retention frees a full target.
     // Failures to delete are reported by the pruning after the backup.
-    match make_room(repository, order).await {
+    match expire_before_backup(repository, options).await {
         Ok(removed) => report.removed = removed,
         Err(error) => tracing::debug!(target: "debug", %error, "no room is made before a backup"),
     }
-    let turn = repository.take_turn(cluster, false).await?;
-    for path in repository.keep_key(&wrapped).await? {
-        if order.last_point.is_some() {
-            note(&mut report.damaged, &path);
+    let token = repository.acquire_token(cluster, false).await?;
+    for path in repository.ensure_key_files(&wrapped).await? {
+        if options.last_point.is_some() {
+            add_report_line(&mut report.damaged, &path);
         }
     }
-    tokio::fs::create_dir_all(order.folder).await?;
-    let packer = Packer::new(repository.clone(), Known::open(order.folder).await?, order.pack);
-    let hurt = BTreeSet::new();
-    let mut run = Run {
-        order,
+    tokio::fs::create_dir_all(options.folder).await?;
+    let packer =
+        Packer::new(repository.clone(), DedupIndex::open(options.folder).await?, options.pack_size);
+    let damaged = BTreeSet::new();
+    let mut run = BackupRun {
+        options,
         repository,
-        turn,
+        token,
         packer,
-        hurt,
+        damaged,
         report,
-        has_thinned: false,
-        misses_points: false,
+        has_compacted: false,
+        has_missing_points: false,
     };
-    let made = run.make_point(cluster).await;
+    let made = run.create_point(cluster).await;
     if made.is_ok() {
-        let tidied = run.finish().await;
-        run.report.untidy = tidied.err().map(|error| error.to_string());
+        let cleanup = run.finish().await;
+        run.report.untidy = cleanup.err().map(|error| error.to_string());
     }
     run.report.sent += run.packer.sent;
-    made.map(|()| run.has_thinned)
+    made.map(|()| run.has_compacted)
 }
 
 /// Removes expired restore points and the packs that only they refer to. Packs uploaded by an
 /// interrupted run are kept.
-async fn make_room(repository: &Repository, order: &Order<'_>) -> Result<u64> {
-    let heads = Census::take(repository, order, order.last_point).await?.heads;
-    let (heads, removed, theirs) = prune::expire(repository, order, heads).await?;
-    let theirs = &theirs - &prune::needed(&heads);
-    for pack in theirs {
+async fn expire_before_backup(repository: &Repository, options: &RunOptions<'_>) -> Result<u64> {
+    let summaries = PointCensus::take(repository, options, options.last_point).await?.summaries;
+    let (summaries, removed, expired_packs) = prune::expire(repository, options, summaries).await?;
+    let expired_packs = &expired_packs - &prune::referenced_packs(&summaries);
+    for pack in expired_packs {
         for file in repository.files_of(pack, true).await? {
             repository.remove(&file.path()).await?;
         }
@@ -129,45 +130,47 @@ async fn make_room(repository: &Repository, order: &Order<'_>) -> Result<u64> {
     Ok(removed)
 }
 
-impl Run<'_> {
-    fn step(&self, step: &str) {
-        self.order.progress.lock().step = step.into();
+impl BackupRun<'_> {
+    fn set_step(&self, step: &str) {
+        self.options.progress.lock().step = step.into();
     }
 
-    fn miss(&mut self, what: &str) {
-        note(&mut self.report.missed, what);
+    fn report_skipped(&mut self, what: &str) {
+        add_report_line(&mut self.report.missed, what);
     }
 
     fn count_read(&mut self, bytes: u64) {
         self.report.read += bytes;
-        self.order.progress.lock().bytes += bytes;
+        self.options.progress.lock().bytes += bytes;
     }
 
     /// Removes a file if this run still holds the fencing token, since another run might otherwise
     /// depend on the file.
     async fn remove(&mut self, path: &str) -> Result<()> {
-        self.repository.check_turn(self.turn).await?;
+        self.repository.check_token(self.token).await?;
         self.repository.remove(path).await
     }
 
-    async fn make_point(&mut self, cluster: u128) -> Result<()> {
-        self.mend_points().await?;
-        let Census { heads, newest: before, missing } =
-            Census::take(self.repository, self.order, self.order.last_point).await?;
-        self.miss_points(&missing).await?;
-        let by_last = heads.last().map(|head| head.packs.clone()).unwrap_or_default();
-        let inventory = self.survey(&prune::needed(&heads), &by_last).await?;
-        self.step("saving");
-        let directory = self.directory().await?;
+    async fn create_point(&mut self, cluster: u128) -> Result<()> {
+        self.repair_points().await?;
+        let PointCensus { summaries, newest: before, missing } =
+            PointCensus::take(self.repository, self.options, self.options.last_point).await?;
+        self.report_missing_points(&missing).await?;
+        let latest_packs =
+            summaries.last().map(|summary| summary.packs.clone()).unwrap_or_default();
+        let inventory =
+            self.repair_packs(&prune::referenced_packs(&summaries), &latest_packs).await?;
+        self.set_step("saving");
+        let directory = self.save_directory().await?;
         // The modseqs of another cluster's mailboxes are not comparable with those of this cluster.
         let mailboxes =
-            self.mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
+            self.save_mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
         self.packer.flush().await?;
-        self.step("checking");
-        let at = self.order.start.at;
+        self.set_step("checking");
+        let at = self.options.header.at;
         let last =
-            self.repository.point_files().await?.into_keys().max().max(self.order.last_point);
-        let info = PointInfo {
+            self.repository.point_files().await?.into_keys().max().max(self.options.last_point);
+        let info = RestorePointInfo {
             id: at.0.max(last.map_or(0, |last| last + 1)),
             at,
             mailboxes: mailboxes.len() as u64,
@@ -175,15 +178,16 @@ impl Run<'_> {
             bytes: mailboxes.iter().map(|one| one.bytes).sum(),
             complete: self.report.missed.is_empty(),
         };
-        let all = heads.iter().map(|one| &one.info).chain([&info]);
+        let all = summaries.iter().map(|one| &one.info).chain([&info]);
         let mut earlier: Vec<_> = all.map(|one| (one.id, one.at, one.complete)).collect();
         // Points that expire now are omitted, so that they are not reported as missing if the
         // retention is extended later.
-        let kept = self.order.retention.kept(&earlier, self.order.zone);
+        let kept = self.options.retention.points_to_keep(&earlier, self.options.zone);
         earlier.retain(|one| one.0 != info.id && kept.contains(&one.0));
-        let start = self.order.start.clone();
-        let point = Point { info: info.clone(), mailboxes, cluster, start, directory, earlier };
-        self.check(&point, &inventory).await?;
+        let header = self.options.header.clone();
+        let point =
+            RestorePoint { info: info.clone(), mailboxes, cluster, header, directory, earlier };
+        self.verify_packs(&point, &inventory).await?;
         self.report.sent += self.repository.write_point(point).await?;
         self.report.point = Some(info);
         Ok(())
@@ -191,17 +195,19 @@ impl Run<'_> {
 
     /// Verifies that all packs of the restore point exist, and that no file that the run relied on
     /// has disappeared.
-    async fn check(&mut self, point: &Point, before: &Inventory) -> Result<()> {
+    async fn verify_packs(&mut self, point: &RestorePoint, before: &PackInventory) -> Result<()> {
         let now = self.repository.inventory().await?;
-        self.repository.check_turn(self.turn).await?;
+        self.repository.check_token(self.token).await?;
         for pack in point.packs() {
-            let has_all = before.of(pack).iter().all(|file| now.of(pack).contains(file));
-            let is_whole = has_all && !now.of(pack).is_empty() && !now.misshapen.contains(&pack);
+            let has_all =
+                before.files_of(pack).iter().all(|file| now.files_of(pack).contains(file));
+            let is_intact =
+                has_all && !now.files_of(pack).is_empty() && !now.wrong_size.contains(&pack);
             // The packs of a mailbox that could not be read were not repaired either.
-            let is_excused = !point.info.complete && self.hurt.contains(&pack);
-            if !is_whole && !is_excused {
-                self.repository.note_damage(pack);
-                let text = format!("{} has gone while the backup was made", pack.shown());
+            let is_expected = !point.info.complete && self.damaged.contains(&pack);
+            if !is_intact && !is_expected {
+                self.repository.record_damage(pack);
+                let text = format!("{} has gone while the backup was made", pack.display_path());
                 return Err(BackupError::Unavailable(text));
             }
         }
@@ -209,64 +215,65 @@ impl Run<'_> {
     }
 
     async fn finish(&mut self) -> Result<()> {
-        self.step("tidying up");
-        for pack in self.hurt.clone() {
+        self.set_step("tidying up");
+        for pack in self.damaged.clone() {
             // The pack is merged into one file again, so that a listing reveals its loss.
             if self.repository.files_of(pack, true).await?.len() > pack.copies() {
                 self.rewrite(pack, |_| true).await?;
             }
             if self.report.missed.is_empty() {
-                self.repository.unmark(pack).await?;
+                self.repository.clear_damage_mark(pack).await?;
             }
         }
         let pruned = self.prune().await;
         self.repository.report_damage().await.and(pruned)
     }
 
-    async fn directory(&mut self) -> Result<Vec<Address>> {
-        let copy = self.order.folder.join("directory.copy");
-        let (mut file, mut parts) = (copy_directory(self.order.parts, copy).await?, Vec::new());
+    async fn save_directory(&mut self) -> Result<Vec<BlobAddress>> {
+        let copy = self.options.folder.join("directory.copy");
+        let (mut file, mut parts) = (copy_directory(self.options.parts, copy).await?, Vec::new());
         loop {
             let mut part = Vec::new();
-            if (&mut file).take(PART).read_to_end(&mut part).await? == 0 {
+            if (&mut file).take(DIRECTORY_CHUNK_SIZE).read_to_end(&mut part).await? == 0 {
                 return Ok(parts);
             }
-            parts.push(self.packer.list(&Bytes::from(part)).await?);
+            parts.push(self.packer.add_manifest(&Bytes::from(part)).await?);
         }
     }
 
     /// Saves all mailboxes. An unreadable mailbox is carried over from the previous restore point,
     /// so that one unavailable store does not prevent the backup of the others.
-    async fn mailboxes(&mut self, before: Option<&Point>) -> Result<Vec<SavedMailbox>> {
-        let parts = self.order.parts;
+    async fn save_mailboxes(&mut self, before: Option<&RestorePoint>) -> Result<Vec<SavedMailbox>> {
+        let parts = self.options.parts;
         let before = before.into_iter().flat_map(|point| &point.mailboxes);
         let before: HashMap<_, _> = before.map(|one| (one.id, one)).collect();
-        let (all, unlisted) = mailboxes::all(parts).await;
-        self.order.progress.lock().mailboxes = all.len() as u64;
-        let (mut saved, mut away) = (Vec::new(), HashSet::new());
+        let (all, list_error) = mailboxes::list(parts).await;
+        self.options.progress.lock().mailboxes = all.len() as u64;
+        let (mut saved, mut unavailable) = (Vec::new(), HashSet::new());
         for one in &all {
-            let source = Source::new(&parts.stores, &parts.env, one.id, one.store);
+            let source = MailboxReader::new(&parts.stores, &parts.env, one.id, one.store);
             let before = before.get(&one.id).copied();
-            let done = match away.contains(&source.store()) && !parts.stores.answers(source.store())
+            let done = match unavailable.contains(&source.store())
+                && !parts.stores.is_reachable(source.store())
             {
                 true => Err(BackupError::unavailable("its store does not answer")),
-                false => self.save(&source, &one.whose, before).await,
+                false => self.save_mailbox(&source, &one.owner, before).await,
             };
-            self.report.questions += source.questions.load(Ordering::Relaxed);
+            self.report.questions += source.requests.load(Ordering::Relaxed);
             match done {
                 Ok(done) => saved.extend(done),
-                Err(BackupError::Unavailable(why)) => {
-                    away.insert(source.store());
-                    self.miss(&format!("{}: {why}", one.whose.shown()));
+                Err(BackupError::Unavailable(reason)) => {
+                    unavailable.insert(source.store());
+                    self.report_skipped(&format!("{}: {reason}", one.owner.label()));
                     saved.extend(before.cloned());
                 }
                 Err(error) => return Err(error),
             }
-            self.order.progress.lock().done += 1;
+            self.options.progress.lock().done += 1;
         }
-        if let Some(error) = unlisted {
-            self.miss(&error.to_string());
-            let volumes = before.into_values().filter(|one| one.whose.holder == Holder::Archive);
+        if let Some(error) = list_error {
+            self.report_skipped(&error.to_string());
+            let volumes = before.into_values().filter(|one| one.owner.kind == OwnerKind::Archive);
             saved.extend(volumes.cloned());
         }
         Ok(saved)

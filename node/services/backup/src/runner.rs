@@ -7,135 +7,155 @@ use parking_lot::Mutex;
 use posthouse_cluster::{NodeId, Timestamp};
 
 use crate::{
-    BackupError, Job, Parts, Plans, Progress, RehearsalReport, Result, RunReport, blocking,
-    file::Start,
-    plans::{Plan, State},
-    rehearsal::{self, Rehearsal},
-    run::{self, Order},
-    views::note,
+    BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState,
+    RestoreTestReport, Result, blocking,
+    file::BackupHeader,
+    plans::{BackupPlan, PlanState},
+    restore_test::{self, RestoreTest},
+    run::{self, RunOptions},
+    views::add_report_line,
 };
 
 /// The interval between checks for due jobs and for cancellation. Both checks are served from
 /// memory.
-const LOOK: Duration = Duration::from_millis(500);
-const TOLD: u32 = 6;
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const POLLS_PER_PROGRESS_UPDATE: u32 = 6;
 /// The name of the scratch directory for restore tests.
-const SCRATCH: &str = "rehearsal";
+const SCRATCH_FOLDER: &str = "rehearsal";
 
 /// Builds the header of a backup that starts at the given time. The function may block.
-pub type Starter = Arc<dyn Fn(Timestamp) -> Start + Send + Sync>;
+pub type HeaderFactory = Arc<dyn Fn(Timestamp) -> BackupHeader + Send + Sync>;
 
-pub struct Runner {
-    pub(crate) parts: Parts,
-    pub(crate) plans: Plans,
+pub struct BackupRunner {
+    pub(crate) parts: NodeState,
+    pub(crate) plans: BackupPlans,
     pub(crate) folder: PathBuf,
-    start: Starter,
+    make_header: HeaderFactory,
     /// The pack size and the restore test batch size; see [`run::PACK_SIZE`] and
     /// [`restore_test::BATCH_BYTES`].
     pub(crate) sizes: (usize, u64),
 }
 
-impl Runner {
+impl BackupRunner {
     /// Creates a runner. `folder` is its private working directory, whose contents need not be
     /// durable.
-    pub fn new(parts: Parts, plans: Plans, folder: PathBuf, start: Starter) -> Self {
-        Self { parts, plans, folder, start, sizes: (run::PACK, rehearsal::SLICE) }
+    pub fn new(
+        parts: NodeState,
+        plans: BackupPlans,
+        folder: PathBuf,
+        make_header: HeaderFactory,
+    ) -> Self {
+        Self {
+            parts,
+            plans,
+            folder,
+            make_header,
+            sizes: (run::PACK_SIZE, restore_test::BATCH_BYTES),
+        }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         let directory = &self.parts.directory;
         directory.leader() == Some(NodeId(self.parts.node)) && directory.has_quorum()
     }
 
     /// Runs until the future is dropped, which is safe at any point.
     pub async fn run(&self) {
-        self.clear_folder().await;
+        self.clean_work_folder().await;
         loop {
-            self.parts.env.clock.sleep(LOOK).await;
-            self.look().await;
+            self.parts.env.clock.sleep(POLL_INTERVAL).await;
+            self.run_due_jobs().await;
         }
     }
 
     /// Removes the leftovers of restore tests and of deleted plans.
-    async fn clear_folder(&self) {
+    async fn clean_work_folder(&self) {
         let plans: Vec<_> = self.plans.all().iter().map(|plan| plan.id.to_string()).collect();
         let Ok(mut all) = tokio::fs::read_dir(&self.folder).await else { return };
         while let Ok(Some(one)) = all.next_entry().await {
             if !plans.iter().any(|id| one.file_name() == id.as_str()) {
-                let _ = rehearsal::clear(&one.path()).await;
+                let _ = restore_test::remove_dir(&one.path()).await;
             }
         }
     }
 
     /// Runs one job for each plan that has one due, and returns the number of jobs run.
-    pub async fn look(&self) -> usize {
+    pub async fn run_due_jobs(&self) -> usize {
         let mut done = 0;
         for plan in self.plans.all() {
             // The plan is reloaded because an earlier job may have taken hours.
             let Ok(plan) = self.plans.plan(plan.id) else { continue };
-            let due = || self.plans.due(&plan, &self.plans.state(plan.id)).filter(|_| self.leads());
+            let due = || {
+                self.plans.due_job(&plan, &self.plans.state(plan.id)).filter(|_| self.is_leader())
+            };
             // A new leader may not yet have applied the entry that marks the job as done.
             if due().is_none() || self.parts.directory.group().read_barrier().await.is_err() {
                 continue;
             }
             let Some(job) = due() else { continue };
-            self.perform(&plan, job).await;
-            self.clear_folder().await;
+            self.run_job(&plan, job).await;
+            self.clean_work_folder().await;
             done += 1;
         }
         done
     }
 
-    async fn perform(&self, plan: &Plan, job: Job) {
+    async fn run_job(&self, plan: &BackupPlan, job: BackupJob) {
         let (mut state, began) = (self.plans.state(plan.id), self.parts.env.clock.now());
-        state.answered[job as usize] = self.plans.wish(plan.id, job);
-        let progress = Mutex::new(Progress { job, began, ..Progress::default() });
+        state.answered[job as usize] = self.plans.last_request(plan.id, job);
+        let progress = Mutex::new(BackupProgress { job, began, ..BackupProgress::default() });
         let work = async {
             match job {
-                Job::Backup => self.back_up(plan, &mut state, &progress).await,
-                Job::Rehearsal => self.rehearse(plan, &mut state, &progress).await,
+                BackupJob::Backup => self.back_up(plan, &mut state, &progress).await,
+                BackupJob::RestoreTest => self.run_restore_test(plan, &mut state, &progress).await,
             }
         };
-        let is_over = tokio::select! {
-            is_over = work => is_over,
+        let is_finished = tokio::select! {
+            is_finished = work => is_finished,
             () = self.watch(plan, &progress) => false,
         };
-        if is_over && let Err(error) = self.plans.note_state(plan.id, &state).await {
+        if is_finished && let Err(error) = self.plans.save_state(plan.id, &state).await {
             tracing::warn!(target: "warning", plan = plan.name, %error, "what came of a backup cannot be noted");
             // Without a delay, the job would be repeated immediately.
-            self.parts.env.clock.sleep(LOOK * 20).await;
+            self.parts.env.clock.sleep(POLL_INTERVAL * 20).await;
         }
     }
 
     /// Publishes a job's progress. Returns when this node loses the leadership, or the plan is
     /// paused, removed or given another target.
-    async fn watch(&self, plan: &Plan, progress: &Mutex<Progress>) {
-        for look in 0u32.. {
-            self.parts.env.clock.sleep(LOOK).await;
-            let is_same = |now: Plan| now.location == plan.location && (plan.paused || !now.paused);
-            if !self.leads() || !self.plans.plan(plan.id).is_ok_and(is_same) {
+    async fn watch(&self, plan: &BackupPlan, progress: &Mutex<BackupProgress>) {
+        for poll in 0u32.. {
+            self.parts.env.clock.sleep(POLL_INTERVAL).await;
+            let is_same =
+                |now: BackupPlan| now.location == plan.location && (plan.paused || !now.paused);
+            if !self.is_leader() || !self.plans.plan(plan.id).is_ok_and(is_same) {
                 return;
             }
-            if look % TOLD == 0 {
+            if poll % POLLS_PER_PROGRESS_UPDATE == 0 {
                 let now = progress.lock().clone();
-                let _ = self.plans.note_progress(plan.id, &now).await;
+                let _ = self.plans.save_progress(plan.id, &now).await;
             }
         }
     }
 
     /// Runs a backup and updates `state`. Returns false if another node has taken over the run.
-    async fn back_up(&self, plan: &Plan, state: &mut State, progress: &Mutex<Progress>) -> bool {
+    async fn back_up(
+        &self,
+        plan: &BackupPlan,
+        state: &mut PlanState,
+        progress: &Mutex<BackupProgress>,
+    ) -> bool {
         let began = progress.lock().began;
-        let mut report = RunReport { began, ..RunReport::default() };
-        let done = self.make_point(plan, state, progress, &mut report).await;
+        let mut report = BackupReport { began, ..BackupReport::default() };
+        let done = self.create_point(plan, state, progress, &mut report).await;
         report.ended = self.parts.env.clock.now();
-        state.foreign = done == Err(BackupError::NotOurs);
+        state.foreign = done == Err(BackupError::OwnedByOtherCluster);
         match done {
-            Ok(has_thinned) => {
+            Ok(has_compacted) => {
                 tracing::info!(target: "operation", plan = plan.name, ?report, "a backup was made");
-                state.thinned = if has_thinned { began } else { state.thinned };
+                state.thinned = if has_compacted { began } else { state.thinned };
             }
-            Err(BackupError::Overtaken) if !self.leads() => return false,
+            Err(BackupError::Fenced) if !self.is_leader() => return false,
             Err(error) => {
                 tracing::error!(target: "error", plan = plan.name, %error, "a backup has failed");
                 report.error = Some(error.to_string().chars().take(1000).collect());
@@ -150,42 +170,47 @@ impl Runner {
         true
     }
 
-    async fn make_point(
+    async fn create_point(
         &self,
-        plan: &Plan,
-        state: &State,
-        progress: &Mutex<Progress>,
-        report: &mut RunReport,
+        plan: &BackupPlan,
+        state: &PlanState,
+        progress: &Mutex<BackupProgress>,
+        report: &mut BackupReport,
     ) -> Result<bool> {
-        let (start, began) = (self.start.clone(), report.began);
-        let order = Order {
+        let (make_header, began) = (self.make_header.clone(), report.began);
+        let options = RunOptions {
             parts: &self.parts,
             plan: plan.id,
-            start: blocking(move || Ok(start(began))).await?,
+            header: blocking(move || Ok(make_header(began))).await?,
             wrapped: &plan.wrapped,
             folder: &self.folder.join(plan.id.to_string()),
             retention: plan.retention,
             zone: &self.plans.zone,
             last_point: state.last_point_of(plan),
-            may_thin: state.may_thin(began),
-            pack: self.sizes.0,
+            may_compact: state.may_compact(began),
+            pack_size: self.sizes.0,
             progress,
         };
         let repository = self.plans.repository(plan.id)?;
-        repository.forget_packs();
-        run::run(&repository, &order, report).await
+        repository.clear_pack_cache();
+        run::run(&repository, &options, report).await
     }
 
-    async fn rehearse(&self, plan: &Plan, state: &mut State, progress: &Mutex<Progress>) -> bool {
-        let mut report = RehearsalReport { began: progress.lock().began, ..Default::default() };
-        let done = self.try_newest(plan, progress, &mut report).await;
+    async fn run_restore_test(
+        &self,
+        plan: &BackupPlan,
+        state: &mut PlanState,
+        progress: &Mutex<BackupProgress>,
+    ) -> bool {
+        let mut report = RestoreTestReport { began: progress.lock().began, ..Default::default() };
+        let done = self.test_newest_point(plan, progress, &mut report).await;
         report.ended = self.parts.env.clock.now();
         // The newest restore point was unreadable, and an older one was tested instead.
-        let tried = report.point.as_ref().map(|point| point.id);
+        let tested = report.point.as_ref().map(|point| point.id);
         if let Some(last) = state.last_point_of(plan)
-            && tried.is_some_and(|tried| tried < last)
+            && tested.is_some_and(|tested| tested < last)
         {
-            note(&mut report.damaged, &format!("points/{last}-*"));
+            add_report_line(&mut report.damaged, &format!("points/{last}-*"));
         }
         report.error = done.err().map(|error| error.to_string().chars().take(1000).collect());
         report.passed =
@@ -198,27 +223,30 @@ impl Runner {
                 tracing::error!(target: "error", plan = plan.name, ?report, "a rehearsal has failed")
             }
         }
-        state.rehearsal = Some(report);
+        state.restore_test = Some(report);
         true
     }
 
-    async fn try_newest(
+    async fn test_newest_point(
         &self,
-        plan: &Plan,
-        progress: &Mutex<Progress>,
-        report: &mut RehearsalReport,
+        plan: &BackupPlan,
+        progress: &Mutex<BackupProgress>,
+        report: &mut RestoreTestReport,
     ) -> Result<()> {
-        let repository = self.plans.repository(plan.id)?.afresh();
-        let is_ours = match repository.is_of(self.plans.cluster()).await {
-            Err(BackupError::NotOurs) => false,
+        let repository = self.plans.repository(plan.id)?.with_empty_cache();
+        let is_writable = match repository.check_owner(self.plans.cluster_id()).await {
+            Err(BackupError::OwnedByOtherCluster) => false,
             other => other.map(|()| true)?,
         };
         // The passphrase is useless without the wrapped key on the target.
         let wrapped = repository.newest_key(&plan.wrapped).await?;
-        if is_ours {
-            report.damaged = repository.keep_key(&wrapped).await?;
+        if is_writable {
+            report.damaged = repository.ensure_key_files(&wrapped).await?;
         }
-        let (env, scratch, slice) = (&self.parts.env, &self.folder.join(SCRATCH), self.sizes.1);
-        Rehearsal { env, repository, scratch, slice, is_ours, progress, report }.run().await
+        let (env, scratch, batch_bytes) =
+            (&self.parts.env, &self.folder.join(SCRATCH_FOLDER), self.sizes.1);
+        RestoreTest { env, repository, scratch, batch_bytes, is_writable, progress, report }
+            .run()
+            .await
     }
 }

@@ -20,10 +20,12 @@ use posthouse_cluster::{
     env::{BoxFuture, Clock},
 };
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, User, new_id,
 };
-use posthouse_remote_storage::{Entry, Fault, Location, Place, async_trait};
+use posthouse_remote_storage::{
+    RemoteStorage, StorageEntry, StorageErrorKind, StorageLocation, async_trait,
+};
 use posthouse_store::{
     Flags, Folder, MailboxId, Message, NewItem, Quota, Request, Response, Store, StoreOptions,
     Stores,
@@ -31,8 +33,9 @@ use posthouse_store::{
 use uuid::Uuid;
 
 use crate::{
-    Job, Parts, PlanInput, PlanView, Plans, RehearsalReport, Repository, RunReport, Runner,
-    file::{Restore, Start},
+    BackupJob, BackupPlans, BackupReport, BackupRunner, NodeState, PlanInput, PlanView, Repository,
+    RestoreTestReport,
+    file::{BackupHeader, FullRestore},
 };
 
 pub(crate) const PASSPHRASE: &str = "twelve characters";
@@ -43,10 +46,10 @@ pub(crate) fn actor() -> Actor {
 }
 
 /// Opens node `id` with one store in a directory.
-pub(crate) async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
+pub(crate) async fn open_node(folder: &Path, id: u64, store: u64) -> (Node, NodeState) {
     let path = |name: &str| folder.join(name);
     let env = Environment::real();
-    let options = NodeOptions::alone(NodeId(id), path("log"));
+    let options = NodeOptions::standalone(NodeId(id), path("log"));
     let node = Node::open(env.clone(), options).await.unwrap();
     let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await.unwrap();
@@ -56,36 +59,37 @@ pub(crate) async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
     let options = AuthOptions { folder: path("auth"), host: "mail.example.test".into() };
     std::fs::create_dir_all(&options.folder).unwrap();
     let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-    (node, Parts { directory, auth, stores, env, node: id })
+    (node, NodeState { directory, auth, stores, env, node: id })
 }
 
 /// Restores a backup onto a new node.
-pub(crate) async fn restored<R: tokio::io::AsyncRead + Unpin + Send>(
-    restore: &mut Restore<R>,
+pub(crate) async fn restore_node<R: tokio::io::AsyncRead + Unpin + Send>(
+    restore: &mut FullRestore<R>,
     folder: &Path,
-) -> (Node, Parts) {
+) -> (Node, NodeState) {
     let domain = folder.join("domain");
     std::fs::create_dir_all(&domain).unwrap();
-    let mut file = std::fs::File::create(domain.join(posthouse_directory::COPY)).unwrap();
-    restore.directory(|part| std::io::Write::write_all(&mut file, part)).await.unwrap();
+    let mut file = std::fs::File::create(domain.join(posthouse_directory::BACKUP_FILE)).unwrap();
+    restore.read_directory(|part| std::io::Write::write_all(&mut file, part)).await.unwrap();
     let at = Timestamp(1_800_000_000_000);
     let place = ("new.example.test", "main");
-    let begun = posthouse_directory::begin(&domain, place, &["gone"], 7, at).unwrap();
+    let begun =
+        posthouse_directory::init_cluster_from_backup(&domain, place, &["gone"], 7, at).unwrap();
     assert_eq!((begun.node, begun.store.0), (2, 2), "numbers that were never used");
-    posthouse_auth::seed_vault(&folder.join("auth"), &restore.start().vault_key).unwrap();
-    let (node, parts) = open(folder, begun.node, begun.store.0).await;
+    posthouse_auth::seed_vault(&folder.join("auth"), &restore.header().vault_key).unwrap();
+    let (node, parts) = open_node(folder, begun.node, begun.store.0).await;
     let store = parts.stores.store(GroupId(begun.store.0)).unwrap();
-    restore.mailboxes(Some(&store), &|_| {}).await.unwrap();
+    restore.restore_mailboxes(Some(&store), &|_| {}).await.unwrap();
     (node, parts)
 }
 
-pub(crate) async fn ask(parts: &Parts, request: Request) -> Response {
+pub(crate) async fn store_request(parts: &NodeState, request: Request) -> Response {
     parts.stores.request(request).await.unwrap()
 }
 
 /// Creates the domain `example.test` on one node with one store.
-pub(crate) async fn begin_domain(parts: &Parts) {
-    let (name, id) = ("example.test".into(), DomainId(fresh_id()));
+pub(crate) async fn create_domain(parts: &NodeState) {
+    let (name, id) = ("example.test".into(), DomainId(new_id()));
     let domain =
         Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
     let node = posthouse_directory::NodeInfo {
@@ -112,30 +116,30 @@ pub(crate) async fn begin_domain(parts: &Parts) {
 }
 
 /// Creates a user with a mailbox.
-pub(crate) async fn user(parts: &Parts, name: &str) -> MailboxId {
+pub(crate) async fn user(parts: &NodeState, name: &str) -> MailboxId {
     let account = Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain: parts.directory.domains()[0].id,
         name: name.into(),
         display_name: name.to_uppercase(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
-        kind: Kind::User(User::default()),
+        kind: AccountKind::User(User::default()),
         created: Timestamp(0),
         changed: Timestamp(0),
     };
     let mailbox = MailboxId(account.id.0);
     parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
-    ask(parts, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    store_request(parts, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
     mailbox
 }
 
 /// Appends messages with the given subjects and `size` bytes of text each.
 pub(crate) async fn append_all(
-    parts: &Parts,
+    parts: &NodeState,
     mailbox: MailboxId,
     folder: &str,
     subjects: impl IntoIterator<Item = String>,
@@ -154,12 +158,13 @@ pub(crate) async fn append_all(
         }
     };
     let messages = subjects.into_iter().map(item).collect();
-    let appended = ask(parts, Request::Append { mailbox, folder: folder.into(), messages }).await;
+    let appended =
+        store_request(parts, Request::Append { mailbox, folder: folder.into(), messages }).await;
     assert!(matches!(appended, Response::Appended { .. }), "{appended:?}");
 }
 
 pub(crate) async fn append(
-    parts: &Parts,
+    parts: &NodeState,
     mailbox: MailboxId,
     folder: &str,
     text: &str,
@@ -168,16 +173,16 @@ pub(crate) async fn append(
     append_all(parts, mailbox, folder, [text.to_owned()], size).await;
 }
 
-pub(crate) async fn folders(parts: &Parts, mailbox: MailboxId) -> Vec<Folder> {
-    match ask(parts, Request::Folders { mailbox }).await {
+pub(crate) async fn folders(parts: &NodeState, mailbox: MailboxId) -> Vec<Folder> {
+    match store_request(parts, Request::Folders { mailbox }).await {
         Response::Folders(folders) => folders,
         other => panic!("{other:?}"),
     }
 }
 
-pub(crate) fn start(parts: &Parts, at: Timestamp) -> Start {
-    Start {
-        program: "1".into(),
+pub(crate) fn test_header(parts: &NodeState, at: Timestamp) -> BackupHeader {
+    BackupHeader {
+        version: "1".into(),
         domain: "example.test".into(),
         host: "mail.example.test".into(),
         site: "main".into(),
@@ -189,19 +194,19 @@ pub(crate) fn start(parts: &Parts, at: Timestamp) -> Start {
 
 /// A hook that is called with the path before each write or delete. If it returns an error, the
 /// operation fails with that error.
-pub(crate) type Hook = Box<dyn FnMut(&str, &mut Files) -> Option<Fault> + Send>;
+pub(crate) type Hook = Box<dyn FnMut(&str, &mut Files) -> Option<StorageErrorKind> + Send>;
 pub(crate) type Files = BTreeMap<String, Bytes>;
 
 /// The contents and fault settings of a [`FaultyTarget`].
 #[derive(Default)]
-pub(crate) struct Shelf {
+pub(crate) struct FakeTargetState {
     pub(crate) files: Files,
-    pub(crate) is_away: bool,
+    pub(crate) is_unavailable: bool,
     /// The target becomes unavailable after this many further writes and deletes. The last
     /// operation takes effect but returns an error.
-    pub(crate) cut_after: Option<usize>,
+    pub(crate) fail_after: Option<usize>,
     /// The capacity in bytes.
-    pub(crate) room: Option<usize>,
+    pub(crate) capacity: Option<usize>,
     pub(crate) hook: Option<Hook>,
     /// Listings omit the paths with this prefix.
     pub(crate) unlisted: Option<String>,
@@ -212,19 +217,23 @@ pub(crate) struct Shelf {
 
 /// An in-memory backup target.
 #[derive(Default)]
-pub(crate) struct Faulty(pub(crate) Mutex<Shelf>);
+pub(crate) struct FaultyTarget(pub(crate) Mutex<FakeTargetState>);
 
-fn top(path: &str) -> String {
+fn top_folder(path: &str) -> String {
     path.split('/').next().unwrap().to_owned()
 }
 
-impl Shelf {
+impl FakeTargetState {
     pub(crate) fn bytes(&self) -> usize {
         self.files.values().map(Bytes::len).sum()
     }
 
-    fn is_there(&self) -> posthouse_remote_storage::Result<()> {
-        if self.is_away { Err(Fault::Away.of("no answer")) } else { Ok(()) }
+    fn check_available(&self) -> posthouse_remote_storage::Result<()> {
+        if self.is_unavailable {
+            Err(StorageErrorKind::Unavailable.error("no answer"))
+        } else {
+            Ok(())
+        }
     }
 
     fn change(
@@ -232,43 +241,45 @@ impl Shelf {
         path: &str,
         content: Option<Bytes>,
     ) -> posthouse_remote_storage::Result<()> {
-        self.is_there()?;
+        self.check_available()?;
         if let Some(fault) = self.hook.as_mut().and_then(|hook| hook(path, &mut self.files)) {
-            return Err(fault.of("as the test says"));
+            return Err(fault.error("as the test says"));
         }
         match content {
-            Some(new) if self.room.is_some_and(|room| self.bytes() + new.len() >= room) => {
-                return Err(Fault::Full.of("no room"));
+            Some(new)
+                if self.capacity.is_some_and(|capacity| self.bytes() + new.len() >= capacity) =>
+            {
+                return Err(StorageErrorKind::Full.error("no room"));
             }
             Some(new) => {
-                *self.written.entry(top(path)).or_default() += new.len();
+                *self.written.entry(top_folder(path)).or_default() += new.len();
                 self.files.insert(path.to_owned(), new);
             }
             None => drop(self.files.remove(path)),
         }
-        self.is_away = self.cut_after == Some(0);
-        self.cut_after = self.cut_after.and_then(|left| left.checked_sub(1));
-        self.is_there()
+        self.is_unavailable = self.fail_after == Some(0);
+        self.fail_after = self.fail_after.and_then(|left| left.checked_sub(1));
+        self.check_available()
     }
 }
 
 #[async_trait]
-impl Place for Faulty {
-    async fn list(&self, folder: &str) -> posthouse_remote_storage::Result<Vec<Entry>> {
-        let (shelf, prefix) = (self.0.lock(), format!("{folder}/"));
-        shelf.is_there()?;
+impl RemoteStorage for FaultyTarget {
+    async fn list(&self, folder: &str) -> posthouse_remote_storage::Result<Vec<StorageEntry>> {
+        let (state, prefix) = (self.0.lock(), format!("{folder}/"));
+        state.check_available()?;
         let entry = |(path, content): (&String, &Bytes)| {
-            let is_listed = shelf.unlisted.as_ref().is_none_or(|some| !path.starts_with(some));
+            let is_listed = state.unlisted.as_ref().is_none_or(|some| !path.starts_with(some));
             let rest = path.strip_prefix(&prefix).filter(|_| is_listed)?;
             let (kind, size) = match rest.contains('/') {
-                true => (posthouse_remote_storage::Kind::Folder, 0),
-                false => (posthouse_remote_storage::Kind::File, content.len() as u64),
+                true => (posthouse_remote_storage::StorageEntryKind::Folder, 0),
+                false => (posthouse_remote_storage::StorageEntryKind::File, content.len() as u64),
             };
-            Some(Entry { name: top(rest), kind, size, modified: None })
+            Some(StorageEntry { name: top_folder(rest), kind, size, modified: None })
         };
-        let mut all: Vec<_> = shelf.files.iter().filter_map(entry).collect();
+        let mut all: Vec<_> = state.files.iter().filter_map(entry).collect();
         all.dedup();
-        if all.is_empty() { Err(Fault::NotFound.of(folder)) } else { Ok(all) }
+        if all.is_empty() { Err(StorageErrorKind::NotFound.error(folder)) } else { Ok(all) }
     }
 
     async fn read_range(
@@ -277,12 +288,12 @@ impl Place for Faulty {
         offset: u64,
         length: u64,
     ) -> posthouse_remote_storage::Result<Bytes> {
-        let mut shelf = self.0.lock();
-        shelf.is_there()?;
-        let all = shelf.files.get(path).ok_or(Fault::NotFound.of(path))?;
+        let mut state = self.0.lock();
+        state.check_available()?;
+        let all = state.files.get(path).ok_or(StorageErrorKind::NotFound.error(path))?;
         let [from, to] = [offset, offset + length].map(|at| all.len().min(at as usize));
         let some = all.slice(from..to);
-        *shelf.read.entry(top(path)).or_default() += some.len();
+        *state.read.entry(top_folder(path)).or_default() += some.len();
         Ok(some)
     }
 
@@ -297,9 +308,9 @@ impl Place for Faulty {
 
 /// A clock that the test sets and that advances by a millisecond on each read. Only the backup code
 /// uses it.
-struct Calendar(Arc<dyn Clock>, Arc<AtomicU64>, Arc<AtomicBool>);
+struct TestClock(Arc<dyn Clock>, Arc<AtomicU64>, Arc<AtomicBool>);
 
-impl Clock for Calendar {
+impl Clock for TestClock {
     fn now(&self) -> Timestamp {
         Timestamp(self.1.fetch_add(1, Ordering::Relaxed))
     }
@@ -316,64 +327,70 @@ impl Clock for Calendar {
     }
 }
 
-pub(crate) struct World {
-    pub(crate) parts: Parts,
-    pub(crate) plans: Plans,
+pub(crate) struct BackupFixture {
+    pub(crate) parts: NodeState,
+    pub(crate) plans: BackupPlans,
     pub(crate) plan: Uuid,
-    pub(crate) runner: Runner,
-    pub(crate) place: Arc<Faulty>,
+    pub(crate) runner: BackupRunner,
+    pub(crate) target: Arc<FaultyTarget>,
     time: Arc<AtomicU64>,
     /// If set, the monotonic clock advances by a minute on each read.
-    pub(crate) hurry: Arc<AtomicBool>,
+    pub(crate) fast_forward: Arc<AtomicBool>,
     pub(crate) node: Node,
     pub(crate) folder: tempfile::TempDir,
 }
 
 /// Returns the default plan for tests.
-pub(crate) fn input() -> PlanInput {
-    let plan = serde_json::json!({ "name": "nightly", "location": Location::folder("/"), "rehearsal_days": 0 });
+pub(crate) fn default_plan() -> PlanInput {
+    let plan = serde_json::json!({ "name": "nightly", "location": StorageLocation::folder("/"), "rehearsal_days": 0 });
     serde_json::from_value(plan).unwrap()
 }
 
-impl World {
+impl BackupFixture {
     /// Creates a domain with a plan, and sets the clock to noon tomorrow.
     pub(crate) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (node, parts) = open(folder.path(), 1, 1).await;
-        Self::on(folder, node, parts).await
+        let (node, parts) = open_node(folder.path(), 1, 1).await;
+        Self::on_node(folder, node, parts).await
     }
 
     /// Creates the domain and the plan on an existing blank node.
-    pub(crate) async fn on(folder: tempfile::TempDir, node: Node, parts: Parts) -> Self {
-        begin_domain(&parts).await;
-        let mut world = Self::of(folder, node, parts, Arc::default());
-        let input = PlanInput { passphrase: Some(PASSPHRASE.to_owned().into()), ..input() };
-        world.plan = world.plans.save(actor(), None, input).await.unwrap().id;
-        world
+    pub(crate) async fn on_node(folder: tempfile::TempDir, node: Node, parts: NodeState) -> Self {
+        create_domain(&parts).await;
+        let mut fixture = Self::from_node(folder, node, parts, Arc::default());
+        let input = PlanInput { passphrase: Some(PASSPHRASE.to_owned().into()), ..default_plan() };
+        fixture.plan = fixture.plans.save(actor(), None, input).await.unwrap().id;
+        fixture
     }
 
-    pub(crate) fn of(
+    pub(crate) fn from_node(
         folder: tempfile::TempDir,
         node: Node,
-        mut parts: Parts,
-        place: Arc<Faulty>,
+        mut parts: NodeState,
+        target: Arc<FaultyTarget>,
     ) -> Self {
         let time = Arc::new(AtomicU64::new((parts.env.clock.now().0 / DAY + 1) * DAY + DAY / 2));
-        let hurry = Arc::<AtomicBool>::default();
-        parts.env.clock = Arc::new(Calendar(parts.env.clock.clone(), time.clone(), hurry.clone()));
-        let mut plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
-        let (opened, of_start) = (place.clone(), parts.clone());
+        let fast_forward = Arc::<AtomicBool>::default();
+        parts.env.clock =
+            Arc::new(TestClock(parts.env.clock.clone(), time.clone(), fast_forward.clone()));
+        let mut plans =
+            BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
+        let (opened, of_start) = (target.clone(), parts.clone());
         plans.opener = Arc::new(move |_, _| Ok(opened.clone()));
         plans.zone = jiff::tz::TimeZone::UTC;
-        let starter = Arc::new(move |at| start(&of_start, at));
-        let mut runner =
-            Runner::new(parts.clone(), plans.clone(), folder.path().join("backups"), starter);
+        let make_header = Arc::new(move |at| test_header(&of_start, at));
+        let mut runner = BackupRunner::new(
+            parts.clone(),
+            plans.clone(),
+            folder.path().join("backups"),
+            make_header,
+        );
         runner.sizes = (64 << 10, 1 << 20);
         let plan = plans.list().first().map(|plan| plan.id).unwrap_or_default();
-        Self { parts, plans, plan, runner, place, time, hurry, node, folder }
+        Self { parts, plans, plan, runner, target, time, fast_forward, node, folder }
     }
 
-    pub(crate) fn pass(&self, milliseconds: u64) {
+    pub(crate) fn advance_clock(&self, milliseconds: u64) {
         self.time.fetch_add(milliseconds, Ordering::Relaxed);
     }
 
@@ -399,18 +416,18 @@ impl World {
         self.plans.repository(self.plan).unwrap()
     }
 
-    async fn perform(&self, job: Job) -> PlanView {
-        self.plans.ask(actor(), self.plan, job).await.unwrap();
+    async fn run_job(&self, job: BackupJob) -> PlanView {
+        self.plans.request_job(actor(), self.plan, job).await.unwrap();
         while !self.view().asked.is_empty() {
-            self.runner.look().await;
+            self.runner.run_due_jobs().await;
             tokio::task::yield_now().await;
         }
         self.view()
     }
 
     /// Runs a backup and returns its report, whether or not it succeeded.
-    pub(crate) async fn try_to_back_up(&self) -> RunReport {
-        self.perform(Job::Backup).await.last.unwrap()
+    pub(crate) async fn try_to_back_up(&self) -> BackupReport {
+        self.run_job(BackupJob::Backup).await.last.unwrap()
     }
 
     /// Runs a backup that must succeed, and returns the id of its restore point.
@@ -423,7 +440,7 @@ impl World {
         report.point.unwrap().id
     }
 
-    pub(crate) async fn rehearse(&self) -> RehearsalReport {
-        self.perform(Job::Rehearsal).await.rehearsal.unwrap()
+    pub(crate) async fn run_restore_test(&self) -> RestoreTestReport {
+        self.run_job(BackupJob::RestoreTest).await.restore_test.unwrap()
     }
 }

@@ -4,17 +4,17 @@
 mod faults;
 mod points;
 mod pruning;
+mod scheduling;
 mod stores;
-mod times;
 
 use std::collections::BTreeSet;
 
 use posthouse_store::{BodyHash, Flags, Folder, MailboxId, Request, UidSet};
 
-use crate::{Parts, Repository, mailbox::Source, testing::*};
+use crate::{NodeState, Repository, mailbox_reader::MailboxReader, testing::*};
 
 /// The mailbox, folder, UID, hash and flags of every item.
-type Everything = BTreeSet<(MailboxId, String, u32, BodyHash, u8, Vec<String>)>;
+type ItemSet = BTreeSet<(MailboxId, String, u32, BodyHash, u8, Vec<String>)>;
 
 fn row(
     mailbox: MailboxId,
@@ -26,11 +26,13 @@ fn row(
 }
 
 /// Returns the items in the stores.
-async fn live(parts: &Parts) -> Everything {
-    let mut all = Everything::new();
-    for one in crate::mailboxes::all(parts).await.0 {
-        let source = Source::new(&parts.stores, &parts.env, one.id, one.store);
-        for (folder, changes) in source.index(&Default::default()).await.unwrap().unwrap().folders {
+async fn live_items(parts: &NodeState) -> ItemSet {
+    let mut all = ItemSet::new();
+    for one in crate::mailboxes::list(parts).await.0 {
+        let source = MailboxReader::new(&parts.stores, &parts.env, one.id, one.store);
+        for (folder, changes) in
+            source.snapshot(&Default::default()).await.unwrap().unwrap().folders
+        {
             all.extend(
                 changes.unwrap().items.values().map(|item| row(one.id, &folder.folder, item)),
             );
@@ -40,51 +42,51 @@ async fn live(parts: &Parts) -> Everything {
 }
 
 /// Returns the items of a restore point whose bodies can be read, starting with empty caches.
-async fn saved(repository: &Repository, id: u64) -> Everything {
-    let (repository, mut all) = (repository.afresh(), Everything::new());
+async fn saved_items(repository: &Repository, id: u64) -> ItemSet {
+    let (repository, mut all) = (repository.with_empty_cache(), ItemSet::new());
     for mailbox in &repository.point(id).await.unwrap().mailboxes {
         for folder in repository.folders(mailbox).await.unwrap_or_default() {
-            for piece in &folder.pieces {
-                let items = repository.items(piece).await.unwrap_or_default();
+            for segment in &folder.segments {
+                let items = repository.items(segment).await.unwrap_or_default();
                 let addresses: Vec<_> = items.iter().map(|one| one.address()).collect();
                 let bodies = repository.bodies(&addresses).await.unwrap();
-                let whole = items.iter().filter(|one| bodies.contains_key(&one.address()));
-                all.extend(whole.map(|one| row(mailbox.id, &folder.state.folder, &one.item)));
+                let intact = items.iter().filter(|one| bodies.contains_key(&one.address()));
+                all.extend(intact.map(|one| row(mailbox.id, &folder.state.folder, &one.item)));
             }
         }
     }
     all
 }
 
-async fn folder(parts: &Parts, mailbox: MailboxId, name: &str) -> Folder {
+async fn folder(parts: &NodeState, mailbox: MailboxId, name: &str) -> Folder {
     folders(parts, mailbox).await.into_iter().find(|one| one.name == name).unwrap()
 }
 
-async fn remove(parts: &Parts, mailbox: MailboxId, first: u32, last: u32) {
+async fn remove(parts: &NodeState, mailbox: MailboxId, first: u32, last: u32) {
     let (folder, uids) = (folder(parts, mailbox, "INBOX").await.id, UidSet(vec![(first, last)]));
-    ask(parts, Request::Remove { mailbox, folder, uids }).await;
+    store_request(parts, Request::Remove { mailbox, folder, uids }).await;
 }
 
 /// Appends `count` distinct messages to INBOX.
-async fn fill(parts: &Parts, mailbox: MailboxId, name: &str, count: usize, size: usize) {
+async fn fill(parts: &NodeState, mailbox: MailboxId, name: &str, count: usize, size: usize) {
     append_all(parts, mailbox, "INBOX", (0..count).map(|n| format!("{name} {n}")), size).await;
 }
 
 /// Returns the paths on the target that have the given prefix.
-fn paths(world: &World, beginning: &str) -> Vec<String> {
-    let shelf = world.place.0.lock();
-    shelf.files.keys().filter(|path| path.starts_with(beginning)).cloned().collect()
+fn paths(fixture: &BackupFixture, prefix: &str) -> Vec<String> {
+    let state = fixture.target.0.lock();
+    state.files.keys().filter(|path| path.starts_with(prefix)).cloned().collect()
 }
 
 /// Returns the bytes written below a top-level folder since the last call.
-fn written(world: &World, top: &str) -> usize {
-    world.place.0.lock().written.remove(top).unwrap_or(0)
+fn take_bytes_written(fixture: &BackupFixture, top: &str) -> usize {
+    fixture.target.0.lock().written.remove(top).unwrap_or(0)
 }
 
-fn flip(world: &World, path: &str, from_end: usize) {
-    let mut shelf = world.place.0.lock();
-    let mut bytes = shelf.files[path].to_vec();
+fn flip_bit(fixture: &BackupFixture, path: &str, from_end: usize) {
+    let mut state = fixture.target.0.lock();
+    let mut bytes = state.files[path].to_vec();
     let at = bytes.len() - from_end;
     bytes[at] ^= 1;
-    shelf.files.insert(path.to_owned(), bytes.into());
+    state.files.insert(path.to_owned(), bytes.into());
 }

@@ -1,13 +1,13 @@
 //! API types for backup plans and their reports.
 
 use posthouse_cluster::Timestamp;
-use posthouse_remote_storage::Location;
+use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::{PointInfo, Retention, Timetable};
+use crate::{BackupRetention, BackupSchedule, RestorePointInfo};
 
 /// The settings of a backup plan.
 #[derive(Deserialize, ToSchema)]
@@ -17,7 +17,7 @@ pub struct PlanInput {
     /// The name of the plan.
     pub name: String,
     /// The backup target.
-    pub location: Location,
+    pub location: StorageLocation,
     /// The password of the share, or the S3 secret key. If it is omitted and the target is
     /// unchanged, the stored secret is kept.
     #[serde(default)]
@@ -31,20 +31,21 @@ pub struct PlanInput {
     pub passphrase: Option<Zeroizing<String>>,
     /// The schedule.
     #[serde(default)]
-    pub timetable: Timetable,
+    pub timetable: BackupSchedule,
     /// Which restore points are kept.
     #[serde(default)]
-    pub retention: Retention,
+    pub retention: BackupRetention,
     /// The number of days between restore tests of the newest restore point. With 0, tests run only
     /// on request.
-    #[serde(default = "rehearsal_days")]
-    pub rehearsal_days: u32,
+    #[serde(default = "default_restore_test_days")]
+    #[serde(rename = "rehearsal_days")]
+    pub restore_test_days: u32,
     /// Whether the plan runs only on request.
     #[serde(default)]
     pub paused: bool,
 }
 
-fn rehearsal_days() -> u32 {
+fn default_restore_test_days() -> u32 {
     30
 }
 
@@ -57,57 +58,61 @@ pub struct PlanView {
     /// The name of the plan.
     pub name: String,
     /// The backup target.
-    pub location: Location,
+    pub location: StorageLocation,
     /// The backup target as one line of text.
     pub place: String,
     /// The schedule.
-    pub timetable: Timetable,
+    pub timetable: BackupSchedule,
     /// The time zone of the schedule.
     pub zone: String,
     /// Which restore points are kept.
-    pub retention: Retention,
+    pub retention: BackupRetention,
     /// The number of days between restore tests. With 0, tests run only on request.
-    pub rehearsal_days: u32,
+    #[serde(rename = "rehearsal_days")]
+    pub restore_test_days: u32,
     /// Whether the plan runs only on request.
     pub paused: bool,
     /// The time of the next backup, in milliseconds since the Unix epoch. It may be in the past.
     #[schema(value_type = Option<u64>)]
     pub next: Option<Timestamp>,
     /// The requested jobs that have not finished.
-    pub asked: Vec<Job>,
+    pub asked: Vec<BackupJob>,
     /// The progress of the running job.
-    pub progress: Option<Progress>,
+    pub progress: Option<BackupProgress>,
     /// The last backup run, whether or not it succeeded.
-    pub last: Option<RunReport>,
+    pub last: Option<BackupReport>,
     /// The last complete restore point.
-    pub last_good: Option<PointInfo>,
+    pub last_good: Option<RestorePointInfo>,
     /// The last restore test.
-    pub rehearsal: Option<RehearsalReport>,
+    #[serde(rename = "rehearsal")]
+    pub restore_test: Option<RestoreTestReport>,
     /// Whether another cluster writes to the target. This cluster only reads from it until the plan
     /// is taken over.
     pub foreign: bool,
     /// Alerts that need attention.
-    pub troubles: Vec<Trouble>,
+    #[serde(rename = "troubles")]
+    pub alerts: Vec<BackupAlert>,
 }
 
 /// A job of a backup plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = BackupJob)]
-pub enum Job {
+pub enum BackupJob {
     /// Creates a restore point.
     #[default]
     Backup,
     /// Tests restoring the newest restore point.
-    Rehearsal,
+    #[serde(rename = "rehearsal")]
+    RestoreTest,
 }
 
 /// The progress of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupProgress)]
-pub struct Progress {
+pub struct BackupProgress {
     /// The type of job.
-    pub job: Job,
+    pub job: BackupJob,
     /// When the job started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
@@ -124,7 +129,7 @@ pub struct Progress {
 /// The result of a backup run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRun)]
-pub struct RunReport {
+pub struct BackupReport {
     /// When the run started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
@@ -132,7 +137,7 @@ pub struct RunReport {
     #[schema(value_type = u64)]
     pub ended: Timestamp,
     /// The restore point that the run created.
-    pub point: Option<PointInfo>,
+    pub point: Option<RestorePointInfo>,
     /// Why no restore point was created.
     pub error: Option<String>,
     /// The number of requests sent to stores.
@@ -159,7 +164,7 @@ pub struct RunReport {
 /// The result of a restore test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRehearsal)]
-pub struct RehearsalReport {
+pub struct RestoreTestReport {
     /// When the test started, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub began: Timestamp,
@@ -169,7 +174,7 @@ pub struct RehearsalReport {
     /// Whether all data was restored as it was saved and every file is intact.
     pub passed: bool,
     /// The restore point that was tested.
-    pub point: Option<PointInfo>,
+    pub point: Option<RestorePointInfo>,
     /// Why the test did not finish.
     pub error: Option<String>,
     /// The number of mailboxes restored.
@@ -187,7 +192,7 @@ pub struct RehearsalReport {
 /// An alert about a backup plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupTrouble)]
-pub struct Trouble {
+pub struct BackupAlert {
     /// A key that stays the same for the same problem. Administrators get one notification per key.
     pub key: String,
     /// Whether mail lacks a backup that it should have.
@@ -201,7 +206,7 @@ pub struct Trouble {
 }
 
 /// Adds a line to a report list, unless the list is full or already contains it.
-pub(crate) fn note(list: &mut Vec<String>, line: &str) {
+pub(crate) fn add_report_line(list: &mut Vec<String>, line: &str) {
     let line: String = line.chars().take(300).collect();
     if list.len() < 20 && !list.contains(&line) {
         list.push(line);

@@ -5,39 +5,39 @@
 //! global address list.
 #![forbid(unsafe_code)]
 
-mod busy;
-mod changing;
-mod company;
-mod fault;
+mod address_list;
+mod availability;
+mod card_index;
+mod error;
 mod folders;
-mod listing;
-mod place;
 pub mod property;
-mod reading;
+mod read;
 mod rooms;
 mod stamps;
-mod work;
+mod view;
+mod workers;
+mod write;
 
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use posthouse_cluster::Environment;
 use posthouse_directory::{Account, AccountId, Directory};
-use posthouse_groupware::{Calendar, Zones, itip};
+use posthouse_groupware::{Calendar, TimeZones, itip};
 use posthouse_store::Stores;
 
-pub use busy::LONGEST;
-pub use changing::{Keeping, Kept, Planned, TRIES, Telling};
-pub use company::{Book, COMPANY, CompanyCard};
-pub use fault::Fault;
-pub use listing::Listed;
-pub use place::{Place, SHARED};
-pub use rooms::is_left_over;
+pub use address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
+pub use availability::MAX_FREE_BUSY_RANGE;
+pub use card_index::CardIndex;
+pub use error::CalendarError;
+pub use rooms::is_orphaned_booking;
 pub use stamps::modified;
-pub use work::{LIGHT, are_light, is_light};
+pub use view::{CollectionView, SHARED_PREFIX};
+pub use workers::{MAX_INLINE_BYTES, are_cheap, is_cheap_data};
+pub use write::{MAX_ATTEMPTS, NotifyScope, PreparedPut, PutRequest, PutResult};
 
 /// The calendar service. Each node has one instance.
-pub struct Planner {
+pub struct CalendarService {
     /// The directory, which holds accounts and shares.
     pub directory: Directory,
     /// The stores that hold calendars and address books.
@@ -47,28 +47,28 @@ pub struct Planner {
     /// The host name of this node.
     pub host: String,
     /// The time zones, with the default for calendars that specify none.
-    pub zones: Zones,
+    pub zones: TimeZones,
     /// Decides whether an account may send scheduling messages to external recipients.
-    pub may_write: MayWrite,
-    pub memory: Memory,
+    pub send_policy: SendPolicy,
+    pub state: CalendarServiceState,
 }
 
 /// The caches and worker permits that all requests share.
 #[derive(Default)]
-pub struct Memory {
-    times: busy::Times,
-    books: company::Books,
-    lists: listing::Lists,
-    turns: work::Turns,
-    removals: stamps::Removals,
+pub struct CalendarServiceState {
+    free_busy: availability::FreeBusyCache,
+    address_lists: address_list::AddressListCache,
+    card_indexes: card_index::CardIndexCache,
+    workers: workers::WorkerPermits,
+    removals: stamps::RemovalStamps,
 }
 
 /// Checks whether an account may send a scheduling message to these addresses. The error is the
 /// reason for the refusal.
-pub type MayWrite =
+pub type SendPolicy =
     Box<dyn Fn(Arc<Account>, Vec<String>) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
-impl Planner {
+impl CalendarService {
     /// Returns the current time in seconds since the Unix epoch.
     pub fn now(&self) -> i64 {
         i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0)
@@ -82,7 +82,7 @@ impl Planner {
     /// Returns the participant addresses in `calendars` that belong to an account. An event can
     /// name the account by any address that its author knew.
     pub fn addresses_in(&self, account: AccountId, calendars: &[&Calendar<'_>]) -> Vec<String> {
-        let named = calendars.iter().flat_map(|calendar| itip::people(calendar));
-        self.directory.own_among(account, named)
+        let named = calendars.iter().flat_map(|calendar| itip::participants(calendar));
+        self.directory.own_addresses_among(account, named)
     }
 }

@@ -5,46 +5,46 @@ use posthouse_store::ObjectFolder;
 use quick_xml::escape::{escape, unescape};
 
 /// A namespace and a local name.
-pub type Name = (&'static str, &'static str);
+pub type PropertyName = (&'static str, &'static str);
 
 const CALDAV: &str = "urn:ietf:params:xml:ns:caldav";
 const APPLE: &str = "http://apple.com/ns/ical/";
 
 /// The colour, as `#rrggbb` or `#rrggbbaa`.
-pub const COLOR: Name = (APPLE, "calendar-color");
+pub const COLOR: PropertyName = (APPLE, "calendar-color");
 /// The sort position of the calendar.
-pub const ORDER: Name = (APPLE, "calendar-order");
+pub const ORDER: PropertyName = (APPLE, "calendar-order");
 /// The value `0` hides the calendar's events.
-pub const VISIBLE: Name = ("http://owncloud.org/ns", "calendar-enabled");
+pub const VISIBLE: PropertyName = ("http://owncloud.org/ns", "calendar-enabled");
 /// The description of a calendar.
-pub const DESCRIPTION: Name = (CALDAV, "calendar-description");
-pub const BOOK_DESCRIPTION: Name = ("urn:ietf:params:xml:ns:carddav", "addressbook-description");
+pub const DESCRIPTION: PropertyName = (CALDAV, "calendar-description");
+pub const ADDRESS_BOOK_DESCRIPTION: PropertyName =
+    ("urn:ietf:params:xml:ns:carddav", "addressbook-description");
 /// The calendar's time zone, by name.
-pub const ZONE_NAME: Name = (CALDAV, "calendar-timezone-id");
+pub const TIME_ZONE_ID: PropertyName = (CALDAV, "calendar-timezone-id");
 /// The calendar's time zone, as a VTIMEZONE definition.
-pub const ZONE: Name = (CALDAV, "calendar-timezone");
+pub const TIME_ZONE: PropertyName = (CALDAV, "calendar-timezone");
 /// Whether the calendar's events count towards the owner's busy time.
-pub const TRANSPARENCY: Name = (CALDAV, "schedule-calendar-transp");
+pub const TRANSPARENCY: PropertyName = (CALDAV, "schedule-calendar-transp");
 
 /// Returns the key under which the store keeps a property.
-pub fn key((space, name): Name) -> String {
-    format!("{{{space}}}{name}")
+pub fn key((namespace, name): PropertyName) -> String {
+    format!("{{{namespace}}}{name}")
 }
 
 /// Returns the text of a property that has no child elements.
-pub fn text(folder: &ObjectFolder, name: Name) -> Option<String> {
+pub fn text(folder: &ObjectFolder, name: PropertyName) -> Option<String> {
     let (inner, _) = folder.property(&key(name))?.rsplit_once("</")?;
     Some(unescape(inner.split_once('>')?.1).ok()?.into_owned())
 }
 
 /// Builds the XML element for a text property.
-pub fn written((space, name): Name, text: &str) -> String {
-    let is_allowed = |letter: &char| {
-        matches!(letter, '\n' | '\t')
-            || !letter.is_control() && !"\u{fffe}\u{ffff}".contains(*letter)
+pub fn to_xml((namespace, name): PropertyName, text: &str) -> String {
+    let is_allowed = |ch: &char| {
+        matches!(ch, '\n' | '\t') || !ch.is_control() && !"\u{fffe}\u{ffff}".contains(*ch)
     };
     let text: String = text.chars().filter(is_allowed).collect();
-    format!("<{name} xmlns=\"{space}\">{}</{name}>", escape(text))
+    format!("<{name} xmlns=\"{namespace}\">{}</{name}>", escape(text))
 }
 
 /// Returns whether a calendar is excluded from free/busy time.
@@ -53,6 +53,6 @@ pub fn is_transparent(folder: &ObjectFolder) -> bool {
 }
 
 /// Returns the property value that excludes a calendar from free/busy time.
-pub fn transparent() -> String {
+pub fn transparent_xml() -> String {
     format!("<{0} xmlns=\"{CALDAV}\"><transparent/></{0}>", TRANSPARENCY.1)
 }

@@ -16,9 +16,9 @@ pub fn modified(object: &Object) -> i64 {
 /// Some clients move an event with DELETE followed by PUT, and no stored object connects the two requests. An entry is needed only until the
 /// clock has passed it.
 #[derive(Default)]
-pub(crate) struct Removals(Mutex<HashMap<(AccountId, String), i64>>);
+pub(crate) struct RemovalStamps(Mutex<HashMap<(AccountId, String), i64>>);
 
-impl Removals {
+impl RemovalStamps {
     pub(crate) fn record(&self, owner: AccountId, uid: String, stamp: i64, now: i64) {
         let mut stamps = self.0.lock();
         stamps.retain(|_, stamp| *stamp >= now);

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 /// Returns whether the address is a loopback, private or link-local address, and so belongs to the
 /// organisation's own network.
-pub fn is_own(address: IpAddr) -> bool {
+pub fn is_internal(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
         IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
@@ -31,7 +31,7 @@ pub fn is_public(address: IpAddr) -> bool {
             a & 0xe000 != 0x2000 || a == 0x2002 || a == 0x2001 && b == 0
         }
     };
-    !special && !is_own(address)
+    !special && !is_internal(address)
 }
 
 #[cfg(test)]
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_strangers_name_is_looked_for_outside_only() {
+    fn only_globally_routable_addresses_are_public() {
         for (address, public) in [
             ("93.184.215.14", true),
             ("2a00:1450::1", true),

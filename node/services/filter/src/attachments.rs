@@ -6,8 +6,8 @@
 //! limit is reported as [`AttachmentKind::Unchecked`].
 
 mod archive;
-mod content;
-mod names;
+mod file_names;
+mod magic;
 mod office;
 mod tnef;
 mod uuencode;
@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use posthouse_mime::{Header, Part, Structure, quoted_printable};
+use posthouse_mime::{BodyPart, Header, MessageStructure, decode_quoted_printable};
 
 /// Maximum nesting depth of archives.
 const MAX_DEPTH: usize = 5;
@@ -36,11 +36,11 @@ const SKIPPED: &str = "MIME parts";
 
 /// The class of an attached file, in ascending order of risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum AttachmentKind {
     /// None of the other classes.
     Other,
     /// An HTML page, which may be used for phishing.
-    Page,
+    Html,
     /// A file that could not be inspected because it is damaged, uses an unsupported archive format
     /// or exceeds a limit.
     Unchecked,
@@ -49,155 +49,177 @@ pub enum Kind {
     /// An Office file with macros.
     Macros,
     /// An executable, a script, or a file that launches one.
-    Program,
+    Executable,
 }
 
-impl Kind {
+impl AttachmentKind {
     /// The classes that rules can act on, with the names that rules use for them.
-    pub const NAMED: &[(&str, Self)] = &[
-        ("program", Self::Program),
+    pub const NAMES: &[(&str, Self)] = &[
+        ("program", Self::Executable),
         ("macros", Self::Macros),
         ("encrypted", Self::Encrypted),
         ("unchecked", Self::Unchecked),
-        ("page", Self::Page),
+        ("page", Self::Html),
     ];
 
     /// Returns the class with this name, ignoring case.
-    pub fn named(name: &str) -> Option<Self> {
-        let found = Self::NAMED.iter().find(|(one, _)| one.eq_ignore_ascii_case(name.trim()));
+    pub fn from_name(name: &str) -> Option<Self> {
+        let found = Self::NAMES.iter().find(|(one, _)| one.eq_ignore_ascii_case(name.trim()));
         found.map(|(_, kind)| *kind)
     }
 
     /// Returns the name that rules use for the class.
-    pub fn word(self) -> &'static str {
-        Self::NAMED.iter().find(|(_, kind)| *kind == self).map_or("other", |(name, _)| name)
+    pub fn as_str(self) -> &'static str {
+        Self::NAMES.iter().find(|(_, kind)| *kind == self).map_or("other", |(name, _)| name)
     }
 }
 
 /// An attached file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct File {
+pub struct Attachment {
     /// The decoded file name. For a file inside an archive, the archive's name precedes it.
     pub name: String,
-    pub kind: Kind,
+    pub kind: AttachmentKind,
 }
 
 /// Returns every attachment whose class is not [`AttachmentKind::Other`]. Blocks for at most
 /// [`MAX_TIME`].
-pub fn look(message: &[u8]) -> Vec<File> {
-    let mut look =
-        Look { files: Vec::new(), seen: 0, bytes: MAX_BYTES, until: Instant::now() + MAX_TIME };
-    look.message("", message, 0);
-    look.files
+pub fn inspect(message: &[u8]) -> Vec<Attachment> {
+    let mut inspector = Inspector {
+        files: Vec::new(),
+        file_count: 0,
+        bytes_left: MAX_BYTES,
+        deadline: Instant::now() + MAX_TIME,
+    };
+    inspector.inspect_message("", message, 0);
+    inspector.files
 }
 
-struct Look {
-    files: Vec<File>,
-    seen: usize,
+struct Inspector {
+    files: Vec<Attachment>,
+    file_count: usize,
     /// The number of bytes that may still be unpacked.
-    bytes: u64,
-    until: Instant,
+    bytes_left: u64,
+    deadline: Instant,
 }
 
-impl Look {
+impl Inspector {
     /// Checks all parts of a message. `outer` is its file name if it is itself an attachment.
-    fn message(&mut self, outer: &str, message: &[u8], depth: usize) {
-        let (structure, is_complete) = Structure::parse_checked(message);
-        self.part(outer, message, &structure.root, depth);
+    fn inspect_message(&mut self, outer: &str, message: &[u8], depth: usize) {
+        let (structure, is_complete) = MessageStructure::parse_checked(message);
+        self.inspect_part(outer, message, &structure.root, depth);
         if !is_complete {
-            self.found(&within(outer, SKIPPED), Kind::Unchecked);
+            self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
         }
     }
 
-    fn part(&mut self, outer: &str, message: &[u8], part: &Part, depth: usize) {
+    fn inspect_part(&mut self, outer: &str, message: &[u8], part: &BodyPart, depth: usize) {
         if let Some(inner) = &part.message {
-            return self.part(outer, message, &inner.root, depth);
+            return self.inspect_part(outer, message, &inner.root, depth);
         }
         let header = message.get(part.header as usize..part.body as usize).unwrap_or_default();
-        let header = Header::whole(header);
+        let header = Header::from_bytes(header);
         if !part.children.is_empty() {
             if has_two_boundaries(&header) {
-                self.found(&within(outer, SKIPPED), Kind::Unchecked);
+                self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
             }
-            return part.children.iter().for_each(|child| self.part(outer, message, child, depth));
+            return part
+                .children
+                .iter()
+                .for_each(|child| self.inspect_part(outer, message, child, depth));
         }
         // The parser keeps one field of each name, but a client may choose another.
         let fields = header.all("Content-Type").chain(header.all("Content-Disposition"));
-        let alone = fields.take(MAX_FIELDS + 1).map(|field| Structure::parse(field.raw).root);
-        let alone: Vec<Part> = alone.collect();
-        let readings = || std::iter::once(part).chain(&alone);
-        let is_text = |one: &Part| {
+        let per_field =
+            fields.take(MAX_FIELDS + 1).map(|field| MessageStructure::parse(field.raw).root);
+        let per_field: Vec<BodyPart> = per_field.collect();
+        let interpretations = || std::iter::once(part).chain(&per_field);
+        let is_text = |one: &BodyPart| {
             let is_text = one.kind == "text" && matches!(one.subtype.as_str(), "plain" | "html");
             is_text && one.file_name().is_none()
         };
-        let has_too_many = alone.len() > MAX_FIELDS;
+        let has_too_many = per_field.len() > MAX_FIELDS;
         let body = message.get(part.body as usize..part.end as usize).unwrap_or_default();
-        if readings().all(is_text) && !has_too_many {
-            for (name, content) in uuencode::files(&decoded(body, &part.encoding)) {
-                self.file(&within(outer, &name), &content, Kind::Other, depth);
+        if interpretations().all(is_text) && !has_too_many {
+            for (name, content) in uuencode::files(&decode_body(body, &part.encoding)) {
+                self.inspect_file(
+                    &nested_name(outer, &name),
+                    &content,
+                    AttachmentKind::Other,
+                    depth,
+                );
             }
             return;
         }
-        let mut known = readings().map(declared).max().unwrap_or(Kind::Other);
+        let mut declared =
+            interpretations().map(declared_kind).max().unwrap_or(AttachmentKind::Other);
         let is_undecoded = part.encoding.contains("uue") || part.encoding.contains("binhex");
-        if has_too_many || is_undecoded || differ(values(&header, "Content-Transfer-Encoding")) {
-            known = known.max(Kind::Unchecked);
+        if has_too_many
+            || is_undecoded
+            || values_differ(values(&header, "Content-Transfer-Encoding"))
+        {
+            declared = declared.max(AttachmentKind::Unchecked);
         }
-        let name = readings().find_map(Part::file_name).unwrap_or_default();
-        self.file(&within(outer, &name), &decoded(body, &part.encoding), known, depth);
+        let name = interpretations().find_map(BodyPart::file_name).unwrap_or_default();
+        self.inspect_file(
+            &nested_name(outer, &name),
+            &decode_body(body, &part.encoding),
+            declared,
+            depth,
+        );
     }
 
     /// Classifies a file and, if it is a container, the files inside it.
-    fn file(&mut self, name: &str, bytes: &[u8], known: Kind, depth: usize) {
-        self.seen += 1;
-        if self.seen > MAX_FILES || Instant::now() > self.until {
-            if self.seen == MAX_FILES + 1
-                || self.files.last().is_none_or(|f| f.kind != Kind::Unchecked)
+    fn inspect_file(&mut self, name: &str, bytes: &[u8], declared: AttachmentKind, depth: usize) {
+        self.file_count += 1;
+        if self.file_count > MAX_FILES || Instant::now() > self.deadline {
+            if self.file_count == MAX_FILES + 1
+                || self.files.last().is_none_or(|f| f.kind != AttachmentKind::Unchecked)
             {
-                self.found(name, Kind::Unchecked);
+                self.record(name, AttachmentKind::Unchecked);
             }
             return;
         }
-        let kind = known.max(names::kind(name)).max(content::kind(bytes));
-        let kind = kind.max(match content::holds(bytes) {
-            None => Kind::Other,
-            Some(_) if depth >= MAX_DEPTH => Kind::Unchecked,
-            Some(content::Container::Zip) => archive::zip(self, name, bytes, depth),
-            Some(content::Container::Gzip) => archive::gzip(self, name, bytes, depth),
-            Some(content::Container::Tar) => archive::tar(self, name, bytes, depth),
-            Some(content::Container::Compound) => office::compound(self, name, bytes, depth),
-            Some(content::Container::Message) => {
-                self.message(name, bytes, depth + 1);
-                Kind::Other
+        let kind = declared.max(file_names::classify(name)).max(magic::classify(bytes));
+        let kind = kind.max(match magic::detect_container(bytes) {
+            None => AttachmentKind::Other,
+            Some(_) if depth >= MAX_DEPTH => AttachmentKind::Unchecked,
+            Some(magic::Container::Zip) => archive::inspect_zip(self, name, bytes, depth),
+            Some(magic::Container::Gzip) => archive::inspect_gzip(self, name, bytes, depth),
+            Some(magic::Container::Tar) => archive::inspect_tar(self, name, bytes, depth),
+            Some(magic::Container::Compound) => office::inspect_compound(self, name, bytes, depth),
+            Some(magic::Container::Message) => {
+                self.inspect_message(name, bytes, depth + 1);
+                AttachmentKind::Other
             }
-            Some(content::Container::Tnef) => tnef::open(self, name, bytes, depth),
-            Some(content::Container::Unknown) => Kind::Unchecked,
+            Some(magic::Container::Tnef) => tnef::inspect(self, name, bytes, depth),
+            Some(magic::Container::Unsupported) => AttachmentKind::Unchecked,
         });
-        self.found(name, kind);
+        self.record(name, kind);
     }
 
-    fn found(&mut self, name: &str, kind: Kind) {
-        if kind > Kind::Other {
+    fn record(&mut self, name: &str, kind: AttachmentKind) {
+        if kind > AttachmentKind::Other {
             let name = name.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect();
-            self.files.push(File { name, kind });
+            self.files.push(Attachment { name, kind });
         }
     }
 
     /// Deducts unpacked bytes from the budget. Returns `None` if they exceed it.
-    fn afford(&mut self, bytes: usize) -> Option<()> {
-        self.bytes = self.bytes.checked_sub(bytes as u64)?;
+    fn charge(&mut self, bytes: usize) -> Option<()> {
+        self.bytes_left = self.bytes_left.checked_sub(bytes as u64)?;
         Some(())
     }
 }
 
 /// The most harmful kind that a part's media type or any of its file names indicates.
-fn declared(part: &Part) -> Kind {
+fn declared_kind(part: &BodyPart) -> AttachmentKind {
     let disposition = part.disposition.iter().flat_map(|(_, params)| params);
     let params = part.params.iter().chain(disposition);
     let repeated = params.filter(|(key, _)| key == "name" || key == "filename");
     let all = repeated.map(|(_, name)| name.clone()).chain(part.param("name"));
-    let kinds = all.chain(part.file_name()).map(|name| names::kind(&name));
-    kinds.fold(names::of_type(&part.kind, &part.subtype), Kind::max)
+    let kinds = all.chain(part.file_name()).map(|name| file_names::classify(&name));
+    kinds.fold(file_names::classify_media_type(&part.kind, &part.subtype), AttachmentKind::max)
 }
 
 /// Returns the values of all header fields with this name, in lower case.
@@ -205,24 +227,24 @@ fn values(header: &Header<'_>, name: &str) -> impl Iterator<Item = String> {
     header.all(name).map(|field| header.text(&field).to_ascii_lowercase())
 }
 
-fn differ(mut values: impl Iterator<Item = String>) -> bool {
+fn values_differ(mut values: impl Iterator<Item = String>) -> bool {
     values.next().is_some_and(|first| values.any(|other| other != first))
 }
 
 /// Whether a client may split a multipart at another boundary than the parser did.
 fn has_two_boundaries(header: &Header<'_>) -> bool {
-    differ(values(header, "Content-Type").filter(|value| value.contains("boundary")))
+    values_differ(values(header, "Content-Type").filter(|value| value.contains("boundary")))
 }
 
 /// Returns the reported name of a file inside the container `outer`.
-fn within(outer: &str, name: &str) -> String {
+fn nested_name(outer: &str, name: &str) -> String {
     if outer.is_empty() { name.to_owned() } else { format!("{outer}: {name}") }
 }
 
-fn decoded<'a>(body: &'a [u8], encoding: &str) -> Cow<'a, [u8]> {
+fn decode_body<'a>(body: &'a [u8], encoding: &str) -> Cow<'a, [u8]> {
     match encoding {
         "base64" => Cow::Owned(base64(body)),
-        "quoted-printable" => Cow::Owned(quoted_printable(body)),
+        "quoted-printable" => Cow::Owned(decode_quoted_printable(body)),
         _ => Cow::Borrowed(body),
     }
 }

@@ -4,19 +4,18 @@
 use std::io::Cursor;
 
 use futures_util::FutureExt;
-use posthouse_directory::{Learnt, Lesson};
+use posthouse_directory::{BayesTable, TrainingSample};
 use posthouse_mime::Header;
 
 use crate::{
-    rating::{self, Known},
-    reports, results,
-    scan::{self, Letter, Place},
-    sender::{Connection, Sender},
-    words,
+    auth_results, bayes, reports,
+    scan::{self, ScanRequest, ScannerAddress},
+    sender_auth::{ConnectionInfo, SenderAuth},
+    spam_score::{self, ScoreInputs},
 };
 
 /// A sample DMARC aggregate report.
-pub const DMARC: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_name>big.test</org_name><email>a@big.test</email>\
+pub const DMARC_REPORT: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_name>big.test</org_name><email>a@big.test</email>\
 <report_id>7</report_id><date_range><begin>1000</begin><end>2000</end></date_range></report_metadata>\
 <policy_published><domain>us.test</domain><p>none</p></policy_published>\
 <record><row><source_ip>192.0.2.1</source_ip><count>5</count><policy_evaluated><disposition>none</disposition><dkim>pass</dkim><spf>fail</spf></policy_evaluated></row>\
@@ -25,12 +24,12 @@ pub const DMARC: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_
 <identifiers><header_from>us.test</header_from></identifiers><auth_results></auth_results></record></feedback>";
 
 /// A sample SMTP TLS report.
-pub const TLS: &str = "{\"organization-name\":\"big.test\",\"date-range\":{\"start-datetime\":\"2026-12-23T00:00:00Z\",\"end-datetime\":\"2026-12-23T23:59:59Z\"},\
+pub const TLS_REPORT: &str = "{\"organization-name\":\"big.test\",\"date-range\":{\"start-datetime\":\"2026-12-23T00:00:00Z\",\"end-datetime\":\"2026-12-23T23:59:59Z\"},\
 \"contact-info\":\"a@big.test\",\"report-id\":\"8\",\"policies\":[{\"policy\":{\"policy-type\":\"sts\",\"policy-string\":[],\"policy-domain\":\"us.test\",\"mx-host\":[\"mail.us.test\"]},\
 \"summary\":{\"total-successful-session-count\":9,\"total-failure-session-count\":1},\"failure-details\":[{\"result-type\":\"certificate-expired\",\"receiving-mx-hostname\":\"mail.us.test\",\"failed-session-count\":1}]}]}";
 
 /// Returns the seed messages.
-pub fn messages() -> Vec<Vec<u8>> {
+pub fn seed_messages() -> Vec<Vec<u8>> {
     let report = |kind: &str, name: &str, text: &str| {
         format!(
             "Content-Type: {kind}\r\nContent-Disposition: attachment; filename={name}\r\n\r\n{text}\r\n"
@@ -42,8 +41,8 @@ pub fn messages() -> Vec<Vec<u8>> {
         <a href=\"https://u@x.test:1/\">www.y.test</a><p style=\"display:none\">İß&auml;</p><img src=x>\r\n--b--\r\n";
     [
         html.to_owned(),
-        report("application/xml", "a.xml", DMARC),
-        report("application/tlsrpt+json", "a.json", TLS),
+        report("application/xml", "a.xml", DMARC_REPORT),
+        report("application/tlsrpt+json", "a.json", TLS_REPORT),
     ]
     .map(String::into_bytes)
     .to_vec()
@@ -53,30 +52,36 @@ pub fn messages() -> Vec<Vec<u8>> {
 /// parses it as a report.
 pub fn message(data: &[u8]) {
     let client = [192, 0, 2, 1].into();
-    let connection = Connection { client, helo: "mx.x.test", host: "us.test", sender: "a@x.test" };
-    let reasons = rating::rate(data, &connection, &Sender::unknown(), &Known::default());
+    let connection =
+        ConnectionInfo { client, helo: "mx.x.test", host: "us.test", sender: "a@x.test" };
+    let reasons =
+        spam_score::evaluate(data, &connection, &SenderAuth::unknown(), &ScoreInputs::default());
     let mut names: Vec<_> = reasons.iter().map(|reason| &reason.name).collect();
     names.sort();
     names.dedup();
     assert_eq!(names.len(), reasons.len(), "a rule counts once");
-    assert!(rating::linked(data, 3).len() <= 3);
+    assert!(spam_score::link_domains(data, 3).len() <= 3);
 
-    let words = words::words(data, &[7; 32]);
-    assert!(words.len() <= Lesson::MAX_WORDS);
-    assert!(words.iter().all(|word| (*word as usize) < Learnt::PLACES));
+    let tokens = bayes::tokenize(data, &[7; 32]);
+    assert!(tokens.len() <= TrainingSample::MAX_TOKENS);
+    assert!(tokens.iter().all(|token| (*token as usize) < BayesTable::BUCKETS));
 
     let is_ours = |host: &str| host == "us.test";
-    let kept = results::without_forged(data, is_ours);
-    let kept = kept.as_deref().unwrap_or(data);
-    assert!(kept.len() <= data.len());
-    assert_eq!(results::without_forged(kept, is_ours), None, "taking one out makes no other");
-    assert!(Header::of(kept).all(results::PROVEN).next().is_none());
+    let stripped = auth_results::strip_forged(data, is_ours);
+    let stripped = stripped.as_deref().unwrap_or(data);
+    assert!(stripped.len() <= data.len());
+    assert_eq!(
+        auth_results::strip_forged(stripped, is_ours),
+        None,
+        "taking one out makes no other"
+    );
+    assert!(Header::parse(stripped).all(auth_results::AUTHENTICATED_DOMAIN_FIELD).next().is_none());
 
-    assert!(reports::read(data).is_none_or(|report| report.rows.len() <= reports::MAX_ROWS));
+    assert!(reports::parse(data).is_none_or(|report| report.rows.len() <= reports::MAX_ROWS));
 }
 
 /// Seed responses for each scanner protocol.
-pub const ANSWERS: &[&[u8]] = &[
+pub const SCANNER_RESPONSES: &[&[u8]] = &[
     b"stream: Test.Ill FOUND\0",
     b"ICAP/1.0 200 OK\r\nEncapsulated: req-hdr=0, res-hdr=9\r\n\r\nGET / x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n4\r\nA: b\r\n5;x\r\n\r\n\r\nc\r\n0\r\n\r\n",
     b"ICAP/1.0 200 OK\r\nX-Infection-Found: Type=0; Threat=Test.Ill;\r\n\r\n",
@@ -87,31 +92,32 @@ pub const ANSWERS: &[&[u8]] = &[
 
 /// Treats `data` as everything that a scanner or external filter sends before it disconnects.
 /// Returns the number of protocols in which it is a valid response.
-pub fn answer(data: &[u8]) -> usize {
+pub fn scanner_response(data: &[u8]) -> usize {
     let (client, message) = ([192, 0, 2, 1].into(), b"A: b\r\n\r\nc");
-    let letter = Letter { client, helo: "x", sender: "", recipients: &[], message };
-    let places = Place::list("clamd://x, icap://x/y, milter://x, rspamd://x, spamd://x");
-    let is_understood = |place: &Place| {
-        let pipe = Box::new(tokio::io::join(Cursor::new(data.to_vec()), tokio::io::sink()));
-        let asked = async {
-            if place.kind.is_scanner() {
-                return scan::ask(place, pipe, &letter).await.is_ok();
+    let request = ScanRequest { client, helo: "x", sender: "", recipients: &[], message };
+    let scanners =
+        ScannerAddress::parse_list("clamd://x, icap://x/y, milter://x, rspamd://x, spamd://x");
+    let is_parsed = |scanner: &ScannerAddress| {
+        let stream = Box::new(tokio::io::join(Cursor::new(data.to_vec()), tokio::io::sink()));
+        let query = async {
+            if scanner.protocol.is_virus_scanner() {
+                return scan::query_scanner(scanner, stream, &request).await.is_ok();
             }
-            let rated = scan::ask_rater(place, pipe, &letter).await;
-            rated
-                .inspect(|rated| assert!(rated.points.abs() <= 1_000 && rated.rules.len() <= 5))
+            let score = scan::query_spam_filter(scanner, stream, &request).await;
+            score
+                .inspect(|score| assert!(score.points.abs() <= 1_000 && score.rules.len() <= 5))
                 .is_ok()
         };
-        let understood = asked.now_or_never();
-        assert!(understood.is_some(), "nobody waits for who has hung up");
-        understood == Some(true)
+        let parsed = query.now_or_never();
+        assert!(parsed.is_some(), "nobody waits for who has hung up");
+        parsed == Some(true)
     };
-    places.unwrap_or_default().into_iter().filter(is_understood).count()
+    scanners.unwrap_or_default().into_iter().filter(is_parsed).count()
 }
 
 /// Returns `count` deterministic mutations of `seed`.
 pub fn mutated(seed: &[u8], count: u32) -> impl Iterator<Item = Vec<u8>> {
-    const PIECES: &[&str] = &[
+    const FRAGMENTS: &[&str] = &[
         "\r\n",
         "\r\n\r\n",
         "\n ",
@@ -144,8 +150,8 @@ pub fn mutated(seed: &[u8], count: u32) -> impl Iterator<Item = Vec<u8>> {
                 0 => Vec::new(),
                 1 => vec![below(256) as u8],
                 2 => seed.iter().skip(below(seed.len())).take(below(40)).copied().collect(),
-                _ => PIECES
-                    .get(below(PIECES.len()))
+                _ => FRAGMENTS
+                    .get(below(FRAGMENTS.len()))
                     .map_or(Vec::new(), |one| one.as_bytes().to_vec()),
             };
             data.splice(from..to, piece);
@@ -159,18 +165,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mutated_messages_are_judged_within_their_limits() {
-        let seeds = messages();
-        assert_eq!(seeds.iter().filter_map(|seed| reports::read(seed)).count(), 2);
+    fn mutated_messages_are_filtered_within_limits() {
+        let seeds = seed_messages();
+        assert_eq!(seeds.iter().filter_map(|seed| reports::parse(seed)).count(), 2);
         seeds.iter().flat_map(|seed| mutated(seed, 1_500)).for_each(|data| message(&data));
     }
 
     #[test]
-    fn mutated_answers_of_scanners_and_filters_are_understood_or_not_but_end() {
-        for seed in ANSWERS {
-            assert!(answer(seed) > 0, "{}", seed.escape_ascii());
-            let understood = mutated(seed, 1_500).filter(|data| answer(data) > 0).count();
-            assert!((1..1_500).contains(&understood), "{understood} of {}", seed.escape_ascii());
+    fn parsing_mutated_scanner_responses_terminates() {
+        for seed in SCANNER_RESPONSES {
+            assert!(scanner_response(seed) > 0, "{}", seed.escape_ascii());
+            let parsed = mutated(seed, 1_500).filter(|data| scanner_response(data) > 0).count();
+            assert!((1..1_500).contains(&parsed), "{parsed} of {}", seed.escape_ascii());
         }
     }
 }

@@ -21,17 +21,17 @@
 
 pub mod addresses;
 pub mod attachments;
+pub mod auth_results;
+pub mod bayes;
+pub mod bayes_training;
+pub mod dkim;
+pub mod dnsbl;
 #[doc(hidden)]
 pub mod fuzz;
-pub mod lessons;
-pub mod lists;
-pub mod noted;
-pub mod rating;
 pub mod reports;
-pub mod results;
 pub mod rules;
 pub mod scan;
-pub mod sender;
-pub mod sign;
+pub mod sender_auth;
+pub mod spam_score;
 pub mod verdict;
-pub mod words;
+pub mod verdict_header;

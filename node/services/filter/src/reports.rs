@@ -12,7 +12,7 @@ pub(crate) const MAX_ROWS: usize = 2_000;
 /// The type of a report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum About {
+pub enum ReportKind {
     /// A DMARC aggregate report, which shows who sends mail in the name of a domain.
     #[default]
     Senders,
@@ -23,66 +23,69 @@ pub enum About {
 /// One row of a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Row {
+pub struct ReportRow {
     /// The type of the report.
-    pub about: About,
+    pub about: ReportKind,
     /// The local domain that the row concerns.
     pub domain: String,
     /// The sending IP address, or the type of TLS failure.
     pub source: String,
     /// The number of messages or sessions that passed.
-    pub right: u64,
+    #[serde(rename = "right")]
+    pub passed: u64,
     /// The number of messages or sessions that failed.
-    pub wrong: u64,
+    #[serde(rename = "wrong")]
+    pub failed: u64,
 }
 
 /// A report from another server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Received {
+pub struct ReceivedReport {
     /// The reporting organisation.
-    pub by: String,
+    #[serde(rename = "by")]
+    pub reporter: String,
     /// The reporter's id for the report. The same report may arrive twice.
     pub id: String,
     /// The end of the reporting period, in seconds since the Unix epoch.
     pub until: u64,
-    pub rows: Vec<Row>,
+    pub rows: Vec<ReportRow>,
 }
 
 /// Parses the report that a message carries. Returns `None` if it has none.
-pub fn read(message: &[u8]) -> Option<Received> {
-    senders(message).or_else(|| encryption(message))
+pub fn parse(message: &[u8]) -> Option<ReceivedReport> {
+    parse_dmarc(message).or_else(|| parse_tls(message))
 }
 
-fn senders(message: &[u8]) -> Option<Received> {
+fn parse_dmarc(message: &[u8]) -> Option<ReceivedReport> {
     let report = Report::parse_rfc5322(message, MAX_SIZE).ok()?;
     let rows = report.records().iter().take(MAX_ROWS).map(|record| {
         let result = &record.row.policy_evaluated;
-        let proven = [result.dkim, result.spf].contains(&DmarcResult::Pass);
+        let is_pass = [result.dkim, result.spf].contains(&DmarcResult::Pass);
         let count = u64::from(record.row.count);
-        Row {
-            about: About::Senders,
+        ReportRow {
+            about: ReportKind::Senders,
             domain: report.domain().to_lowercase(),
             source: record.row.source_ip.map(|address| address.to_string()).unwrap_or_default(),
-            right: if proven { count } else { 0 },
-            wrong: if proven { 0 } else { count },
+            passed: if is_pass { count } else { 0 },
+            failed: if is_pass { 0 } else { count },
         }
     });
-    let (by, id) = (report.org_name().to_owned(), report.report_id().to_owned());
-    Some(Received { by, id, until: report.date_range_end(), rows: rows.collect() })
+    let (reporter, id) = (report.org_name().to_owned(), report.report_id().to_owned());
+    Some(ReceivedReport { reporter, id, until: report.date_range_end(), rows: rows.collect() })
 }
 
-fn encryption(message: &[u8]) -> Option<Received> {
+fn parse_tls(message: &[u8]) -> Option<ReceivedReport> {
     let report = TlsReport::parse_rfc5322(message, MAX_SIZE).ok()?;
     let mut rows = Vec::new();
     for policy in &report.policies {
         let domain = policy.policy.policy_domain.to_lowercase();
-        let row = |source: String, right, wrong| Row {
-            about: About::Encryption,
+        let row = |source: String, passed, failed| ReportRow {
+            about: ReportKind::Encryption,
             domain: domain.clone(),
             source,
-            right,
-            wrong,
+            passed,
+            failed,
         };
         rows.push(row(String::new(), u64::from(policy.summary.total_success), 0));
         for failure in &policy.failure_details {
@@ -94,14 +97,14 @@ fn encryption(message: &[u8]) -> Option<Received> {
     }
     rows.truncate(MAX_ROWS);
     let until = u64::try_from(report.date_range.end_datetime.to_timestamp()).unwrap_or(0);
-    let by = report.organization_name.clone().unwrap_or_default();
-    Some(Received { by, id: report.report_id.clone(), until, rows })
+    let reporter = report.organization_name.clone().unwrap_or_default();
+    Some(ReceivedReport { reporter, id: report.report_id.clone(), until, rows })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fuzz::{DMARC, TLS};
+    use crate::fuzz::{DMARC_REPORT, TLS_REPORT};
 
     fn mail(kind: &str, name: &str, text: &str) -> String {
         format!(
@@ -110,17 +113,20 @@ mod tests {
     }
 
     #[test]
-    fn reports_of_both_kinds_are_read() {
-        let read_one = |kind, name, text| read(mail(kind, name, text).as_bytes()).unwrap();
-        let found = read_one("application/xml", "big.test!us.test!1!2.xml", DMARC);
-        assert_eq!((found.by.as_str(), found.id.as_str(), found.until), ("big.test", "7", 2000));
+    fn parses_dmarc_and_tls_reports() {
+        let read_one = |kind, name, text| parse(mail(kind, name, text).as_bytes()).unwrap();
+        let found = read_one("application/xml", "big.test!us.test!1!2.xml", DMARC_REPORT);
+        assert_eq!(
+            (found.reporter.as_str(), found.id.as_str(), found.until),
+            ("big.test", "7", 2000)
+        );
         let rows: Vec<_> =
-            found.rows.iter().map(|row| (row.source.as_str(), row.right, row.wrong)).collect();
+            found.rows.iter().map(|row| (row.source.as_str(), row.passed, row.failed)).collect();
         assert_eq!(rows, [("192.0.2.1", 5, 0), ("198.51.100.9", 0, 3)]);
-        let found = read_one("application/tlsrpt+json", "x.json", TLS);
+        let found = read_one("application/tlsrpt+json", "x.json", TLS_REPORT);
         let rows: Vec<_> =
-            found.rows.iter().map(|row| (row.source.as_str(), row.right, row.wrong)).collect();
+            found.rows.iter().map(|row| (row.source.as_str(), row.passed, row.failed)).collect();
         assert_eq!(rows, [("", 9, 0), ("CertificateExpired mail.us.test", 0, 1)]);
-        assert_eq!(read(b"Subject: x\r\n\r\nhello\r\n"), None);
+        assert_eq!(parse(b"Subject: x\r\n\r\nhello\r\n"), None);
     }
 }

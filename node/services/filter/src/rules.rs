@@ -1,40 +1,49 @@
 //! Configured mail handling: allow and block lists, administrator mail rules, and user rules in
 //! Sieve.
 
-mod allowed;
-mod answer;
 mod condition;
-mod forms;
-mod own;
-mod script;
-mod senders;
-pub mod sending;
-mod stored;
-mod strings;
 #[cfg(test)]
-mod tests;
+mod file_into;
+mod interpreter;
+mod mail_rules;
+mod policy;
+mod script_store;
+mod sender_lists;
+pub mod sending_lock;
+mod strings;
+mod user_rules;
+mod vacation;
 
-use posthouse_directory::{Directory, network_names};
+use posthouse_directory::{Directory, network_group_names};
 use uuid::Uuid;
 
-pub use allowed::forbidden;
-pub use condition::{Condition, How, Seen};
-pub use forms::{Action, Away, UserRule, UserRules};
-pub use own::{Decision, InUse, MAX_RULES, MailRule, Own, mail_rules, set_mail_rules};
-pub use script::{Act, Answers, FolderNamed, MAX_SCRIPT, Mail, Ruled, Script, extensions};
-pub use senders::{Listed, SenderList, Who, sender_list, senders_in_use, set_sender_list};
-pub use stored::{MAX_SCRIPTS, PAGES, Stored, has_rules, script_in_use, scripts, use_script};
+pub use condition::{Condition, MatchType, RuleInput};
+pub use interpreter::{
+    FileIntoTarget, MAX_SCRIPT_SIZE, SieveAction, SieveHost, SieveInput, SieveResult, SieveScript,
+    extensions,
+};
+pub use mail_rules::{
+    ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, mail_rules, set_mail_rules,
+};
+pub use policy::policy_violation;
+pub use script_store::{
+    MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, has_rules, scripts,
+};
+pub use sender_lists::{
+    ListMatch, SenderIdentity, SenderList, resolved_sender_list, sender_list, set_sender_list,
+};
+pub use user_rules::{Action, OutOfOffice, UserRule, UserRules};
 
 /// Describes the rules and sender lists that refer to a network group. The group cannot be deleted
 /// while there are any. Per-user lists are not counted.
-pub fn uses_of_networks(directory: &Directory, name: &str) -> Vec<String> {
+pub fn network_group_references(directory: &Directory, name: &str) -> Vec<String> {
     let name = name.to_lowercase();
     let names = |list: &String| {
-        network_names(list).is_ok_and(|all| all.iter().any(|one| one.to_lowercase() == name))
+        network_group_names(list).is_ok_and(|all| all.iter().any(|one| one.to_lowercase() == name))
     };
     let mut rules = mail_rules(directory);
     rules.retain(|rule| {
-        rule.conditions.iter().any(|one| one.is_about("client") && names(&one.text))
+        rule.conditions.iter().any(|one| one.tests_field("client") && names(&one.text))
     });
     let domains = directory.domains();
     let owners = domains.iter().map(|domain| domain.id.0).chain([Uuid::nil()]);

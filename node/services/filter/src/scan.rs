@@ -4,11 +4,11 @@
 //! indefinitely. The message is deferred for a limited time, and is then accepted and marked as not
 //! scanned.
 
+mod address;
 mod clamd;
 mod icap;
 mod milter;
-mod place;
-mod rater;
+mod spam_filter;
 #[cfg(test)]
 mod tests;
 
@@ -17,21 +17,21 @@ use std::{collections::HashMap, net::IpAddr, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-use place::Pipe;
-pub use place::{Kind, Place};
-pub(crate) use rater::ask as ask_rater;
-pub use rater::{Rated, rate};
+use address::ScannerStream;
+pub use address::{ScannerAddress, ScannerProtocol};
+pub(crate) use spam_filter::query as query_spam_filter;
+pub use spam_filter::{ExternalScore, external_score};
 
 /// How long results are cached, so that a delivery retry does not cause a second scan.
-const KEPT: Duration = Duration::from_secs(3600);
+const CACHE_TTL: Duration = Duration::from_secs(3600);
 /// Maximum number of cached results.
-const MAX_KEPT: usize = 10_000;
+const MAX_CACHE_ENTRIES: usize = 10_000;
 /// A message whose scan always times out is accepted on this attempt.
-const MAX_TRIES: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 
 /// A message and its envelope, as they are passed to a scanner.
 #[derive(Clone, Copy, Debug)]
-pub struct Letter<'a> {
+pub struct ScanRequest<'a> {
     /// The client's IP address.
     pub client: IpAddr,
     /// The client's HELO name.
@@ -46,50 +46,52 @@ pub struct Letter<'a> {
 
 /// The result of a virus scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Scanned {
+pub enum ScanResult {
     /// The scanner found nothing.
     Clean,
     /// The scanner found the named threat.
-    Found(String),
+    Infected(String),
     /// The scanner could not inspect the whole message.
     Unchecked(String),
     /// No scanner has responded yet, so the sender should retry.
-    NotNow(String),
+    Deferred(String),
     /// No scanner has responded for so long that the message is accepted without a scan.
-    Missed(String),
+    Skipped(String),
 }
 
-struct Known {
+struct CachedScan {
     at: Instant,
-    tries: u32,
-    result: Option<Scanned>,
+    attempts: u32,
+    result: Option<ScanResult>,
 }
 
 /// Runs virus scans, caches their results and tracks scanner outages.
 #[derive(Default)]
 pub struct Scanners {
-    known: Mutex<HashMap<[u8; 32], Known>>,
-    silent: Mutex<Option<Silence>>,
+    cache: Mutex<HashMap<[u8; 32], CachedScan>>,
+    outage: Mutex<Option<ScannerOutage>>,
 }
 
 /// A period during which none of a set of scanners has responded.
-struct Silence {
-    of: Vec<Place>,
+struct ScannerOutage {
+    scanners: Vec<ScannerAddress>,
     since: Instant,
-    why: String,
+    reason: String,
 }
 
 /// Scans a message over an open connection to a scanner.
-pub(crate) async fn ask(
-    place: &Place,
-    pipe: Box<dyn Pipe>,
-    letter: &Letter<'_>,
-) -> Result<Scanned, String> {
-    match place.kind {
-        Kind::Clamd => clamd::scan(pipe, letter.message).await,
-        Kind::Icap => icap::scan(place, pipe, letter.message).await,
-        Kind::Milter => milter::scan(pipe, letter).await,
-        Kind::Rspamd | Kind::Spamd => Err("it is no virus scanner".to_owned()),
+pub(crate) async fn query_scanner(
+    scanner: &ScannerAddress,
+    stream: Box<dyn ScannerStream>,
+    request: &ScanRequest<'_>,
+) -> Result<ScanResult, String> {
+    match scanner.protocol {
+        ScannerProtocol::Clamd => clamd::scan(stream, request.message).await,
+        ScannerProtocol::Icap => icap::scan(scanner, stream, request.message).await,
+        ScannerProtocol::Milter => milter::scan(stream, request).await,
+        ScannerProtocol::Rspamd | ScannerProtocol::Spamd => {
+            Err("it is no virus scanner".to_owned())
+        }
     }
 }
 
@@ -98,74 +100,83 @@ impl Scanners {
     /// mail is deferred, and `None` means indefinitely.
     pub async fn scan(
         &self,
-        places: &[Place],
-        letter: &Letter<'_>,
-        patience: Option<Duration>,
-        until: Instant,
-    ) -> Scanned {
-        let hash = *blake3::hash(letter.message).as_bytes();
-        if let Some(result) = self.remembered(&hash) {
+        scanners: &[ScannerAddress],
+        request: &ScanRequest<'_>,
+        max_outage: Option<Duration>,
+        deadline: Instant,
+    ) -> ScanResult {
+        let hash = *blake3::hash(request.message).as_bytes();
+        if let Some(result) = self.cached_result(&hash) {
             return result;
         }
-        let mut why = String::from("no scanner is set");
+        let mut reason = String::from("no scanner is set");
         let mut is_slow = false;
-        for (at, place) in places.iter().enumerate() {
+        for (at, scanner) in scanners.iter().enumerate() {
             // The remaining time is divided, so that a scanner that hangs leaves time for the
             // others.
             let now = Instant::now();
-            let share = until.saturating_duration_since(now) / (places.len() - at) as u32;
-            let asked = async { ask(place, place.connect().await?, letter).await };
-            match timeout_at(now + share, asked).await {
+            let share = deadline.saturating_duration_since(now) / (scanners.len() - at) as u32;
+            let query = async { query_scanner(scanner, scanner.connect().await?, request).await };
+            match timeout_at(now + share, query).await {
                 Ok(Ok(result)) => {
-                    *self.silent.lock() = None;
-                    self.remember(hash, Some(result.clone()));
+                    *self.outage.lock() = None;
+                    self.record_attempt(hash, Some(result.clone()));
                     return result;
                 }
-                Ok(Err(error)) => why = format!("{place}: {error}"),
+                Ok(Err(error)) => reason = format!("{scanner}: {error}"),
                 Err(_) => {
                     is_slow = true;
-                    why = format!("{place}: it takes too long");
+                    reason = format!("{scanner}: it takes too long");
                 }
             }
         }
         let since = {
-            let mut silent = self.silent.lock();
-            let before = silent.take().filter(|silence| silence.of == places);
-            let since = before.map_or_else(Instant::now, |silence| silence.since);
-            *silent = Some(Silence { of: places.to_vec(), since, why: why.clone() });
+            let mut outage = self.outage.lock();
+            let before = outage.take().filter(|current| current.scanners == scanners);
+            let since = before.map_or_else(Instant::now, |current| current.since);
+            *outage =
+                Some(ScannerOutage { scanners: scanners.to_vec(), since, reason: reason.clone() });
             since
         };
-        let tries = self.remember(hash, None);
-        let gave_up = patience.is_some_and(|patience| since.elapsed() >= patience);
-        let too_heavy = patience.is_some() && is_slow && tries >= MAX_TRIES;
-        if gave_up || too_heavy { Scanned::Missed(why) } else { Scanned::NotNow(why) }
+        let attempts = self.record_attempt(hash, None);
+        let gave_up = max_outage.is_some_and(|max_outage| since.elapsed() >= max_outage);
+        let keeps_timing_out = max_outage.is_some() && is_slow && attempts >= MAX_ATTEMPTS;
+        if gave_up || keeps_timing_out {
+            ScanResult::Skipped(reason)
+        } else {
+            ScanResult::Deferred(reason)
+        }
     }
 
-    fn remembered(&self, hash: &[u8; 32]) -> Option<Scanned> {
-        let known = self.known.lock();
-        known.get(hash).filter(|known| known.at.elapsed() < KEPT)?.result.clone()
+    fn cached_result(&self, hash: &[u8; 32]) -> Option<ScanResult> {
+        let cache = self.cache.lock();
+        cache.get(hash).filter(|cache| cache.at.elapsed() < CACHE_TTL)?.result.clone()
     }
 
     /// Caches the result and returns the number of attempts for this message.
-    fn remember(&self, hash: [u8; 32], result: Option<Scanned>) -> u32 {
-        let mut known = self.known.lock();
-        if known.len() >= MAX_KEPT {
-            known.retain(|_, known| known.at.elapsed() < KEPT);
+    fn record_attempt(&self, hash: [u8; 32], result: Option<ScanResult>) -> u32 {
+        let mut cache = self.cache.lock();
+        if cache.len() >= MAX_CACHE_ENTRIES {
+            cache.retain(|_, cache| cache.at.elapsed() < CACHE_TTL);
         }
-        if known.len() >= MAX_KEPT {
-            known.clear();
+        if cache.len() >= MAX_CACHE_ENTRIES {
+            cache.clear();
         }
-        let one = known.entry(hash).or_insert(Known { at: Instant::now(), tries: 0, result: None });
+        let one = cache.entry(hash).or_insert(CachedScan {
+            at: Instant::now(),
+            attempts: 0,
+            result: None,
+        });
         (one.at, one.result) = (Instant::now(), result);
-        one.tries += 1;
-        one.tries
+        one.attempts += 1;
+        one.attempts
     }
 
     /// Returns how long none of these scanners has responded, and the last error. An outage that
     /// was recorded for a different set of scanners is discarded.
-    pub fn problem(&self, places: &[Place]) -> Option<(Duration, String)> {
-        let mut silent = self.silent.lock();
-        silent.take_if(|silence| silence.of != places);
-        silent.as_ref().map(|silence| (silence.since.elapsed(), silence.why.clone()))
+    pub fn current_outage(&self, scanners: &[ScannerAddress]) -> Option<(Duration, String)> {
+        let mut outage = self.outage.lock();
+        outage.take_if(|current| current.scanners != scanners);
+        outage.as_ref().map(|current| (current.since.elapsed(), current.reason.clone()))
     }
 }

@@ -6,86 +6,86 @@ use std::fmt::Write;
 use posthouse_mime::Header;
 
 use crate::{
-    rating::{Points, Reason, shown},
-    rules::{Decision, Listed, Own},
-    sender::{Outcome, Policy, Sender},
+    rules::{Decision, ListMatch, MailRuleResult},
+    sender_auth::{AuthResult, DmarcPolicy, SenderAuth},
+    spam_score::{Points, RuleHit, format_points},
 };
 
-pub(crate) const FIELD: &str = "X-Posthouse-Rating";
+pub(crate) const VERDICT_FIELD: &str = "X-Posthouse-Rating";
 
 /// The action for a message, in ascending order of severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Action {
+pub enum FilterAction {
     /// Deliver the message normally.
-    Take,
+    Accept,
     /// Deliver the message to the Junk folder.
     Junk,
     /// Reject the message, so that the sender is notified that it was not delivered.
-    Refuse,
+    Reject,
 }
 
 /// How far the DMARC policy of the sender's domain is enforced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Obey {
+pub enum DmarcEnforcement {
     /// The policy is applied as published.
-    Domain,
+    Full,
     /// Mail that fails is filed as junk but never rejected.
-    Junk,
+    QuarantineOnly,
     /// A failure only adds to the spam score.
-    Nothing,
+    ScoreOnly,
 }
 
 /// The spam scores at or above which each action applies. `None` disables the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct Thresholds {
     /// The threshold for filing a message as junk.
     pub junk: Option<Points>,
     /// The threshold for rejecting a message.
-    pub refuse: Option<Points>,
-    pub obey: Obey,
+    pub reject: Option<Points>,
+    pub dmarc_enforcement: DmarcEnforcement,
 }
 
 /// The check that determined a verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum By {
+pub enum DecidedBy {
     /// The total spam score.
-    Rating,
+    SpamScore,
     /// The DMARC policy of the `From` domain, which did not send the message.
-    Domain(String),
+    DmarcPolicy(String),
     /// An allow or block list.
-    List,
+    SenderList,
     /// The administrator rule with this name.
     Rule(String),
     /// The attachment with this name.
-    File(String),
+    Attachment(String),
     /// The threat that a virus scanner found.
     Virus(String),
     /// The message was sent to a spam trap address, which belongs to no user.
-    Trap,
+    SpamTrap,
 }
 
 /// The action for a message and the reasons for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    pub action: Action,
+    pub action: FilterAction,
     /// The total spam score.
     pub points: Points,
     /// The scoring rules that matched.
-    pub reasons: Vec<Reason>,
-    pub by: By,
+    pub reasons: Vec<RuleHit>,
+    pub decided_by: DecidedBy,
 }
 
 /// The filter results that contribute to a verdict.
 #[derive(Clone, Debug, Default)]
-pub struct Opinions {
+pub struct FilterResults {
     /// The scoring rules that matched.
-    pub reasons: Vec<Reason>,
+    pub reasons: Vec<RuleHit>,
     /// The result of the allow and block lists.
-    pub listed: Option<Listed>,
+    pub list_match: Option<ListMatch>,
     /// The result of the administrator rules.
-    pub own: Own,
+    pub mail_rules: MailRuleResult,
     /// The most severe action that an attachment calls for, and the name of that attachment.
-    pub file: Option<(Action, String)>,
+    pub attachment: Option<(FilterAction, String)>,
     /// The threat that a virus scanner found.
     pub virus: Option<String>,
     /// The message was sent to a spam trap address.
@@ -95,132 +95,151 @@ pub struct Opinions {
 impl Verdict {
     /// Combines the filter results. Sender lists and administrator rules override the spam score,
     /// and a virus overrides everything.
-    pub fn of(sender: &Sender, opinions: Opinions, limits: &Limits) -> Self {
-        let Opinions { mut reasons, listed, own, file, virus, trapped } = opinions;
-        let rated = own.rated.into_iter();
-        reasons.extend(rated.map(|(name, points)| Reason::own(name, points, "A rule of yours.")));
+    pub fn decide(sender: &SenderAuth, results: FilterResults, thresholds: &Thresholds) -> Self {
+        let FilterResults { mut reasons, list_match, mail_rules, attachment, virus, trapped } =
+            results;
+        let rated = mail_rules.scores.into_iter();
+        reasons
+            .extend(rated.map(|(name, points)| RuleHit::custom(name, points, "A rule of yours.")));
         let points = reasons.iter().map(|reason| reason.points).sum();
-        let rule = |decision| match &own.decided {
-            Some((name, decided)) if *decided == decision => Some(By::Rule(name.clone())),
+        let rule = |decision| match &mail_rules.decided {
+            Some((name, decided)) if *decided == decision => Some(DecidedBy::Rule(name.clone())),
             _ => None,
         };
-        let is = |wanted| listed == Some(wanted);
-        let refused = |(action, name): &(Action, String)| {
-            (*action == Action::Refuse).then(|| By::File(name.clone()))
+        let is = |wanted| list_match == Some(wanted);
+        let refused = |(action, name): &(FilterAction, String)| {
+            (*action == FilterAction::Reject).then(|| DecidedBy::Attachment(name.clone()))
         };
         let first = [
-            virus.map(|name| (Action::Refuse, By::Virus(name))),
-            file.as_ref().and_then(refused).map(|by| (Action::Refuse, by)),
-            is(Listed::Allowed).then_some((Action::Take, By::List)),
-            is(Listed::Blocked).then_some((Action::Refuse, By::List)),
-            rule(Decision::Take).map(|by| (Action::Take, by)),
-            rule(Decision::Refuse).map(|by| (Action::Refuse, by)),
-            rule(Decision::Junk).map(|by| (Action::Junk, by)),
-            trapped.then_some((Action::Refuse, By::Trap)),
+            virus.map(|name| (FilterAction::Reject, DecidedBy::Virus(name))),
+            attachment
+                .as_ref()
+                .and_then(refused)
+                .map(|decided_by| (FilterAction::Reject, decided_by)),
+            is(ListMatch::Allowed).then_some((FilterAction::Accept, DecidedBy::SenderList)),
+            is(ListMatch::Blocked).then_some((FilterAction::Reject, DecidedBy::SenderList)),
+            rule(Decision::Accept).map(|decided_by| (FilterAction::Accept, decided_by)),
+            rule(Decision::Reject).map(|decided_by| (FilterAction::Reject, decided_by)),
+            rule(Decision::Junk).map(|decided_by| (FilterAction::Junk, decided_by)),
+            trapped.then_some((FilterAction::Reject, DecidedBy::SpamTrap)),
         ];
         let decided = first.into_iter().flatten().next();
-        let (action, by) = decided.unwrap_or_else(|| {
+        let (action, decided_by) = decided.unwrap_or_else(|| {
             let others = [
-                (limits.by_sum(points), By::Rating),
-                (limits.by_domain(sender), By::Domain(sender.dmarc.domain.clone())),
-                file.map_or((Action::Take, By::Rating), |(action, name)| (action, By::File(name))),
+                (thresholds.action_for_score(points), DecidedBy::SpamScore),
+                (
+                    thresholds.action_for_dmarc(sender),
+                    DecidedBy::DmarcPolicy(sender.dmarc.domain.clone()),
+                ),
+                attachment
+                    .map_or((FilterAction::Accept, DecidedBy::SpamScore), |(action, name)| {
+                        (action, DecidedBy::Attachment(name))
+                    }),
             ];
             // Among equally severe actions, the first one wins.
             others
                 .into_iter()
                 .rev()
                 .max_by_key(|(action, _)| *action)
-                .unwrap_or((Action::Take, By::Rating))
+                .unwrap_or((FilterAction::Accept, DecidedBy::SpamScore))
         });
-        Self { action, points, reasons, by }
+        Self { action, points, reasons, decided_by }
     }
 
     /// Returns the header field that records the verdict, with its line ending.
-    pub fn field(&self) -> String {
-        let plain = |text: &str| -> String {
+    pub fn header_field(&self) -> String {
+        let sanitize = |text: &str| -> String {
             let kept = |c: char| if c.is_ascii_graphic() && c != ';' { c } else { '_' };
             text.chars().map(kept).take(64).collect()
         };
-        let mut text = format!("{FIELD}: {}, {}", self.action.word(), shown(self.points));
+        let mut text =
+            format!("{VERDICT_FIELD}: {}, {}", self.action.as_str(), format_points(self.points));
         for reason in &self.reasons {
-            let _ = write!(text, ";\r\n\t{} {}", plain(&reason.name), shown(reason.points));
+            let _ =
+                write!(text, ";\r\n\t{} {}", sanitize(&reason.name), format_points(reason.points));
         }
-        if let Some(by) = self.by.word() {
-            let _ = write!(text, ";\r\n\tby {}", plain(&by));
+        if let Some(decided_by) = self.decided_by.header_token() {
+            let _ = write!(text, ";\r\n\tby {}", sanitize(&decided_by));
         }
         text.push_str("\r\n");
         text
     }
 }
 
-impl By {
+impl DecidedBy {
     /// Returns the value for the header field, or `None` for the spam score, which is the default.
-    fn word(&self) -> Option<String> {
+    fn header_token(&self) -> Option<String> {
         Some(match self {
-            Self::Rating => return None,
-            Self::Domain(domain) => format!("policy:{domain}"),
-            Self::List => "list".to_owned(),
+            Self::SpamScore => return None,
+            Self::DmarcPolicy(domain) => format!("policy:{domain}"),
+            Self::SenderList => "list".to_owned(),
             Self::Rule(name) => format!("rule:{name}"),
-            Self::File(name) => format!("file:{name}"),
+            Self::Attachment(name) => format!("file:{name}"),
             Self::Virus(name) => format!("virus:{name}"),
-            Self::Trap => "trap".to_owned(),
+            Self::SpamTrap => "trap".to_owned(),
         })
     }
 
     /// Returns the short name of the cause, as message tracking and JMAP report it.
     pub const fn cause(&self) -> &'static str {
         match self {
-            Self::Rating => "rating",
-            Self::Domain(_) => "policy",
-            Self::List => "list",
+            Self::SpamScore => "rating",
+            Self::DmarcPolicy(_) => "policy",
+            Self::SenderList => "list",
             Self::Rule(_) => "rule",
-            Self::File(_) => "attachment",
+            Self::Attachment(_) => "attachment",
             Self::Virus(_) => "virus",
-            Self::Trap => "trap",
+            Self::SpamTrap => "trap",
         }
     }
 
     /// Returns a one-sentence explanation for an administrator.
-    pub fn sentence(&self) -> String {
+    pub fn explanation(&self) -> String {
         match self {
-            Self::Rating => "The sum of the rules has decided.".to_owned(),
-            Self::Domain(domain) => format!("{domain} says that it has not sent this."),
-            Self::List => "The sender is on a list of yours.".to_owned(),
+            Self::SpamScore => "The sum of the rules has decided.".to_owned(),
+            Self::DmarcPolicy(domain) => format!("{domain} says that it has not sent this."),
+            Self::SenderList => "The sender is on a list of yours.".to_owned(),
             Self::Rule(name) => format!("Your rule {name:?} has decided."),
-            Self::File(name) => format!("The attachment {name:?} has decided."),
+            Self::Attachment(name) => format!("The attachment {name:?} has decided."),
             Self::Virus(name) => format!("A virus scanner has found {name}."),
-            Self::Trap => "It was written to an address that nobody has.".to_owned(),
+            Self::SpamTrap => "It was written to an address that nobody has.".to_owned(),
         }
     }
 }
 
-impl Action {
+impl FilterAction {
     /// Returns the keyword that the header field uses.
-    pub const fn word(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Take => "take",
+            Self::Accept => "take",
             Self::Junk => "junk",
-            Self::Refuse => "refuse",
+            Self::Reject => "refuse",
         }
     }
 }
 
-impl Limits {
-    fn by_sum(&self, points: Points) -> Action {
+impl Thresholds {
+    fn action_for_score(&self, points: Points) -> FilterAction {
         let reaches = |limit: Option<Points>| limit.is_some_and(|limit| points >= limit);
         match () {
-            () if reaches(self.refuse) => Action::Refuse,
-            () if reaches(self.junk) => Action::Junk,
-            () => Action::Take,
+            () if reaches(self.reject) => FilterAction::Reject,
+            () if reaches(self.junk) => FilterAction::Junk,
+            () => FilterAction::Accept,
         }
     }
 
-    fn by_domain(&self, sender: &Sender) -> Action {
-        match (sender.dmarc.outcome, sender.dmarc.policy, self.obey) {
-            (Outcome::Fail, Policy::Reject, Obey::Domain) => Action::Refuse,
-            (Outcome::Fail, Policy::Reject, Obey::Junk) => Action::Junk,
-            (Outcome::Fail, Policy::Quarantine, Obey::Domain | Obey::Junk) => Action::Junk,
-            _ => Action::Take,
+    fn action_for_dmarc(&self, sender: &SenderAuth) -> FilterAction {
+        match (sender.dmarc.outcome, sender.dmarc.policy, self.dmarc_enforcement) {
+            (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::Full) => FilterAction::Reject,
+            (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::QuarantineOnly) => {
+                FilterAction::Junk
+            }
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Quarantine,
+                DmarcEnforcement::Full | DmarcEnforcement::QuarantineOnly,
+            ) => FilterAction::Junk,
+            _ => FilterAction::Accept,
         }
     }
 }
@@ -228,87 +247,187 @@ impl Limits {
 /// Returns whether the message was classified as spam when it was accepted. A sender cannot forge
 /// the field ([`crate::auth_results::strip_forged`]).
 pub fn is_junk(message: &[u8]) -> bool {
-    let header = Header::of(message);
-    header.all(FIELD).next().is_some_and(|field| field.value.trim_ascii().starts_with(b"junk,"))
+    let header = Header::parse(message);
+    header
+        .all(VERDICT_FIELD)
+        .next()
+        .is_some_and(|field| field.value.trim_ascii().starts_with(b"junk,"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sender::{Dmarc, Spf};
+    use crate::sender_auth::{DmarcCheck, SpfCheck};
 
     #[test]
-    fn the_sum_decides_and_the_domain_of_the_sender_as_far_as_it_may() {
-        let limits = |obey| Limits { junk: Some(60), refuse: Some(150), obey };
-        for (outcome, policy, points, obey, action, asked) in [
-            (Outcome::Pass, Policy::Reject, 0, Obey::Domain, Action::Take, false),
-            (Outcome::Pass, Policy::Reject, 59, Obey::Domain, Action::Take, false),
-            (Outcome::Pass, Policy::Reject, 60, Obey::Domain, Action::Junk, false),
-            (Outcome::Pass, Policy::Reject, 150, Obey::Domain, Action::Refuse, false),
-            (Outcome::Fail, Policy::Reject, 0, Obey::Domain, Action::Refuse, true),
-            (Outcome::Fail, Policy::Reject, 0, Obey::Junk, Action::Junk, true),
-            (Outcome::Fail, Policy::Reject, 0, Obey::Nothing, Action::Take, false),
-            (Outcome::Fail, Policy::Quarantine, 0, Obey::Domain, Action::Junk, true),
-            (Outcome::Fail, Policy::Quarantine, 70, Obey::Domain, Action::Junk, false),
-            (Outcome::TempError, Policy::Reject, 0, Obey::Domain, Action::Take, false),
+    fn action_follows_score_and_dmarc_enforcement() {
+        let thresholds =
+            |dmarc_enforcement| Thresholds { junk: Some(60), reject: Some(150), dmarc_enforcement };
+        for (outcome, policy, points, dmarc_enforcement, action, expect_dmarc) in [
+            (
+                AuthResult::Pass,
+                DmarcPolicy::Reject,
+                0,
+                DmarcEnforcement::Full,
+                FilterAction::Accept,
+                false,
+            ),
+            (
+                AuthResult::Pass,
+                DmarcPolicy::Reject,
+                59,
+                DmarcEnforcement::Full,
+                FilterAction::Accept,
+                false,
+            ),
+            (
+                AuthResult::Pass,
+                DmarcPolicy::Reject,
+                60,
+                DmarcEnforcement::Full,
+                FilterAction::Junk,
+                false,
+            ),
+            (
+                AuthResult::Pass,
+                DmarcPolicy::Reject,
+                150,
+                DmarcEnforcement::Full,
+                FilterAction::Reject,
+                false,
+            ),
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Reject,
+                0,
+                DmarcEnforcement::Full,
+                FilterAction::Reject,
+                true,
+            ),
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Reject,
+                0,
+                DmarcEnforcement::QuarantineOnly,
+                FilterAction::Junk,
+                true,
+            ),
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Reject,
+                0,
+                DmarcEnforcement::ScoreOnly,
+                FilterAction::Accept,
+                false,
+            ),
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Quarantine,
+                0,
+                DmarcEnforcement::Full,
+                FilterAction::Junk,
+                true,
+            ),
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Quarantine,
+                70,
+                DmarcEnforcement::Full,
+                FilterAction::Junk,
+                false,
+            ),
+            (
+                AuthResult::TempError,
+                DmarcPolicy::Reject,
+                0,
+                DmarcEnforcement::Full,
+                FilterAction::Accept,
+                false,
+            ),
         ] {
-            let sender = Sender {
-                spf: Spf { outcome: Outcome::None, domain: String::new(), by_helo: false },
+            let sender = SenderAuth {
+                spf: SpfCheck {
+                    outcome: AuthResult::None,
+                    domain: String::new(),
+                    is_helo_identity: false,
+                },
                 signatures: Vec::new(),
-                dmarc: Dmarc { outcome, domain: "x.test".into(), policy },
+                dmarc: DmarcCheck { outcome, domain: "x.test".into(), policy },
             };
-            let reasons = vec![Reason::own("rule", points, ".")];
-            let opinions = Opinions { reasons, ..Opinions::default() };
-            let verdict = Verdict::of(&sender, opinions, &limits(obey));
-            let case = format!("{outcome:?} {policy:?} {points} {obey:?}");
-            let by_domain = matches!(verdict.by, By::Domain(_));
-            assert_eq!((verdict.action, by_domain), (action, asked), "{case}");
+            let reasons = vec![RuleHit::custom("rule", points, ".")];
+            let results = FilterResults { reasons, ..FilterResults::default() };
+            let verdict = Verdict::decide(&sender, results, &thresholds(dmarc_enforcement));
+            let case = format!("{outcome:?} {policy:?} {points} {dmarc_enforcement:?}");
+            let by_domain = matches!(verdict.decided_by, DecidedBy::DmarcPolicy(_));
+            assert_eq!((verdict.action, by_domain), (action, expect_dmarc), "{case}");
         }
     }
 
     #[test]
-    fn the_field_names_each_rule() {
-        let reasons = vec![Reason::own("a", 65, "."), Reason::own("my \r\nrule;", -5, ".")];
-        let by = By::File("x y.exe".to_owned());
-        let verdict = Verdict { action: Action::Junk, points: 60, reasons, by };
+    fn header_field_lists_each_rule() {
+        let reasons = vec![RuleHit::custom("a", 65, "."), RuleHit::custom("my \r\nrule;", -5, ".")];
+        let decided_by = DecidedBy::Attachment("x y.exe".to_owned());
+        let verdict = Verdict { action: FilterAction::Junk, points: 60, reasons, decided_by };
         let field = "X-Posthouse-Rating: junk, 6.0;\r\n\ta 6.5;\r\n\tmy___rule_ -0.5;\r\n\tby file:x_y.exe\r\n";
-        assert_eq!(verdict.field(), field);
+        assert_eq!(verdict.header_field(), field);
     }
     #[test]
-    fn the_word_of_people_is_above_the_rating_and_viruses_are_above_all() {
-        let sender = Sender {
-            spf: Spf { outcome: Outcome::None, domain: String::new(), by_helo: false },
+    fn viruses_override_lists_and_rules_which_override_the_score() {
+        let sender = SenderAuth {
+            spf: SpfCheck {
+                outcome: AuthResult::None,
+                domain: String::new(),
+                is_helo_identity: false,
+            },
             signatures: Vec::new(),
-            dmarc: Dmarc {
-                outcome: Outcome::Fail,
+            dmarc: DmarcCheck {
+                outcome: AuthResult::Fail,
                 domain: "x.test".into(),
-                policy: Policy::Reject,
+                policy: DmarcPolicy::Reject,
             },
         };
-        let limits = Limits { junk: Some(60), refuse: None, obey: Obey::Domain };
-        let rule = |decision| Own { decided: Some(("r".into(), decision)), rated: vec![] };
-        let none = Opinions::default;
-        let exe = || Some((Action::Refuse, "x.exe".to_owned()));
-        for (opinions, action, by) in [
-            (none(), Action::Refuse, By::Domain("x.test".into())),
-            (Opinions { listed: Some(Listed::Allowed), ..none() }, Action::Take, By::List),
+        let thresholds =
+            Thresholds { junk: Some(60), reject: None, dmarc_enforcement: DmarcEnforcement::Full };
+        let rule =
+            |decision| MailRuleResult { decided: Some(("r".into(), decision)), scores: vec![] };
+        let none = FilterResults::default;
+        let exe = || Some((FilterAction::Reject, "x.exe".to_owned()));
+        for (results, action, by) in [
+            (none(), FilterAction::Reject, DecidedBy::DmarcPolicy("x.test".into())),
             (
-                Opinions { listed: Some(Listed::Allowed), virus: Some("v".into()), ..none() },
-                Action::Refuse,
-                By::Virus("v".into()),
+                FilterResults { list_match: Some(ListMatch::Allowed), ..none() },
+                FilterAction::Accept,
+                DecidedBy::SenderList,
             ),
             (
-                Opinions { listed: Some(Listed::Allowed), file: exe(), ..none() },
-                Action::Refuse,
-                By::File("x.exe".into()),
+                FilterResults {
+                    list_match: Some(ListMatch::Allowed),
+                    virus: Some("v".into()),
+                    ..none()
+                },
+                FilterAction::Reject,
+                DecidedBy::Virus("v".into()),
             ),
-            (Opinions { own: rule(Decision::Take), ..none() }, Action::Take, By::Rule("r".into())),
-            (Opinions { own: rule(Decision::Junk), ..none() }, Action::Junk, By::Rule("r".into())),
-            (Opinions { trapped: true, ..none() }, Action::Refuse, By::Trap),
+            (
+                FilterResults { list_match: Some(ListMatch::Allowed), attachment: exe(), ..none() },
+                FilterAction::Reject,
+                DecidedBy::Attachment("x.exe".into()),
+            ),
+            (
+                FilterResults { mail_rules: rule(Decision::Accept), ..none() },
+                FilterAction::Accept,
+                DecidedBy::Rule("r".into()),
+            ),
+            (
+                FilterResults { mail_rules: rule(Decision::Junk), ..none() },
+                FilterAction::Junk,
+                DecidedBy::Rule("r".into()),
+            ),
+            (FilterResults { trapped: true, ..none() }, FilterAction::Reject, DecidedBy::SpamTrap),
         ] {
-            let case = format!("{opinions:?}");
-            let verdict = Verdict::of(&sender, opinions, &limits);
-            assert_eq!((verdict.action, verdict.by), (action, by), "{case}");
+            let case = format!("{results:?}");
+            let verdict = Verdict::decide(&sender, results, &thresholds);
+            assert_eq!((verdict.action, verdict.decided_by), (action, by), "{case}");
         }
     }
 }

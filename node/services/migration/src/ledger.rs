@@ -13,34 +13,34 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use uuid::Uuid;
 
 use crate::{
-    Report,
-    here::{Fault, Here, refusal, wrong},
+    MigrationReport,
+    target::{RunError, TargetMailbox, split_refusal, unexpected_response},
 };
 
 /// The ledger uses folders that every mailbox has.
-const NOTES: &str = "INBOX";
-const REPORT: &str = "Drafts";
+const RECORDS_FOLDER: &str = "INBOX";
+const REPORT_FOLDER: &str = "Drafts";
 /// The media type is not text, so that the records are not added to the full-text index.
 const HEADER: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
 /// Maximum number of records that are buffered before they are written.
-const WAITING: usize = 2000;
+const MAX_PENDING_RECORDS: usize = 2000;
 
 /// The first half of a content hash.
-pub(crate) type Hash = Uuid;
+pub(crate) type ShortHash = Uuid;
 
-pub(crate) fn short(hash: BodyHash) -> Hash {
+pub(crate) fn shorten(hash: BodyHash) -> ShortHash {
     Uuid::from_bytes(hash.0.first_chunk().copied().unwrap_or_default())
 }
 
-pub(crate) fn hash(bytes: &[u8]) -> Hash {
-    short(BodyHash(*blake3::hash(bytes).as_bytes()))
+pub(crate) fn hash(bytes: &[u8]) -> ShortHash {
+    shorten(BodyHash(*blake3::hash(bytes).as_bytes()))
 }
 
 /// A message that has been imported. Its record remains if the message is moved or deleted locally.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Brought {
+pub(crate) struct ImportedMessage {
     #[serde(rename = "h")]
-    pub hash: Hash,
+    pub hash: ShortHash,
     /// The size that the source listed.
     #[serde(rename = "s")]
     pub size: u64,
@@ -49,233 +49,253 @@ pub(crate) struct Brought {
     pub flags: Flags,
     /// The local folder id and UID.
     #[serde(rename = "p")]
-    pub place: (u64, Uid),
+    pub location: (u64, Uid),
     /// If this is false, the message already existed locally and is never modified.
     #[serde(rename = "o")]
-    pub is_ours: bool,
+    pub is_imported: bool,
 }
 
 /// The objects that were imported from one source item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Held {
+pub(crate) struct ImportedItem {
     /// The version of the item. `None` means that some objects failed, so the item is fetched
     /// again.
     pub version: Option<String>,
-    pub objects: Vec<HeldObject>,
+    pub objects: Vec<ImportedObject>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HeldObject {
+pub(crate) struct ImportedObject {
     pub ident: String,
     pub folder: u64,
     /// The hash of the object's content in the source.
-    pub hash: Hash,
+    pub hash: ShortHash,
 }
 
 /// The mapping from a source folder to a local folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Link {
-    pub origin: Hash,
-    pub here: u64,
+pub(crate) struct FolderMapping {
+    pub origin: ShortHash,
+    #[serde(rename = "here")]
+    pub target: u64,
     /// Whether the migration created the local folder.
-    pub is_made: bool,
+    #[serde(rename = "is_made")]
+    pub is_created: bool,
     /// The subscription state in the source at the last synchronisation.
     pub subscribed: bool,
 }
 
 /// An append that is about to be requested.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Intent {
-    pub shelf: Hash,
+pub(crate) struct AppendIntent {
+    #[serde(rename = "shelf")]
+    pub folder_key: ShortHash,
     /// The local folder, and a lower bound for the UIDs that the append can assign.
     pub from: (u64, Uid),
-    pub messages: Vec<(String, Brought)>,
+    pub messages: Vec<(String, ImportedMessage)>,
 }
 
 /// One record of the ledger. The first field identifies the source folder, or the request in
 /// `AppendIntent` and `Outcome`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Note {
+pub(crate) enum LedgerRecord {
     /// The id of the local INBOX. A different id means that the mailbox was recreated, which
     /// invalidates all earlier records.
     Mailbox(u64),
-    Folder(Hash, Option<Link>),
-    Message(Hash, String, Option<Brought>),
-    Objects(Hash, String, Option<Held>),
-    Intent(Uuid, Intent),
+    Folder(ShortHash, Option<FolderMapping>),
+    Message(ShortHash, String, Option<ImportedMessage>),
+    Objects(ShortHash, String, Option<ImportedItem>),
+    #[serde(rename = "Intent")]
+    AppendIntent(Uuid, AppendIntent),
     /// The result of an append: the folder, and the UID of each message, or 0 if it was not stored.
     Outcome(Uuid, u64, Vec<Uid>),
 }
 
 /// What has been imported from one source folder, by item key.
 #[derive(Default)]
-pub(crate) struct Shelf {
-    pub link: Link,
-    pub messages: HashMap<String, Brought>,
-    pub objects: HashMap<String, Held>,
+pub(crate) struct FolderState {
+    pub mapping: FolderMapping,
+    pub messages: HashMap<String, ImportedMessage>,
+    pub objects: HashMap<String, ImportedItem>,
 }
 
 /// The state that results from replaying all records.
 pub(crate) struct Ledger {
-    book: Book,
+    store: LedgerStore,
     pub inbox: Option<u64>,
-    pub shelves: BTreeMap<Hash, Shelf>,
+    pub folders: BTreeMap<ShortHash, FolderState>,
     /// The intents that have no outcome yet.
-    pub intents: BTreeMap<Uuid, Intent>,
+    pub intents: BTreeMap<Uuid, AppendIntent>,
     /// The UID that the next batch of records receives, unless another node writes first.
-    next: Uid,
-    waiting: Vec<Note>,
+    next_uid: Uid,
+    pending: Vec<LedgerRecord>,
 }
 
 impl Ledger {
-    pub(crate) fn note(&mut self, note: Note) {
-        self.waiting.push(note.clone());
+    pub(crate) fn record(&mut self, note: LedgerRecord) {
+        self.pending.push(note.clone());
         self.apply(note);
     }
 
-    fn apply(&mut self, note: Note) {
+    fn apply(&mut self, note: LedgerRecord) {
         fn set<T>(map: &mut HashMap<String, T>, key: String, value: Option<T>) {
             match value {
                 Some(value) => map.insert(key, value),
                 None => map.remove(&key),
             };
         }
-        let shelves = &mut self.shelves;
+        let folders = &mut self.folders;
         match note {
-            Note::Mailbox(inbox) if self.inbox == Some(inbox) => {}
-            Note::Mailbox(inbox) => {
+            LedgerRecord::Mailbox(inbox) if self.inbox == Some(inbox) => {}
+            LedgerRecord::Mailbox(inbox) => {
                 self.inbox = Some(inbox);
-                shelves.clear();
+                folders.clear();
                 self.intents.clear();
             }
-            Note::Folder(id, Some(link)) => shelves.entry(id).or_default().link = link,
-            Note::Folder(id, None) => drop(shelves.remove(&id)),
-            Note::Message(id, key, it) => {
-                set(&mut shelves.entry(id).or_default().messages, key, it)
+            LedgerRecord::Folder(id, Some(mapping)) => {
+                folders.entry(id).or_default().mapping = mapping
             }
-            Note::Objects(id, key, it) => set(&mut shelves.entry(id).or_default().objects, key, it),
-            Note::Intent(request, intent) => drop(self.intents.insert(request, intent)),
-            Note::Outcome(request, folder, uids) => {
+            LedgerRecord::Folder(id, None) => drop(folders.remove(&id)),
+            LedgerRecord::Message(id, key, it) => {
+                set(&mut folders.entry(id).or_default().messages, key, it)
+            }
+            LedgerRecord::Objects(id, key, it) => {
+                set(&mut folders.entry(id).or_default().objects, key, it)
+            }
+            LedgerRecord::AppendIntent(request, intent) => {
+                drop(self.intents.insert(request, intent))
+            }
+            LedgerRecord::Outcome(request, folder, uids) => {
                 let Some(intent) = self.intents.remove(&request) else { return };
-                let came = intent.messages.into_iter().zip(uids).filter(|(_, uid)| *uid > 0);
-                let came =
-                    came.map(|((key, it), uid)| (key, Brought { place: (folder, uid), ..it }));
-                shelves.entry(intent.shelf).or_default().messages.extend(came);
+                let appended = intent.messages.into_iter().zip(uids).filter(|(_, uid)| *uid > 0);
+                let appended = appended.map(|((key, it), uid)| {
+                    (key, ImportedMessage { location: (folder, uid), ..it })
+                });
+                folders.entry(intent.folder_key).or_default().messages.extend(appended);
             }
         }
     }
 
-    pub(crate) async fn ease(&mut self) -> Result<(), Fault> {
-        if self.waiting.len() >= WAITING { self.write().await } else { Ok(()) }
+    pub(crate) async fn flush_if_full(&mut self) -> Result<(), RunError> {
+        if self.pending.len() >= MAX_PENDING_RECORDS { self.flush().await } else { Ok(()) }
     }
 
     /// Writes the pending records. If two nodes both believe that they own the run, at least one of
     /// them detects the conflict here, before it stores any mail.
-    pub(crate) async fn write(&mut self) -> Result<(), Fault> {
-        if self.waiting.is_empty() {
+    pub(crate) async fn flush(&mut self) -> Result<(), RunError> {
+        if self.pending.is_empty() {
             return Ok(());
         }
-        let message = sealed(&std::mem::take(&mut self.waiting));
-        if self.book.append(NOTES, message).await? != self.next {
-            return Err(Fault::Interrupted("another node has worked for this person".into()));
+        let message = to_message(&std::mem::take(&mut self.pending));
+        if self.store.append(RECORDS_FOLDER, message).await? != self.next_uid {
+            return Err(RunError::Interrupted("another node has worked for this person".into()));
         }
-        self.next += 1;
+        self.next_uid += 1;
         Ok(())
     }
 }
 
-fn sealed(value: &impl Serialize) -> Vec<u8> {
+fn to_message(value: &impl Serialize) -> Vec<u8> {
     [HEADER, &serde_json::to_vec(value).unwrap_or_default()].concat()
 }
 
 /// The mailbox that stores the ledger records and the latest report.
 #[derive(Clone)]
-pub(crate) struct Book(Here);
+pub(crate) struct LedgerStore(TargetMailbox);
 
-impl Book {
-    pub(crate) fn new(stores: Stores, store: GroupId, of: &[u8]) -> Self {
-        Self(Here { stores, mailbox: MailboxId::ledger(of), store: Some(store) })
+impl LedgerStore {
+    pub(crate) fn new(stores: Stores, store: GroupId, key: &[u8]) -> Self {
+        Self(TargetMailbox { stores, mailbox: MailboxId::migration_state(key), store: Some(store) })
     }
 
-    async fn folder(&self, name: &str) -> Result<Option<Folder>, Fault> {
+    async fn folder(&self, name: &str) -> Result<Option<Folder>, RunError> {
         let request = Request::Folder { mailbox: self.0.mailbox, name: name.to_owned() };
-        match refusal(self.0.ask(request).await)? {
+        match split_refusal(self.0.request(request).await)? {
             Ok(Response::Folder(folder)) => Ok(Some(folder)),
-            Ok(_) => wrong(),
+            Ok(_) => unexpected_response(),
             Err(_) => Ok(None),
         }
     }
 
-    async fn append(&self, folder: &str, message: Vec<u8>) -> Result<Uid, Fault> {
+    async fn append(&self, folder: &str, message: Vec<u8>) -> Result<Uid, RunError> {
         let message = Message(message.into());
         let messages = vec![NewItem { message, flags: Flags::default(), received: Timestamp(0) }];
         let request = Request::Append { mailbox: self.0.mailbox, folder: folder.into(), messages };
-        match refusal(self.0.ask(request).await)? {
-            Ok(Response::Appended { uids, .. }) => uids.first().copied().map_or_else(wrong, Ok),
-            Ok(_) => wrong(),
-            Err(why) => Err(Fault::Interrupted(format!("nothing can be noted: {why}"))),
+        match split_refusal(self.0.request(request).await)? {
+            Ok(Response::Appended { uids, .. }) => {
+                uids.first().copied().map_or_else(unexpected_response, Ok)
+            }
+            Ok(_) => unexpected_response(),
+            Err(reason) => Err(RunError::Interrupted(format!("nothing can be noted: {reason}"))),
         }
     }
 
-    async fn read<T: DeserializeOwned>(&self, body: BodyHash) -> Result<T, Fault> {
+    async fn read<T: DeserializeOwned>(&self, body: BodyHash) -> Result<T, RunError> {
         let request = Request::Body { mailbox: self.0.mailbox, body };
-        let Response::Body(bytes) = self.0.ask(request).await? else { return wrong() };
+        let Response::Body(bytes) = self.0.request(request).await? else {
+            return unexpected_response();
+        };
         serde_json::from_slice(bytes.get(HEADER.len()..).unwrap_or_default())
-            .map_err(|error| Fault::Interrupted(format!("a note cannot be read: {error}")))
+            .map_err(|error| RunError::Interrupted(format!("a note cannot be read: {error}")))
     }
 
     /// Loads the ledger, and creates its mailbox if necessary.
-    pub(crate) async fn open(&self) -> Result<Ledger, Fault> {
-        if self.folder(NOTES).await?.is_none() {
+    pub(crate) async fn open(&self) -> Result<Ledger, RunError> {
+        if self.folder(RECORDS_FOLDER).await?.is_none() {
             let (mailbox, quota) = (self.0.mailbox, Quota::default());
-            self.0.ask(Request::CreateMailbox { mailbox, quota }).await?;
+            self.0.request(Request::CreateMailbox { mailbox, quota }).await?;
         }
-        let folder = self.folder(NOTES).await?.filter(|it| it.purpose == FolderUse::Inbox);
-        let Some(Folder { id, uid_next: next, .. }) = folder else { return wrong() };
-        let (inbox, shelves, intents, waiting) = Default::default();
-        let mut ledger = Ledger { book: self.clone(), inbox, shelves, intents, next, waiting };
-        for item in self.0.items(id, &UidSet(vec![(1, next)])).await? {
-            self.read::<Vec<Note>>(item.body).await?.into_iter().for_each(|it| ledger.apply(it));
+        let folder = self.folder(RECORDS_FOLDER).await?.filter(|it| it.purpose == FolderUse::Inbox);
+        let Some(Folder { id, uid_next: next_uid, .. }) = folder else {
+            return unexpected_response();
+        };
+        let (inbox, folders, intents, pending) = Default::default();
+        let mut ledger = Ledger { store: self.clone(), inbox, folders, intents, next_uid, pending };
+        for item in self.0.items(id, &UidSet(vec![(1, next_uid)])).await? {
+            self.read::<Vec<LedgerRecord>>(item.body)
+                .await?
+                .into_iter()
+                .for_each(|it| ledger.apply(it));
         }
         Ok(ledger)
     }
 
-    async fn reports(&self) -> Result<Option<(Folder, Vec<posthouse_store::Item>)>, Fault> {
-        let Some(folder) = self.folder(REPORT).await? else { return Ok(None) };
+    async fn reports(&self) -> Result<Option<(Folder, Vec<posthouse_store::Item>)>, RunError> {
+        let Some(folder) = self.folder(REPORT_FOLDER).await? else { return Ok(None) };
         let items = self.0.items(folder.id, &UidSet(vec![(1, Uid::MAX)])).await?;
         Ok(Some((folder, items)))
     }
 
-    pub(crate) async fn report(&self) -> Result<Report, String> {
+    pub(crate) async fn report(&self) -> Result<MigrationReport, String> {
         let read = async {
             match self.reports().await?.and_then(|(_, mut items)| items.pop()) {
                 Some(last) => self.read(last.body).await,
-                None => Ok(Report::default()),
+                None => Ok(MigrationReport::default()),
             }
         };
-        read.await.map_err(|fault| fault.to_string())
+        read.await.map_err(|error| error.to_string())
     }
 
     /// Stores a report. The previous report is kept, because a reader may be fetching it at this
     /// moment.
-    pub(crate) async fn put_report(&self, report: &Report) -> Result<(), Fault> {
+    pub(crate) async fn put_report(&self, report: &MigrationReport) -> Result<(), RunError> {
         let Some((folder, mut before)) = self.reports().await? else { return Ok(()) };
-        let message = sealed(report);
-        if before.pop().is_some_and(|last| short(last.body) == hash(&message)) {
+        let message = to_message(report);
+        if before.pop().is_some_and(|last| shorten(last.body) == hash(&message)) {
             return Ok(());
         }
-        self.append(REPORT, message).await?;
+        self.append(REPORT_FOLDER, message).await?;
         if !before.is_empty() {
             let uids = UidSet::from_uids(before.iter().map(|item| item.uid));
             self.0
-                .ask(Request::Remove { mailbox: self.0.mailbox, folder: folder.id, uids })
+                .request(Request::Remove { mailbox: self.0.mailbox, folder: folder.id, uids })
                 .await?;
         }
         Ok(())
     }
 
-    pub(crate) async fn discard(&self) -> Result<(), String> {
-        let removed = self.0.ask(Request::RemoveMailbox { mailbox: self.0.mailbox }).await;
-        refusal(removed).map(drop).map_err(|fault| fault.to_string())
+    pub(crate) async fn delete(&self) -> Result<(), String> {
+        let removed = self.0.request(Request::RemoveMailbox { mailbox: self.0.mailbox }).await;
+        split_refusal(removed).map(drop).map_err(|error| error.to_string())
     }
 }

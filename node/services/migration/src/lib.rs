@@ -11,33 +11,38 @@
 
 mod control;
 pub mod entries;
-mod here;
+pub mod export;
+mod folder_names;
 mod imap;
 mod ledger;
 mod mail;
-mod names;
 mod objects;
-mod origin;
-pub mod out;
-mod pace;
-mod patient;
 mod plan;
 mod progress;
+mod retry;
 mod run;
-mod runner;
-mod sharing;
-mod tally;
+mod scheduler;
+mod source;
+mod split_domain;
+mod target;
 #[cfg(test)]
 mod tests;
+mod throttle;
+mod tracker;
 
-pub use control::{Error, Migrations, NewPerson};
-pub use origin::{Origin, Security, SignOn};
-pub use plan::{Person, Plan, Settings, Stage, State, stage};
-pub use progress::{Activity, Amount, FolderLine, Job, Progress, Remark, Report};
-pub use runner::Runner;
+pub use control::{MigrationError, Migrations, NewMigrationUser};
+pub use plan::{
+    MigrationPlan, MigrationSettings, MigrationStage, MigrationState, MigrationUser, stage,
+};
+pub use progress::{
+    MigrationActivity, MigrationAmount, MigrationFolder, MigrationJob, MigrationProgress,
+    MigrationRemark, MigrationReport,
+};
+pub use scheduler::MigrationScheduler;
+pub use source::{MigrationLogin, MigrationSource, Security};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
 pub mod stored {
-    pub use crate::plan::{KeptPerson, KeptPlan};
+    pub use crate::plan::{StoredPlan, StoredUser};
 }

@@ -4,175 +4,213 @@
 //! are still missing afterwards were deleted in the source.
 
 mod append;
+mod dry_run;
 mod folders;
-mod follow;
-mod rehearse;
+mod sync_changes;
 
 use std::collections::{HashMap, HashSet};
 
-use posthouse_import::{Entry, Folder, Listing, Trouble};
+use posthouse_import::{Listing, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
 
 use crate::{
-    Amount, Job,
-    here::{Fault, Room},
-    ledger::{Brought, Hash, Ledger, short},
-    names::{names, uses},
-    patient::{Patient, portions},
-    run::Visit,
-    tally::{called, described},
+    MigrationAmount, MigrationJob,
+    folder_names::{map_names, special_uses},
+    ledger::{ImportedMessage, Ledger, ShortHash, shorten},
+    retry::{RetryingSource, batches},
+    run::SourceRun,
+    target::{RemainingQuota, RunError},
+    tracker::{describe_item, display_name},
 };
 pub(crate) use append::recover;
 
 /// A source folder that is being synchronised.
-struct There<'a> {
-    folder: &'a Folder,
-    shelf: Hash,
+struct FolderSync<'a> {
+    folder: &'a SourceFolder,
+    folder_key: ShortHash,
     /// The local name to use if the folder has to be created.
     name: String,
     /// The number of new messages at the time of the comparison.
     new: u64,
     /// The listing used for the comparison was complete.
-    is_sure: bool,
+    is_complete: bool,
 }
 
 /// An imported message that the source no longer lists.
-struct Missing {
-    shelf: Hash,
+struct MissingMessage {
+    folder_key: ShortHash,
     key: String,
-    brought: Brought,
+    imported: ImportedMessage,
     /// The message's folder was listed completely, or no longer exists.
-    is_sure: bool,
+    is_complete: bool,
     /// The local copy is deleted unless the message is found elsewhere.
-    may_go: bool,
+    may_delete: bool,
 }
 
-struct Mail<'a> {
-    visit: &'a Visit<'a>,
+struct MailImporter<'a> {
+    source_run: &'a SourceRun<'a>,
     ledger: &'a mut Ledger,
     /// The local folders, by id.
-    ours: HashMap<u64, posthouse_store::Folder>,
-    missing: HashMap<Hash, Vec<Missing>>,
+    local_folders: HashMap<u64, posthouse_store::Folder>,
+    missing: HashMap<ShortHash, Vec<MissingMessage>>,
     /// For each source folder, the keys that were absent from its last listing.
-    missed: HashMap<Hash, HashSet<String>>,
+    missed: HashMap<ShortHash, HashSet<String>>,
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
-    others: HashMap<u64, HashMap<Hash, Vec<Uid>>>,
+    unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
     /// The sizes of new messages that could not be imported. Each of them may be one of the missing
     /// messages.
-    unread: HashSet<u64>,
+    failed_sizes: HashSet<u64>,
     /// Whether all folders were read completely.
-    is_whole: bool,
+    is_complete: bool,
     /// The Trash and Junk folders, in which deleting everything is normal.
-    bins: HashSet<Hash>,
-    room: Room,
+    trash_folders: HashSet<ShortHash>,
+    quota: RemainingQuota,
 }
 
 /// Returns the item's flags, without the keywords that the store would reject.
-fn flags(entry: &Entry) -> Flags {
-    let is_taken = |word: &&String| {
-        (1..=Flags::MAX_KEYWORD).contains(&word.len())
+fn store_flags(entry: &SourceItem) -> Flags {
+    let is_valid = |word: &&String| {
+        (1..=Flags::MAX_KEYWORD_BYTES).contains(&word.len())
             && !word.contains(|c: char| c.is_whitespace() || c.is_control())
     };
-    let mut keywords: Vec<_> = entry.flags.keywords.iter().filter(is_taken).cloned().collect();
+    let mut keywords: Vec<_> = entry.flags.keywords.iter().filter(is_valid).cloned().collect();
     keywords.sort_unstable();
     keywords.truncate(Flags::MAX_KEYWORDS);
     Flags { system: entry.flags.system, keywords }
 }
 
-pub(crate) async fn bring(
-    visit: &Visit<'_>,
-    source: &mut Patient,
+pub(crate) async fn import(
+    source_run: &SourceRun<'_>,
+    source: &mut RetryingSource,
     ledger: &mut Ledger,
-    folders: &[Folder],
-) -> Result<(), Fault> {
+    folders: &[SourceFolder],
+) -> Result<(), RunError> {
     if folders.is_empty() {
         return Ok(());
     }
-    let run = visit.run;
-    let ours = run.here.folders().await?;
-    let by_use = ours.iter().rev().map(|folder| (folder.purpose, folder.name.clone())).collect();
-    let (missing, missed, others, unread, bins) = Default::default();
-    let ours = ours.into_iter().map(|folder| (folder.id.0, folder)).collect();
-    let (room, is_whole) = (run.here.room().await?, visit.is_whole);
-    let mut mail =
-        Mail { visit, ledger, ours, missing, missed, others, unread, is_whole, bins, room };
+    let run = source_run.run;
+    let local_folders = run.target.mail_folders().await?;
+    let by_use =
+        local_folders.iter().rev().map(|folder| (folder.purpose, folder.name.clone())).collect();
+    let (missing, missed, unmatched_messages, failed_sizes, trash_folders) = Default::default();
+    let local_folders = local_folders.into_iter().map(|folder| (folder.id.0, folder)).collect();
+    let (quota, is_complete) = (run.target.remaining_quota().await?, source_run.is_complete);
+    let mut importer = MailImporter {
+        source_run,
+        ledger,
+        local_folders,
+        missing,
+        missed,
+        unmatched_messages,
+        failed_sizes,
+        is_complete,
+        trash_folders,
+        quota,
+    };
     let mut all = Vec::new();
-    for ((folder, named), purpose) in folders.iter().zip(names(folders, &by_use)).zip(uses(folders))
+    for ((folder, mapped), purpose) in
+        folders.iter().zip(map_names(folders, &by_use)).zip(special_uses(folders))
     {
-        if named.is_mended {
-            let why = format!("no folder can be called so here: it is {}", named.name);
-            run.tally.remark(&called(folder), "its name", &why);
+        if mapped.is_adjusted {
+            let reason = format!("no folder can be called so here: it is {}", mapped.name);
+            run.tracker.report_warning(&display_name(folder), "its name", &reason);
         }
-        let mut there =
-            There { folder, shelf: visit.shelf(folder), name: named.name, new: 0, is_sure: false };
+        let mut sync = FolderSync {
+            folder,
+            folder_key: source_run.folder_key(folder),
+            name: mapped.name,
+            new: 0,
+            is_complete: false,
+        };
         if matches!(purpose, Some(FolderUse::Trash | FolderUse::Junk)) {
-            mail.bins.insert(there.shelf);
+            importer.trash_folders.insert(sync.folder_key);
         }
-        let compared = mail.compare(source, &mut there).await;
-        mail.go_on(folder, compared)?;
-        all.push(there);
+        let compared = importer.compare(source, &mut sync).await;
+        importer.report_folder_error(folder, compared)?;
+        all.push(sync);
     }
-    let listed = all.iter().map(|there| there.shelf).collect();
-    mail.miss_folders(&listed);
+    let listed = all.iter().map(|sync| sync.folder_key).collect();
+    importer.mark_missing_folders(&listed);
     // A message that was moved while the folders were being listed may be in none of the listings.
-    let looks_again = run.is_last && !mail.missing.is_empty();
-    for there in &all {
+    let needs_relisting = run.is_final && !importer.missing.is_empty();
+    for sync in &all {
         // Nothing is deleted on the evidence of a single listing.
-        let lacks = run.follows && mail.missed.get(&there.shelf).is_some_and(|it| !it.is_empty());
-        if there.new == 0 && !looks_again && !lacks {
+        let has_missing = run.syncs_changes
+            && importer.missed.get(&sync.folder_key).is_some_and(|it| !it.is_empty());
+        if sync.new == 0 && !needs_relisting && !has_missing {
             continue;
         }
         let done = match run.job {
-            Job::Survey => Ok(()),
-            Job::Rehearsal => mail.rehearse(source, there).await,
-            Job::Copy => mail.copy(source, there).await,
+            MigrationJob::Survey => Ok(()),
+            MigrationJob::DryRun => importer.dry_run(source, sync).await,
+            MigrationJob::Copy => importer.copy(source, sync).await,
         };
-        mail.go_on(there.folder, done)?;
+        importer.report_folder_error(sync.folder, done)?;
     }
-    if run.job == Job::Copy && run.follows && mail.is_whole {
-        mail.remove_missing().await?;
-        mail.remove_folders(&listed).await?;
+    if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
+        importer.remove_missing().await?;
+        importer.remove_folders(&listed).await?;
     }
     Ok(())
 }
 
-impl Mail<'_> {
+impl MailImporter<'_> {
     /// Reports an error that affects only one folder, so that the import continues. Other errors
     /// are returned.
-    fn go_on(&mut self, folder: &Folder, result: Result<(), Fault>) -> Result<(), Fault> {
-        let why = match result {
-            Err(Fault::There(Trouble::Folder(why))) => why,
-            Err(Fault::Refused(refusal)) => format!("it is not taken here: {refusal}"),
+    fn report_folder_error(
+        &mut self,
+        folder: &SourceFolder,
+        result: Result<(), RunError>,
+    ) -> Result<(), RunError> {
+        let reason = match result {
+            Err(RunError::Source(SourceError::FolderUnreadable(reason))) => reason,
+            Err(RunError::Refused(refusal)) => format!("it is not taken here: {refusal}"),
             other => return other,
         };
-        self.is_whole = false;
-        self.visit.run.tally.missing(&called(folder), "the folder", &why);
+        self.is_complete = false;
+        self.source_run.run.tracker.report_missing(&display_name(folder), "the folder", &reason);
         Ok(())
     }
 
-    fn known(&self, shelf: Hash, entry: &Entry) -> Option<&Brought> {
-        self.ledger.shelves.get(&shelf)?.messages.get(&entry.key)
+    fn imported_message(
+        &self,
+        folder_key: ShortHash,
+        entry: &SourceItem,
+    ) -> Option<&ImportedMessage> {
+        self.ledger.folders.get(&folder_key)?.messages.get(&entry.key)
     }
 
     /// Lists a folder, counts its messages, records the missing ones and synchronises flags.
-    async fn compare(&mut self, source: &mut Patient, there: &mut There<'_>) -> Result<(), Fault> {
-        let (run, folder) = (self.visit.run, there.folder);
+    async fn compare(
+        &mut self,
+        source: &mut RetryingSource,
+        sync: &mut FolderSync<'_>,
+    ) -> Result<(), RunError> {
+        let (run, folder) = (self.source_run.run, sync.folder);
         let listing = source.list(folder).await?;
-        run.tally.problems(&called(folder), &listing.problems);
-        let is_sure = listing.problems.is_empty();
-        self.is_whole &= is_sure;
-        let new = listing.found.iter().filter(|entry| self.known(there.shelf, entry).is_none());
-        let new = Amount::of(folder, new);
-        (there.new, there.is_sure) = (new.messages, is_sure);
-        let name = self.linked(there.shelf).map_or(&there.name, |ours| &ours.name);
-        run.tally.found(folder, name, Amount::of(folder, &listing.found), new);
-        let keys: HashSet<&str> = listing.found.iter().map(|entry| entry.key.as_str()).collect();
-        self.miss(there.shelf, &keys, is_sure, is_sure);
-        if run.job == Job::Copy {
-            self.link(there).await?;
-            if run.follows {
-                self.follow_flags(there.shelf, &listing.found).await?;
+        run.tracker.report_problems(&display_name(folder), &listing.problems);
+        let is_complete = listing.problems.is_empty();
+        self.is_complete &= is_complete;
+        let new = listing
+            .items
+            .iter()
+            .filter(|entry| self.imported_message(sync.folder_key, entry).is_none());
+        let new = MigrationAmount::from_items(folder, new);
+        (sync.new, sync.is_complete) = (new.messages, is_complete);
+        let name = self.mapped_folder(sync.folder_key).map_or(&sync.name, |local| &local.name);
+        run.tracker.add_folder(
+            folder,
+            name,
+            MigrationAmount::from_items(folder, &listing.items),
+            new,
+        );
+        let keys: HashSet<&str> = listing.items.iter().map(|entry| entry.key.as_str()).collect();
+        self.mark_missing(sync.folder_key, &keys, is_complete, is_complete);
+        if run.job == MigrationJob::Copy {
+            self.sync_folder(sync).await?;
+            if run.syncs_changes {
+                self.sync_flags(sync.folder_key, &listing.items).await?;
             }
         }
         Ok(())
@@ -180,93 +218,123 @@ impl Mail<'_> {
 
     /// Records the messages that a listing lacks, and clears those that only the previous listing
     /// lacked.
-    fn miss(&mut self, shelf: Hash, but: &HashSet<&str>, is_sure: bool, may_go: bool) {
-        let missed = self.missed.entry(shelf).or_default();
-        if missed.extract_if(|key| but.contains(key.as_str())).count() > 0 {
+    fn mark_missing(
+        &mut self,
+        folder_key: ShortHash,
+        listed_keys: &HashSet<&str>,
+        is_complete: bool,
+        may_delete: bool,
+    ) {
+        let missed = self.missed.entry(folder_key).or_default();
+        if missed.extract_if(|key| listed_keys.contains(key.as_str())).count() > 0 {
             self.missing.retain(|_, all| {
-                all.retain(|it| it.shelf != shelf || missed.contains(&it.key));
+                all.retain(|it| it.folder_key != folder_key || missed.contains(&it.key));
                 !all.is_empty()
             });
         }
-        let all = self.ledger.shelves.get(&shelf).into_iter().flat_map(|shelf| &shelf.messages);
-        for (key, brought) in all.filter(|(key, _)| !but.contains(key.as_str())) {
+        let all = self
+            .ledger
+            .folders
+            .get(&folder_key)
+            .into_iter()
+            .flat_map(|folder_key| &folder_key.messages);
+        for (key, imported) in all.filter(|(key, _)| !listed_keys.contains(key.as_str())) {
             if !missed.insert(key.clone()) {
                 continue;
             }
-            let missing =
-                Missing { shelf, key: key.clone(), brought: brought.clone(), is_sure, may_go };
-            self.missing.entry(brought.hash).or_default().push(missing);
+            let missing = MissingMessage {
+                folder_key,
+                key: key.clone(),
+                imported: imported.clone(),
+                is_complete,
+                may_delete,
+            };
+            self.missing.entry(imported.hash).or_default().push(missing);
         }
     }
 
-    fn miss_folders(&mut self, listed: &HashSet<Hash>) {
-        let visit = self.visit;
-        let shelves = self.ledger.shelves.iter().map(|(id, shelf)| (*id, shelf.link.origin));
-        let gone = shelves.filter(|(id, of)| !listed.contains(id) && !visit.others.contains(of));
-        for (shelf, origin) in gone.collect::<Vec<_>>() {
-            let may_go = origin == visit.origin && visit.is_server;
-            self.miss(shelf, &HashSet::new(), visit.is_whole, may_go);
+    fn mark_missing_folders(&mut self, listed: &HashSet<ShortHash>) {
+        let source_run = self.source_run;
+        let states = self.ledger.folders.iter().map(|(id, key)| (*id, key.mapping.origin));
+        let gone = states
+            .filter(|(id, of)| !listed.contains(id) && !source_run.other_sources.contains(of));
+        for (key, origin) in gone.collect::<Vec<_>>() {
+            let may_delete = origin == source_run.origin && source_run.is_server;
+            self.mark_missing(key, &HashSet::new(), source_run.is_complete, may_delete);
         }
     }
 
     /// Returns the new items of a folder, except those that are too large. The folder is listed
     /// again, and may have changed since the comparison.
-    async fn news(&mut self, source: &mut Patient, there: &There<'_>) -> Result<Vec<Entry>, Fault> {
-        let Listing { found: mut entries, problems } = source.list(there.folder).await?;
+    async fn list_new(
+        &mut self,
+        source: &mut RetryingSource,
+        sync: &FolderSync<'_>,
+    ) -> Result<Vec<SourceItem>, RunError> {
+        let Listing { items: mut entries, problems } = source.list(sync.folder).await?;
         let keys: HashSet<&str> = entries.iter().map(|entry| entry.key.as_str()).collect();
-        self.miss(there.shelf, &keys, problems.is_empty(), false);
-        entries.retain(|entry| self.known(there.shelf, entry).is_none());
-        let (tally, folder) = (&self.visit.run.tally, called(there.folder));
-        let fewer = there.new.saturating_sub(entries.len() as u64);
-        if there.is_sure && !problems.is_empty() {
-            tally.problems(&folder, &problems);
+        self.mark_missing(sync.folder_key, &keys, problems.is_empty(), false);
+        entries.retain(|entry| self.imported_message(sync.folder_key, entry).is_none());
+        let (tracker, folder) = (&self.source_run.run.tracker, display_name(sync.folder));
+        let fewer = sync.new.saturating_sub(entries.len() as u64);
+        if sync.is_complete && !problems.is_empty() {
+            tracker.report_problems(&folder, &problems);
         } else if fewer > 0 {
-            let why = "they were listed, and then no more: they may have been deleted meanwhile";
-            tally.missing(&folder, &format!("{fewer} messages"), why);
+            let reason = "they were listed, and then no more: they may have been deleted meanwhile";
+            tracker.report_missing(&folder, &format!("{fewer} messages"), reason);
         }
-        self.is_whole &= problems.is_empty() && fewer == 0;
-        let most = self.visit.run.max_message;
-        for entry in entries.extract_if(.., |entry| entry.size > most) {
-            let why = format!("messages have {most} bytes at most: raise smtp.max_message_bytes");
-            self.fail(there, &entry, &why);
-            self.visit.run.tally.done(there.folder, &[entry]);
+        self.is_complete &= problems.is_empty() && fewer == 0;
+        let limit = self.source_run.run.max_message_size;
+        for entry in entries.extract_if(.., |entry| entry.size > limit) {
+            let reason =
+                format!("messages have {limit} bytes at most: raise smtp.max_message_bytes");
+            self.fail(sync, &entry, &reason);
+            self.source_run.run.tracker.add_processed(sync.folder, &[entry]);
         }
         Ok(entries)
     }
 
-    fn fail(&mut self, there: &There<'_>, entry: &Entry, why: &str) {
-        self.unread.insert(entry.size);
-        self.visit.run.tally.missing(&called(there.folder), &described(there.folder, entry), why);
+    fn fail(&mut self, sync: &FolderSync<'_>, entry: &SourceItem, reason: &str) {
+        self.failed_sizes.insert(entry.size);
+        self.source_run.run.tracker.report_missing(
+            &display_name(sync.folder),
+            &describe_item(sync.folder, entry),
+            reason,
+        );
     }
 
     /// Copies the new messages of a folder. Each batch is fetched while the previous one is being
     /// stored.
-    async fn copy(&mut self, source: &mut Patient, there: &There<'_>) -> Result<(), Fault> {
-        let mut entries = self.news(source, there).await?;
-        self.room = self.visit.run.here.room().await?;
-        let target = self.linked(there.shelf).map(|ours| ours.id.0);
+    async fn copy(
+        &mut self,
+        source: &mut RetryingSource,
+        sync: &FolderSync<'_>,
+    ) -> Result<(), RunError> {
+        let mut entries = self.list_new(source, sync).await?;
+        self.quota = self.source_run.run.target.remaining_quota().await?;
+        let target = self.mapped_folder(sync.folder_key).map(|local| local.id.0);
         if self.missing.is_empty()
-            && (target.is_none() || self.others(target.unwrap_or(0)).await?.is_empty())
+            && (target.is_none() || self.unmatched_messages(target.unwrap_or(0)).await?.is_empty())
         {
             // None of the items can already exist locally, so those that exceed the quota are not
             // fetched.
-            let mut room = self.room;
-            for entry in entries.extract_if(.., |entry| !room.take(entry.size)) {
-                self.fail(there, &entry, Room::FULL);
-                self.visit.run.tally.done(there.folder, &[entry]);
+            let mut quota = self.quota;
+            for entry in entries.extract_if(.., |entry| !quota.reserve(entry.size)) {
+                self.fail(sync, &entry, RemainingQuota::FULL_MESSAGE);
+                self.source_run.run.tracker.add_processed(sync.folder, &[entry]);
             }
         }
-        let portions = portions(&entries);
+        let batches = batches(&entries);
         let mut fetched = None;
-        for place in 0..=portions.len() {
+        for index in 0..=batches.len() {
             let fetch = async {
-                let Some(portion) = portions.get(place) else { return Ok(None) };
-                let next = portions.get(place + 1).copied().unwrap_or_default();
-                source.fetch(there.folder, portion, next).await.map(|came| Some((*portion, came)))
+                let Some(batch) = batches.get(index) else { return Ok(None) };
+                let next = batches.get(index + 1).copied().unwrap_or_default();
+                source.fetch(sync.folder, batch, next).await.map(|results| Some((*batch, results)))
             };
             let store = async {
-                let Some((portion, came)) = fetched.take() else { return Ok(()) };
-                self.store(there, portion, came).await
+                let Some((batch, results)) = fetched.take() else { return Ok(()) };
+                self.store(sync, batch, results).await
             };
             let (next, stored) = tokio::join!(fetch, store);
             stored?;
@@ -275,23 +343,29 @@ impl Mail<'_> {
         Ok(())
     }
 
-    async fn others(&mut self, folder: u64) -> Result<&mut HashMap<Hash, Vec<Uid>>, Fault> {
-        if !self.others.contains_key(&folder) {
-            let (visit, id) = (self.visit, FolderId(folder));
-            let mut uids = visit.run.here.uids(id).await?;
+    async fn unmatched_messages(
+        &mut self,
+        folder: u64,
+    ) -> Result<&mut HashMap<ShortHash, Vec<Uid>>, RunError> {
+        if !self.unmatched_messages.contains_key(&folder) {
+            let (source_run, id) = (self.source_run, FolderId(folder));
+            let mut uids = source_run.run.target.uids(id).await?;
             if !uids.is_empty() {
-                let shelves = self.ledger.shelves.values();
-                let shelves = shelves.filter(|shelf| !visit.others.contains(&shelf.link.origin));
-                let places = shelves.flat_map(|shelf| shelf.messages.values()).map(|it| it.place);
-                let own = places.filter(|place| place.0 == folder).map(|place| place.1);
+                let states = self.ledger.folders.values();
+                let states = states
+                    .filter(|state| !source_run.other_sources.contains(&state.mapping.origin));
+                let locations =
+                    states.flat_map(|state| state.messages.values()).map(|it| it.location);
+                let own =
+                    locations.filter(|location| location.0 == folder).map(|location| location.1);
                 uids = uids.minus(&UidSet::from_uids(own));
             }
-            let mut found = HashMap::<Hash, Vec<Uid>>::new();
-            for item in visit.run.here.items(id, &uids).await?.into_iter().rev() {
-                found.entry(short(item.body)).or_default().push(item.uid);
+            let mut found = HashMap::<ShortHash, Vec<Uid>>::new();
+            for item in source_run.run.target.items(id, &uids).await?.into_iter().rev() {
+                found.entry(shorten(item.body)).or_default().push(item.uid);
             }
-            self.others.insert(folder, found);
+            self.unmatched_messages.insert(folder, found);
         }
-        Ok(self.others.entry(folder).or_default())
+        Ok(self.unmatched_messages.entry(folder).or_default())
     }
 }

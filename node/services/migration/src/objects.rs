@@ -6,285 +6,329 @@ mod folders;
 use std::collections::{HashMap, HashSet};
 
 use futures_util::{StreamExt, stream};
-use posthouse_import::{Entry, Fetched, Folder, Role, Trouble};
+use posthouse_import::{FetchResult, FolderRole, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{
-    BodyHash, FolderId, ObjectChange, ObjectFolder, ObjectKind, Only, Refusal, Request,
+    BodyHash, FolderId, ObjectChange, ObjectFolder, ObjectKind, Precondition, Refusal, Request,
 };
 
 use crate::{
-    Amount, Job,
-    entries::{self, Found},
-    here::{Fault, Room, refusal, wrong},
-    ledger::{Hash, Held, HeldObject, Ledger, Note, hash, short},
-    patient::{Patient, portions},
-    run::Visit,
-    tally::{called, described},
+    MigrationAmount, MigrationJob,
+    entries::{self, ObjectResult},
+    ledger::{ImportedItem, ImportedObject, Ledger, LedgerRecord, ShortHash, hash, shorten},
+    retry::{RetryingSource, batches},
+    run::SourceRun,
+    target::{RemainingQuota, RunError, split_refusal, unexpected_response},
+    tracker::{describe_item, display_name},
 };
 
 /// Maximum number of objects in one source item.
 const MAX_OBJECTS: usize = 200_000;
 /// The number of objects that are stored concurrently, so that they share disk syncs.
-const AT_ONCE: usize = 64;
+const WRITE_CONCURRENCY: usize = 64;
 
 /// A source folder that is being synchronised.
-struct There<'a> {
-    folder: &'a Folder,
-    shelf: Hash,
+struct FolderSync<'a> {
+    folder: &'a SourceFolder,
+    folder_key: ShortHash,
     /// The folder is imported into the user's default folder of its kind.
-    is_usual: bool,
+    is_default: bool,
 }
 
-struct Objects<'a> {
-    visit: &'a Visit<'a>,
+struct ObjectImporter<'a> {
+    source_run: &'a SourceRun<'a>,
     ledger: &'a mut Ledger,
-    ours: Vec<ObjectFolder>,
+    local_folders: Vec<ObjectFolder>,
     /// For each local folder, the resource name and content hash by UID. They are loaded on first
     /// use.
     stored: HashMap<u64, HashMap<String, (String, BodyHash)>>,
     /// The objects that earlier runs imported, by UID, each with its local folders and its content
     /// hash in the source.
-    before: HashMap<String, Vec<(u64, Hash)>>,
+    previously_imported: HashMap<String, Vec<(u64, ShortHash)>>,
     /// Whether the source was read completely.
-    is_whole: bool,
+    is_complete: bool,
 }
 
 /// Returns the resource name for an imported object.
-fn name_of(ident: &str, is_card: bool) -> String {
+fn resource_name(ident: &str, is_card: bool) -> String {
     format!("moved-{}.{}", hash(ident.as_bytes()).simple(), if is_card { "vcf" } else { "ics" })
 }
 
 /// Parses a fetched item into objects. A calendar object that a server stores as a single resource
 /// keeps its exact bytes.
-fn read(fetched: Fetched, is_cards: bool, is_server: bool) -> Result<Vec<Found>, String> {
+fn parse_item(
+    fetched: FetchResult,
+    is_cards: bool,
+    is_server: bool,
+) -> Result<Vec<ObjectResult>, String> {
     let text = match fetched {
-        Fetched::Bytes(text) => text,
-        Fetched::Gone => return Err("it was listed, but not handed out".into()),
-        Fetched::Broken(why) => return Err(why),
+        FetchResult::Bytes(text) => text,
+        FetchResult::Gone => return Err("it was listed, but not handed out".into()),
+        FetchResult::Unreadable(reason) => return Err(reason),
     };
-    let alone = (is_server && !is_cards).then(|| entries::object(text.to_vec()));
-    let found = match alone {
+    let single = (is_server && !is_cards).then(|| entries::parse_single_object(text.to_vec()));
+    let found = match single {
         Some(Ok(entry)) => Ok(vec![Ok(entry)]),
-        _ if is_cards => entries::contacts(&text, MAX_OBJECTS),
-        _ => entries::objects(&text, MAX_OBJECTS),
+        _ if is_cards => entries::parse_contacts(&text, MAX_OBJECTS),
+        _ => entries::parse_calendar(&text, MAX_OBJECTS),
     };
     found.map_err(|error| error.to_string())
 }
 
-pub(crate) async fn bring(
-    visit: &Visit<'_>,
-    source: &mut Patient,
+pub(crate) async fn import(
+    source_run: &SourceRun<'_>,
+    source: &mut RetryingSource,
     ledger: &mut Ledger,
-    folders: &[Folder],
-) -> Result<(), Fault> {
+    folders: &[SourceFolder],
+) -> Result<(), RunError> {
     if folders.is_empty() {
         return Ok(());
     }
-    let (run, mut before) = (visit.run, HashMap::<_, Vec<_>>::new());
-    let shelves = ledger.shelves.values().filter(|it| !visit.others.contains(&it.link.origin));
-    for it in shelves.flat_map(|shelf| shelf.objects.values()).flat_map(|held| &held.objects) {
-        before.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
+    let (run, mut previously_imported) = (source_run.run, HashMap::<_, Vec<_>>::new());
+    let states =
+        ledger.folders.values().filter(|it| !source_run.other_sources.contains(&it.mapping.origin));
+    for it in states.flat_map(|state| state.objects.values()).flat_map(|item| &item.objects) {
+        previously_imported.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
     }
-    let ours =
-        run.here.stores.object_folders(run.here.mailbox, None).await?.map_err(Fault::Refused)?;
-    let (stored, is_whole) = (HashMap::new(), visit.is_whole);
-    let mut objects = Objects { visit, ledger, ours, stored, before, is_whole };
-    let (mut listed, mut left) = (HashMap::new(), Vec::new());
-    for (folder, is_usual) in folders.iter().zip(folders::usual(folders, visit.is_server)) {
-        let there = There { folder, shelf: visit.shelf(folder), is_usual };
-        let why = match objects.folder(source, &there, &mut left).await {
+    let local_folders = run
+        .target
+        .stores
+        .object_folders(run.target.mailbox, None)
+        .await?
+        .map_err(RunError::Refused)?;
+    let (stored, is_complete) = (HashMap::new(), source_run.is_complete);
+    let mut importer = ObjectImporter {
+        source_run,
+        ledger,
+        local_folders,
+        stored,
+        previously_imported,
+        is_complete,
+    };
+    let (mut listed, mut superseded) = (HashMap::new(), Vec::new());
+    for (folder, is_default) in
+        folders.iter().zip(folders::default_folders(folders, source_run.is_server))
+    {
+        let sync = FolderSync { folder, folder_key: source_run.folder_key(folder), is_default };
+        let reason = match importer.import_folder(source, &sync, &mut superseded).await {
             Ok(keys) => {
-                listed.insert(there.shelf, keys);
+                listed.insert(sync.folder_key, keys);
                 continue;
             }
-            Err(Fault::There(Trouble::Folder(why))) => why,
-            Err(Fault::Refused(refusal)) => format!("it is not taken here: {refusal}"),
+            Err(RunError::Source(SourceError::FolderUnreadable(reason))) => reason,
+            Err(RunError::Refused(refusal)) => format!("it is not taken here: {refusal}"),
             Err(other) => return Err(other),
         };
-        objects.is_whole = false;
-        run.tally.missing(&called(folder), "the folder", &why);
+        importer.is_complete = false;
+        run.tracker.report_missing(&display_name(folder), "the folder", &reason);
     }
-    if run.job == Job::Copy && run.follows && objects.is_whole {
-        objects.remove_missing(&listed, left).await?;
+    if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
+        importer.remove_missing(&listed, superseded).await?;
     }
     Ok(())
 }
 
-impl Objects<'_> {
-    fn known(&self, shelf: Hash, entry: &Entry) -> Option<&Held> {
-        self.ledger.shelves.get(&shelf)?.objects.get(&entry.key)
+impl ObjectImporter<'_> {
+    fn imported_item(&self, folder_key: ShortHash, entry: &SourceItem) -> Option<&ImportedItem> {
+        self.ledger.folders.get(&folder_key)?.objects.get(&entry.key)
     }
 
     /// Imports one folder and returns the keys of its items. Objects that changed items no longer
     /// contain are added to `superseded`.
-    async fn folder(
+    async fn import_folder(
         &mut self,
-        source: &mut Patient,
-        there: &There<'_>,
-        left: &mut Vec<HeldObject>,
-    ) -> Result<HashSet<String>, Fault> {
-        let (run, folder) = (self.visit.run, there.folder);
+        source: &mut RetryingSource,
+        sync: &FolderSync<'_>,
+        superseded: &mut Vec<ImportedObject>,
+    ) -> Result<HashSet<String>, RunError> {
+        let (run, folder) = (self.source_run.run, sync.folder);
         let listing = source.list(folder).await?;
-        run.tally.problems(&called(folder), &listing.problems);
-        self.is_whole &= listing.problems.is_empty();
-        let (mut entries, name) = (listing.found, self.name_here(there));
+        run.tracker.report_problems(&display_name(folder), &listing.problems);
+        self.is_complete &= listing.problems.is_empty();
+        let (mut entries, name) = (listing.items, self.local_name(sync));
         let keys = entries.iter().map(|entry| entry.key.clone()).collect();
-        let found = Amount::of(folder, &entries);
+        let found = MigrationAmount::from_items(folder, &entries);
         entries.retain(|entry| {
-            self.known(there.shelf, entry)
+            self.imported_item(sync.folder_key, entry)
                 .is_none_or(|it| it.version.as_ref() != Some(&entry.version))
         });
-        run.tally.found(folder, &name, found, Amount::of(folder, &entries));
-        if run.job == Job::Copy && !self.ledger.shelves.contains_key(&there.shelf) {
-            self.target(there, None).await?;
+        run.tracker.add_folder(folder, &name, found, MigrationAmount::from_items(folder, &entries));
+        if run.job == MigrationJob::Copy && !self.ledger.folders.contains_key(&sync.folder_key) {
+            self.target_folder(sync, None).await?;
         }
-        for portion in portions(&entries).into_iter().filter(|_| run.job != Job::Survey) {
-            let fetched = source.fetch(folder, portion, &[]).await?;
-            let (is_cards, is_server) = (folder.role == Role::Contacts, self.visit.is_server);
+        for batch in batches(&entries).into_iter().filter(|_| run.job != MigrationJob::Survey) {
+            let fetched = source.fetch(folder, batch, &[]).await?;
+            let (is_cards, is_server) =
+                (folder.role == FolderRole::Contacts, self.source_run.is_server);
             let reading =
-                move || fetched.into_iter().map(|it| read(it, is_cards, is_server)).collect();
-            let all: Vec<_> = tokio::task::spawn_blocking(reading).await.or_else(|_| wrong())?;
-            self.store(there, portion.iter().zip(all).collect(), left).await?;
-            run.tally.done(folder, portion);
-            self.ledger.write().await?;
+                move || fetched.into_iter().map(|it| parse_item(it, is_cards, is_server)).collect();
+            let all: Vec<_> =
+                tokio::task::spawn_blocking(reading).await.or_else(|_| unexpected_response())?;
+            self.store(sync, batch.iter().zip(all).collect(), superseded).await?;
+            run.tracker.add_processed(folder, batch);
+            self.ledger.flush().await?;
         }
         Ok(keys)
     }
 
     async fn store(
         &mut self,
-        there: &There<'_>,
-        all: Vec<(&Entry, Result<Vec<Found>, String>)>,
-        left: &mut Vec<HeldObject>,
-    ) -> Result<(), Fault> {
-        let (run, folder) = (self.visit.run, called(there.folder));
-        let (mut helds, mut changes) = (Vec::new(), Vec::new());
+        sync: &FolderSync<'_>,
+        all: Vec<(&SourceItem, Result<Vec<ObjectResult>, String>)>,
+        superseded: &mut Vec<ImportedObject>,
+    ) -> Result<(), RunError> {
+        let (run, folder) = (self.source_run.run, display_name(sync.folder));
+        let (mut items, mut changes) = (Vec::new(), Vec::new());
         for (entry, found) in all {
-            let mut held = Held { version: Some(entry.version.clone()), objects: Vec::new() };
-            let unread = |why| vec![Err((String::new(), why))];
-            for found in found.unwrap_or_else(unread) {
+            let mut item =
+                ImportedItem { version: Some(entry.version.clone()), objects: Vec::new() };
+            let failed = |reason| vec![Err((String::new(), reason))];
+            for found in found.unwrap_or_else(failed) {
                 match found {
-                    Err((label, why)) => {
-                        let what = format!("{label} {}", described(there.folder, entry));
-                        run.tally.missing(&folder, what.trim(), &why);
-                        held.version = None;
+                    Err((label, reason)) => {
+                        let what = format!("{label} {}", describe_item(sync.folder, entry));
+                        run.tracker.report_missing(&folder, what.trim(), &reason);
+                        item.version = None;
                     }
-                    Ok(_) if run.job != Job::Copy => {}
+                    Ok(_) if run.job != MigrationJob::Copy => {}
                     Ok(object) => {
-                        let (noted, label) =
-                            (self.noted(there, &object).await?, object.label.clone());
-                        match self.change(there, &noted, object).await? {
-                            Some(change) => changes.push((helds.len(), noted, label, change)),
-                            None => held.objects.push(noted),
+                        let (record, label) =
+                            (self.ledger_record(sync, &object).await?, object.label.clone());
+                        match self.plan_change(sync, &record, object).await? {
+                            Some(change) => changes.push((items.len(), record, label, change)),
+                            None => item.objects.push(record),
                         }
                     }
                 }
             }
-            helds.push((entry, held));
+            items.push((entry, item));
         }
         while !changes.is_empty() {
-            let portion: Vec<_> = changes.drain(changes.len().saturating_sub(AT_ONCE)..).collect();
+            let batch: Vec<_> =
+                changes.drain(changes.len().saturating_sub(WRITE_CONCURRENCY)..).collect();
             let (about, requests): (Vec<_>, Vec<_>) =
-                portion.into_iter().map(|(at, noted, label, it)| ((at, noted, label), it)).unzip();
-            for ((at, noted, label), answer) in about.into_iter().zip(self.ask(requests).await?) {
-                let Some((_, held)) = helds.get_mut(at) else { continue };
-                let why = match answer {
+                batch.into_iter().map(|(at, record, label, it)| ((at, record, label), it)).unzip();
+            for ((at, record, label), response) in
+                about.into_iter().zip(self.apply_changes(requests).await?)
+            {
+                let Some((_, item)) = items.get_mut(at) else { continue };
+                let reason = match response {
                     None => {
-                        run.tally.progress.lock().brought.objects += 1;
-                        held.objects.push(noted);
+                        run.tracker.progress.lock().imported.objects += 1;
+                        item.objects.push(record);
                         continue;
                     }
-                    Some(Refusal::OverQuota(_)) => Room::FULL.to_owned(),
-                    Some(Refusal::Changed | Refusal::SameIdent(_)) => {
+                    Some(Refusal::OverQuota(_)) => RemainingQuota::FULL_MESSAGE.to_owned(),
+                    Some(Refusal::PreconditionFailed | Refusal::UidConflict(_)) => {
                         "another one has the same UID".into()
                     }
                     Some(other) => other.to_string(),
                 };
-                run.tally.missing(&folder, &label, &why);
-                held.version = None;
+                run.tracker.report_missing(&folder, &label, &reason);
+                item.version = None;
             }
         }
-        for (entry, mut held) in helds.into_iter().filter(|_| run.job == Job::Copy) {
-            let old =
-                self.known(there.shelf, entry).map(|it| it.objects.clone()).unwrap_or_default();
+        for (entry, mut item) in items.into_iter().filter(|_| run.job == MigrationJob::Copy) {
+            let old = self
+                .imported_item(sync.folder_key, entry)
+                .map(|it| it.objects.clone())
+                .unwrap_or_default();
             let now: HashSet<_> =
-                held.objects.iter().map(|it| (it.folder, it.ident.clone())).collect();
+                item.objects.iter().map(|it| (it.folder, it.ident.clone())).collect();
             let old = old.into_iter().filter(|it| !now.contains(&(it.folder, it.ident.clone())));
             // Objects of an item that could not be imported completely are not treated as deleted.
-            if held.version.is_some() {
-                left.extend(old)
+            if item.version.is_some() {
+                superseded.extend(old)
             } else {
-                held.objects.extend(old)
+                item.objects.extend(old)
             }
-            if self.known(there.shelf, entry) != Some(&held) {
-                self.ledger.note(Note::Objects(there.shelf, entry.key.clone(), Some(held)));
+            if self.imported_item(sync.folder_key, entry) != Some(&item) {
+                self.ledger.record(LedgerRecord::Objects(
+                    sync.folder_key,
+                    entry.key.clone(),
+                    Some(item),
+                ));
             }
         }
         Ok(())
     }
 
     /// Applies the changes concurrently, and returns the refusal, if any, for each.
-    async fn ask(&self, changes: Vec<ObjectChange>) -> Result<Vec<Option<Refusal>>, Fault> {
-        let run = self.visit.run;
-        let mailbox = run.here.mailbox;
-        let asked: Vec<_> = changes
+    async fn apply_changes(
+        &self,
+        changes: Vec<ObjectChange>,
+    ) -> Result<Vec<Option<Refusal>>, RunError> {
+        let run = self.source_run.run;
+        let mailbox = run.target.mailbox;
+        let requests: Vec<_> = changes
             .into_iter()
-            .map(|change| run.here.ask(Request::ChangeObjects { mailbox, change }))
+            .map(|change| run.target.request(Request::ChangeObjects { mailbox, change }))
             .collect();
-        let answers =
-            run.pace.store(0, stream::iter(asked).buffered(AT_ONCE).collect::<Vec<_>>()).await;
-        answers.into_iter().map(|answer| Ok(refusal(answer)?.err())).collect()
+        let responses = run
+            .throttle
+            .run(0, stream::iter(requests).buffered(WRITE_CONCURRENCY).collect::<Vec<_>>())
+            .await;
+        responses.into_iter().map(|response| Ok(split_refusal(response)?.err())).collect()
     }
 
-    async fn noted(
+    async fn ledger_record(
         &mut self,
-        there: &There<'_>,
-        object: &entries::Entry,
-    ) -> Result<HeldObject, Fault> {
-        let (ident, hash) = (object.facts.ident.clone(), short(object.hash));
+        sync: &FolderSync<'_>,
+        object: &entries::ParsedObject,
+    ) -> Result<ImportedObject, RunError> {
+        let (ident, hash) = (object.metadata.ident.clone(), shorten(object.hash));
         // A calendar that was deleted locally is not recreated for objects that it already
         // contained.
-        let link = self.ledger.shelves.get(&there.shelf).map(|shelf| shelf.link.here);
-        let is_gone = |folder: &u64| self.ours.iter().all(|ours| ours.id.0 != *folder);
+        let mapped = self.ledger.folders.get(&sync.folder_key).map(|state| state.mapping.target);
+        let is_gone = |folder: &u64| self.local_folders.iter().all(|local| local.id.0 != *folder);
         let had = |folder: &u64| {
-            self.before.get(&ident).is_some_and(|all| all.iter().any(|it| it.0 == *folder))
+            self.previously_imported
+                .get(&ident)
+                .is_some_and(|all| all.iter().any(|it| it.0 == *folder))
         };
-        let folder = match link.filter(is_gone).filter(had) {
+        let folder = match mapped.filter(is_gone).filter(had) {
             Some(folder) => folder,
-            None => self.target(there, Some(object.facts.kind)).await?,
+            None => self.target_folder(sync, Some(object.metadata.kind)).await?,
         };
-        Ok(HeldObject { ident, folder, hash })
+        Ok(ImportedObject { ident, folder, hash })
     }
 
     /// Returns the change, if any, that is needed for an object that is new or has changed in the
     /// source.
-    async fn change(
+    async fn plan_change(
         &mut self,
-        there: &There<'_>,
-        noted: &HeldObject,
-        object: entries::Entry,
-    ) -> Result<Option<ObjectChange>, Fault> {
-        let (run, folder) = (self.visit.run, FolderId(noted.folder));
-        let before = self.before.get(&noted.ident).cloned().unwrap_or_default();
-        let same = before.iter().find(|it| it.0 == noted.folder).map(|it| it.1);
-        let Some((name, body)) = self.stored(noted.folder).await?.get(&noted.ident).cloned() else {
-            for (folder, _) in before {
-                if !self.stored(folder).await?.contains_key(&noted.ident) {
+        sync: &FolderSync<'_>,
+        record: &ImportedObject,
+        object: entries::ParsedObject,
+    ) -> Result<Option<ObjectChange>, RunError> {
+        let (run, folder) = (self.source_run.run, FolderId(record.folder));
+        let previously_imported =
+            self.previously_imported.get(&record.ident).cloned().unwrap_or_default();
+        let same = previously_imported.iter().find(|it| it.0 == record.folder).map(|it| it.1);
+        let Some((name, body)) =
+            self.stored_objects(record.folder).await?.get(&record.ident).cloned()
+        else {
+            for (folder, _) in previously_imported {
+                if !self.stored_objects(folder).await?.contains_key(&record.ident) {
                     // The object was deleted or moved locally.
                     return Ok(None);
                 }
             }
-            let is_card = matches!(object.facts.kind, ObjectKind::Contact | ObjectKind::Group);
-            return Ok(Some(object.put(folder, name_of(&noted.ident, is_card), Only::New)));
+            let is_card = matches!(object.metadata.kind, ObjectKind::Contact | ObjectKind::Group);
+            return Ok(Some(object.into_change(
+                folder,
+                resource_name(&record.ident, is_card),
+                Precondition::NotExists,
+            )));
         };
-        if body == object.hash || same == Some(noted.hash) {
+        if body == object.hash || same == Some(record.hash) {
             return Ok(None);
         }
-        let is_untouched = same == Some(short(body));
-        if run.follows && (is_untouched || self.is_newer(noted, &object).await?) {
-            return Ok(Some(object.put(folder, name, Only::Body(body))));
+        let is_untouched = same == Some(shorten(body));
+        if run.syncs_changes && (is_untouched || self.is_newer(record, &object).await?) {
+            return Ok(Some(object.into_change(folder, name, Precondition::Body(body))));
         }
-        run.tally.remark(
-            &called(there.folder),
+        run.tracker.report_warning(
+            &display_name(sync.folder),
             &object.label,
             "it differs there: the one here stays",
         );
@@ -293,42 +337,51 @@ impl Objects<'_> {
 
     async fn remove_missing(
         &mut self,
-        listed: &HashMap<Hash, HashSet<String>>,
-        mut gone: Vec<HeldObject>,
-    ) -> Result<(), Fault> {
-        let (visit, mut notes, mut stay) = (self.visit, Vec::new(), HashSet::new());
-        for (id, shelf) in &self.ledger.shelves {
-            for (key, held) in &shelf.objects {
-                let is_listed = listed.get(id).map_or(!visit.is_server, |keys| keys.contains(key));
-                if is_listed || shelf.link.origin != visit.origin {
-                    stay.extend(held.objects.iter().map(|it| (it.folder, it.ident.clone())));
+        listed: &HashMap<ShortHash, HashSet<String>>,
+        mut gone: Vec<ImportedObject>,
+    ) -> Result<(), RunError> {
+        let (source_run, mut records, mut retained) = (self.source_run, Vec::new(), HashSet::new());
+        for (id, state) in &self.ledger.folders {
+            for (key, item) in &state.objects {
+                let is_listed =
+                    listed.get(id).map_or(!source_run.is_server, |keys| keys.contains(key));
+                if is_listed || state.mapping.origin != source_run.origin {
+                    retained.extend(item.objects.iter().map(|it| (it.folder, it.ident.clone())));
                 } else {
-                    gone.extend(held.objects.iter().cloned());
-                    notes.push(Note::Objects(*id, key.clone(), None));
+                    gone.extend(item.objects.iter().cloned());
+                    records.push(LedgerRecord::Objects(*id, key.clone(), None));
                 }
             }
         }
-        gone.retain(|it| !stay.contains(&(it.folder, it.ident.clone())));
-        if visit.is_too_much(gone.len(), gone.len() + stay.len(), "events and contacts") {
+        gone.retain(|it| !retained.contains(&(it.folder, it.ident.clone())));
+        if source_run.is_mass_deletion(
+            gone.len(),
+            gone.len() + retained.len(),
+            "events and contacts",
+        ) {
             return Ok(());
         }
         let mut changes = Vec::new();
         for it in gone {
-            let stored = self.stored(it.folder).await?.get(&it.ident).cloned();
-            let is_ours =
-                |name: &str| [true, false].iter().any(|card| name_of(&it.ident, *card) == name);
+            let stored = self.stored_objects(it.folder).await?.get(&it.ident).cloned();
+            let is_imported = |name: &str| {
+                [true, false].iter().any(|card| resource_name(&it.ident, *card) == name)
+            };
             if let Some((name, body)) =
-                stored.filter(|(name, body)| short(*body) == it.hash && is_ours(name))
+                stored.filter(|(name, body)| shorten(*body) == it.hash && is_imported(name))
             {
-                let (folder, only) = (FolderId(it.folder), Only::Body(body));
-                changes.push(ObjectChange::Remove { folder, name, only, mail: Vec::new() });
+                let (folder, precondition) = (FolderId(it.folder), Precondition::Body(body));
+                changes.push(ObjectChange::Remove { folder, name, precondition, mail: Vec::new() });
             }
         }
-        for portion in changes.chunks(AT_ONCE) {
-            let answers = self.ask(portion.to_vec()).await?;
-            visit.run.tally.followed(answers.iter().filter(|refusal| refusal.is_none()).count());
+        for batch in changes.chunks(WRITE_CONCURRENCY) {
+            let responses = self.apply_changes(batch.to_vec()).await?;
+            source_run
+                .run
+                .tracker
+                .add_synced(responses.iter().filter(|refusal| refusal.is_none()).count());
         }
-        notes.into_iter().for_each(|note| self.ledger.note(note));
+        records.into_iter().for_each(|record| self.ledger.record(record));
         Ok(())
     }
 }

@@ -1,20 +1,20 @@
 //! The configuration of a migration: its sources, its users and the cutover stage of each user.
 
-use posthouse_directory::{AccountId, Directory, Space};
+use posthouse_directory::{AccountId, Directory, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::Origin;
+use crate::MigrationSource;
 
 /// The settings of a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationSettings)]
-pub struct Settings {
+pub struct MigrationSettings {
     /// The display name of the migration.
     pub name: String,
     /// The sources of mail, calendars and contacts, at most 8.
-    pub origins: Vec<Origin>,
+    pub origins: Vec<MigrationSource>,
     /// The number of users that are migrated concurrently, from 1 to 32.
     #[serde(default = "at_once")]
     pub at_once: u32,
@@ -39,9 +39,9 @@ fn every_minutes() -> u32 {
     60
 }
 
-impl Settings {
+impl MigrationSettings {
     /// Creates settings with default values.
-    pub fn new(name: &str, origins: Vec<Origin>) -> Self {
+    pub fn new(name: &str, origins: Vec<MigrationSource>) -> Self {
         let (at_once, every_minutes) = (at_once(), every_minutes());
         Self {
             name: name.to_owned(),
@@ -58,7 +58,7 @@ impl Settings {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationState)]
-pub enum State {
+pub enum MigrationState {
     /// There is no periodic synchronisation.
     #[default]
     Prepared,
@@ -73,13 +73,13 @@ pub enum State {
 /// A migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationPlan)]
-pub struct Plan {
+pub struct MigrationPlan {
     /// The ID of the migration.
     pub id: Uuid,
     /// The settings of the migration.
-    pub settings: Settings,
+    pub settings: MigrationSettings,
     /// The state of the migration.
-    pub state: State,
+    pub state: MigrationState,
     /// For each source, whether an administrator password is stored.
     pub has_passwords: Vec<bool>,
 }
@@ -88,7 +88,7 @@ pub struct Plan {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationStage)]
-pub enum Stage {
+pub enum MigrationStage {
     /// The user works on the source server, which receives new mail. Changes there are synchronised
     /// to this server.
     #[default]
@@ -102,7 +102,7 @@ pub enum Stage {
 /// A user in a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationPerson)]
-pub struct Person {
+pub struct MigrationUser {
     /// The ID of the local account.
     pub account: Uuid,
     /// The user name on the source server.
@@ -110,18 +110,18 @@ pub struct Person {
     /// Whether the user's own password is stored.
     pub has_password: bool,
     /// The user's cutover stage.
-    pub stage: Stage,
+    pub stage: MigrationStage,
     /// The progress of the current or most recent run.
-    pub progress: crate::Progress,
+    pub progress: crate::MigrationProgress,
 }
 
 /// A migration as the directory stores it, keyed by its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptPlan {
+pub struct StoredPlan {
     /// The settings of the migration.
-    pub settings: Settings,
+    pub settings: MigrationSettings,
     /// The state of the migration.
-    pub state: State,
+    pub state: MigrationState,
     /// The sealed password for each source, which is empty if there is none.
     pub passwords: Vec<Vec<u8>>,
     /// The store that contains the ledgers.
@@ -131,7 +131,7 @@ pub struct KeptPlan {
 /// A migration user as the directory stores it, keyed by the migration id followed by the account
 /// id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptPerson {
+pub struct StoredUser {
     /// The user name on the source server.
     pub login: String,
     /// The sealed password, which is empty if there is none.
@@ -140,7 +140,7 @@ pub struct KeptPerson {
     #[serde(default)]
     pub password_for: Vec<String>,
     /// The progress of the cutover for this user.
-    pub stage: Stage,
+    pub stage: MigrationStage,
     /// The time at which the cutover was last requested or undone, in milliseconds since the Unix
     /// epoch.
     pub since: u64,
@@ -150,25 +150,25 @@ pub(crate) fn key(plan: Uuid, account: Uuid) -> Vec<u8> {
     [plan.into_bytes(), account.into_bytes()].concat()
 }
 
-pub(crate) fn kept_plan(directory: &Directory, plan: Uuid) -> Option<KeptPlan> {
-    serde_json::from_str(&directory.document(Space::Migration, plan.as_bytes())?).ok()
+pub(crate) fn stored_plan(directory: &Directory, plan: Uuid) -> Option<StoredPlan> {
+    serde_json::from_str(&directory.document(DocumentSpace::Migration, plan.as_bytes())?).ok()
 }
 
-pub(crate) fn kept_plans(directory: &Directory) -> Vec<(Uuid, KeptPlan)> {
-    let all = directory.documents(Space::Migration, &[]).into_iter();
+pub(crate) fn stored_plans(directory: &Directory) -> Vec<(Uuid, StoredPlan)> {
+    let all = directory.documents(DocumentSpace::Migration, &[]).into_iter();
     all.filter_map(|(key, text)| {
         Some((Uuid::from_slice(&key).ok()?, serde_json::from_str(&text).ok()?))
     })
     .collect()
 }
 
-pub(crate) fn kept_person(directory: &Directory, plan: Uuid, account: Uuid) -> Option<KeptPerson> {
-    serde_json::from_str(&directory.document(Space::Migration, &key(plan, account))?).ok()
+pub(crate) fn stored_user(directory: &Directory, plan: Uuid, account: Uuid) -> Option<StoredUser> {
+    serde_json::from_str(&directory.document(DocumentSpace::Migration, &key(plan, account))?).ok()
 }
 
 /// Returns all users of a migration, including those whose account has been deleted.
-pub(crate) fn kept_people(directory: &Directory, plan: Uuid) -> Vec<(Uuid, KeptPerson)> {
-    let all = directory.documents(Space::Migration, plan.as_bytes()).into_iter();
+pub(crate) fn stored_users(directory: &Directory, plan: Uuid) -> Vec<(Uuid, StoredUser)> {
+    let all = directory.documents(DocumentSpace::Migration, plan.as_bytes()).into_iter();
     all.filter_map(|(key, text)| {
         Some((Uuid::from_slice(key.get(16..)?).ok()?, serde_json::from_str(&text).ok()?))
     })
@@ -176,6 +176,6 @@ pub(crate) fn kept_people(directory: &Directory, plan: Uuid) -> Vec<(Uuid, KeptP
 }
 
 /// Returns the cutover stage of a user in a migration.
-pub fn stage(directory: &Directory, plan: Uuid, account: AccountId) -> Option<Stage> {
-    kept_person(directory, plan, account.0).map(|person| person.stage)
+pub fn stage(directory: &Directory, plan: Uuid, account: AccountId) -> Option<MigrationStage> {
+    stored_user(directory, plan, account.0).map(|user| user.stage)
 }

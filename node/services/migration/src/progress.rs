@@ -7,13 +7,14 @@ use utoipa::ToSchema;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationJob)]
-pub enum Job {
+pub enum MigrationJob {
     /// Signs in and counts the items. Nothing is stored.
     #[default]
     Survey,
     /// A dry run. It also reports the items that would not be imported, and fetches a sample of
     /// each folder to estimate the duration. Nothing is stored.
-    Rehearsal,
+    #[serde(rename = "rehearsal")]
+    DryRun,
     /// Imports new items.
     Copy,
 }
@@ -22,7 +23,7 @@ pub enum Job {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = MigrationActivity)]
-pub enum Activity {
+pub enum MigrationActivity {
     /// There has been no run yet.
     #[default]
     None,
@@ -42,7 +43,7 @@ pub enum Activity {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = MigrationAmount)]
-pub struct Amount {
+pub struct MigrationAmount {
     /// The number of messages.
     pub messages: u64,
     /// The total size of the messages, in bytes.
@@ -56,11 +57,11 @@ pub struct Amount {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 #[schema(as = MigrationProgress)]
-pub struct Progress {
+pub struct MigrationProgress {
     /// The status of the run.
-    pub activity: Activity,
+    pub activity: MigrationActivity,
     /// The type of the run.
-    pub job: Job,
+    pub job: MigrationJob,
     /// The start time, in milliseconds since the Unix epoch.
     pub began: Option<u64>,
     /// The end time, in milliseconds since the Unix epoch.
@@ -68,13 +69,14 @@ pub struct Progress {
     /// The number of folders in the source.
     pub folders: u64,
     /// All items in the source.
-    pub found: Amount,
+    pub found: MigrationAmount,
     /// The items that had not been imported when the run started.
-    pub new: Amount,
+    pub new: MigrationAmount,
     /// The new items that the run has processed. At the end of the run, this equals `new`.
-    pub done: Amount,
+    pub done: MigrationAmount,
     /// The items that the run has stored.
-    pub brought: Amount,
+    #[serde(rename = "brought")]
+    pub imported: MigrationAmount,
     /// The number of changes, moves and deletions in the source that the run has applied.
     pub followed: u64,
     /// The number of items that were not imported, or would not be.
@@ -90,21 +92,21 @@ pub struct Progress {
 /// A source folder and the local folder to which it is mapped.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationFolder)]
-pub struct FolderLine {
+pub struct MigrationFolder {
     /// The name in the source.
     pub there: String,
     /// The local name.
     pub here: String,
     /// All items in the folder.
-    pub found: Amount,
+    pub found: MigrationAmount,
     /// The items that had not been imported when the run started.
-    pub new: Amount,
+    pub new: MigrationAmount,
 }
 
 /// An item that was not imported, or was imported with changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationRemark)]
-pub struct Remark {
+pub struct MigrationRemark {
     /// The source folder, which may be empty.
     pub folder: String,
     /// The affected item.
@@ -118,13 +120,13 @@ pub struct Remark {
 /// The report of a user's last run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = MigrationReport)]
-pub struct Report {
+pub struct MigrationReport {
     /// The type of the run.
-    pub job: Job,
+    pub job: MigrationJob,
     /// The source folders.
-    pub folders: Vec<FolderLine>,
+    pub folders: Vec<MigrationFolder>,
     /// The first 5,000 remarks.
-    pub remarks: Vec<Remark>,
+    pub remarks: Vec<MigrationRemark>,
     /// The number of further remarks that were omitted.
     pub more: u64,
 }
@@ -132,8 +134,8 @@ pub struct Report {
 /// The progress, and the additional state that the next leader needs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct KeptProgress {
-    pub progress: Progress,
+pub(crate) struct StoredProgress {
+    pub progress: MigrationProgress,
     /// The id of the last run request that was carried out.
     pub order: Option<uuid::Uuid>,
     /// The time at which the last copy run ended, successfully or not, and a fingerprint of the
@@ -146,7 +148,7 @@ pub(crate) struct KeptProgress {
 
 /// A run that an administrator has requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Order {
+pub(crate) struct RunRequest {
     pub id: uuid::Uuid,
-    pub job: Job,
+    pub job: MigrationJob,
 }

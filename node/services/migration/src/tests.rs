@@ -2,8 +2,8 @@
 
 mod mail;
 mod objects;
-mod odd;
-mod runner;
+mod scheduler;
+mod unreliable_source;
 
 use std::{
     collections::{BTreeMap, HashSet, VecDeque},
@@ -17,99 +17,119 @@ use parking_lot::Mutex;
 use posthouse_auth::{AuthOptions, Authenticator};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
 use posthouse_directory::{Directory, DirectoryOptions};
-use posthouse_import::{Entry, Fetched, Flags, Folder, Listing, Role, Source, Trouble};
+use posthouse_import::{
+    FetchResult, FolderRole, ImportSource, Listing, SourceError, SourceFlags, SourceFolder,
+    SourceItem,
+};
 use posthouse_store::{
-    FolderId, Keep, MailboxId, Quota, Request, Response, Store, StoreOptions, Stores, UidSet,
+    DeletedItemRetention, FolderId, MailboxId, Quota, Request, Response, Store, StoreOptions,
+    Stores, UidSet,
 };
 use uuid::Uuid;
 
 use crate::{
-    Job, Migrations, Progress, Report,
-    here::Here,
-    ledger::Book,
-    pace::Pace,
-    run::{Opened, Run},
-    tally::Tally,
+    MigrationJob, MigrationProgress, MigrationReport, Migrations,
+    ledger::LedgerStore,
+    run::{MigrationRun, OpenedSource},
+    target::TargetMailbox,
+    throttle::Throttle,
+    tracker::ProgressTracker,
 };
 
 /// A node with one mailbox.
-struct Site {
+struct TestNode {
     node: Node,
-    all: Migrations,
-    here: Here,
+    migrations: Migrations,
+    target: TargetMailbox,
     _folder: tempfile::TempDir,
 }
 
-impl Site {
+impl TestNode {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
-        let options = NodeOptions::alone(NodeId(1), path("log"));
+        let options = NodeOptions::standalone(NodeId(1), path("log"));
         let node = Node::open(Environment::real(), options).await.unwrap();
         let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let options =
             StoreOptions { group: GroupId(1), folder: path("store"), bootstrap: true, readers: 2 };
         let store = Store::open(&node, options).await.unwrap();
-        let stores = Stores::single_keeping(store, Keep { days: 30, held: false });
+        let stores =
+            Stores::single_with_retention(store, DeletedItemRetention { days: 30, on_hold: false });
         let options = AuthOptions { folder: path("auth"), host: "mail.example.test".into() };
         std::fs::create_dir_all(&options.folder).unwrap();
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let here = Here { stores: stores.clone(), mailbox: MailboxId(Uuid::new_v4()), store: None };
-        let site =
-            Self { node, all: Migrations::new(directory, auth, stores), here, _folder: folder };
-        site.limit(Quota::default()).await;
-        site
+        let target = TargetMailbox {
+            stores: stores.clone(),
+            mailbox: MailboxId(Uuid::new_v4()),
+            store: None,
+        };
+        let fixture = Self {
+            node,
+            migrations: Migrations::new(directory, auth, stores),
+            target,
+            _folder: folder,
+        };
+        fixture.set_quota(Quota::default()).await;
+        fixture
     }
 
-    async fn ask(&self, request: impl FnOnce(MailboxId) -> Request) -> Response {
-        self.here.ask(request(self.here.mailbox)).await.unwrap()
+    async fn request(&self, request: impl FnOnce(MailboxId) -> Request) -> Response {
+        self.target.request(request(self.target.mailbox)).await.unwrap()
     }
 
-    async fn limit(&self, quota: Quota) {
-        self.ask(|mailbox| Request::CreateMailbox { mailbox, quota }).await;
+    async fn set_quota(&self, quota: Quota) {
+        self.request(|mailbox| Request::CreateMailbox { mailbox, quota }).await;
     }
 
-    fn book(&self) -> Book {
-        Book::new(self.here.stores.clone(), GroupId(1), self.here.mailbox.0.as_bytes())
+    fn ledger_store(&self) -> LedgerStore {
+        LedgerStore::new(self.target.stores.clone(), GroupId(1), self.target.mailbox.0.as_bytes())
     }
 
-    fn run(&self, job: Job, follows: bool) -> Run {
-        Run {
-            here: self.here.clone(),
-            book: self.book(),
+    fn run(&self, job: MigrationJob, syncs_changes: bool) -> MigrationRun {
+        MigrationRun {
+            target: self.target.clone(),
+            ledger_store: self.ledger_store(),
             job,
-            follows,
-            is_last: false,
-            max_message: 100_000,
-            unit: Duration::ZERO,
-            pace: Arc::new(Pace::new(&self.here.stores, self.node.copy_rate().clone())),
-            clock: self.all.directory.environment().clock.clone(),
-            tally: Tally::default(),
+            syncs_changes,
+            is_final: false,
+            max_message_size: 100_000,
+            time_unit: Duration::ZERO,
+            throttle: Arc::new(Throttle::new(&self.target.stores, self.node.copy_rate().clone())),
+            clock: self.migrations.directory.environment().clock.clone(),
+            tracker: ProgressTracker::default(),
         }
     }
 
-    async fn does(&self, run: Run, old: &Old) -> (Progress, Report) {
-        run.go(old.opened()).await.unwrap();
-        (run.tally.progress.into_inner(), self.book().report().await.unwrap())
+    async fn execute(
+        &self,
+        run: MigrationRun,
+        source: &MockSource,
+    ) -> (MigrationProgress, MigrationReport) {
+        run.execute(source.opened()).await.unwrap();
+        (run.tracker.progress.into_inner(), self.ledger_store().report().await.unwrap())
     }
 
-    async fn copy(&self, old: &Old) -> (Progress, Report) {
-        self.does(self.run(Job::Copy, true), old).await
+    async fn copy(&self, source: &MockSource) -> (MigrationProgress, MigrationReport) {
+        self.execute(self.run(MigrationJob::Copy, true), source).await
     }
 
     /// Returns the folder, subject and flags of each message, with its folder id and UID.
-    async fn found(&self) -> Vec<(String, FolderId, u32)> {
+    async fn messages_with_uids(&self) -> Vec<(String, FolderId, u32)> {
         let mut all = Vec::new();
-        for folder in self.here.folders().await.unwrap() {
-            for item in self.here.items(folder.id, &UidSet(vec![(1, u32::MAX)])).await.unwrap() {
-                let body = self.ask(|mailbox| Request::Body { mailbox, body: item.body }).await;
+        for folder in self.target.mail_folders().await.unwrap() {
+            for item in self.target.items(folder.id, &UidSet(vec![(1, u32::MAX)])).await.unwrap() {
+                let body = self.request(|mailbox| Request::Body { mailbox, body: item.body }).await;
                 let Response::Body(body) = body else { panic!("{body:?}") };
                 let text = String::from_utf8_lossy(&body);
                 let subject = text.lines().find_map(|line| line.strip_prefix("Subject: ")).unwrap();
-                let (system, words) = (item.flags.system, item.flags.keywords.join(" "));
-                let flags =
-                    if system > 0 { format!(" {system} {words}") } else { format!(" {words}") };
+                let (system, keywords) = (item.flags.system, item.flags.keywords.join(" "));
+                let flags = if system > 0 {
+                    format!(" {system} {keywords}")
+                } else {
+                    format!(" {keywords}")
+                };
                 let line = format!("{}: {subject}{}", folder.name, flags.trim_end());
                 all.push((line, folder.id, item.uid));
             }
@@ -119,55 +139,60 @@ impl Site {
     }
 
     async fn mail(&self) -> Vec<String> {
-        self.found().await.into_iter().map(|(line, ..)| line).collect()
+        self.messages_with_uids().await.into_iter().map(|(line, ..)| line).collect()
     }
 
-    async fn place(&self, line: &str) -> (FolderId, UidSet) {
-        let (_, folder, uid) = self.found().await.into_iter().find(|it| it.0 == line).unwrap();
+    async fn locate(&self, line: &str) -> (FolderId, UidSet) {
+        let (_, folder, uid) =
+            self.messages_with_uids().await.into_iter().find(|it| it.0 == line).unwrap();
         (folder, UidSet::from_uids([uid]))
     }
 }
 
 #[derive(Default)]
-struct Has {
-    folders: BTreeMap<String, (Role, Vec<(Entry, Bytes)>)>,
+struct MockState {
+    folders: BTreeMap<String, (FolderRole, Vec<(SourceItem, Bytes)>)>,
     keys: u32,
     fetched: usize,
     /// Folders that cannot be opened, and messages whose fetch drops the connection.
     bad: HashSet<String>,
     /// For each folder, the listings to return next instead of the real one. `None` stands for the
     /// real listing.
-    odd: BTreeMap<String, VecDeque<Option<Listing<Entry>>>>,
+    listing_overrides: BTreeMap<String, VecDeque<Option<Listing<SourceItem>>>>,
     /// Fetching a larger batch drops the connection.
-    at_once: Option<usize>,
+    max_batch: Option<usize>,
 }
 
 /// An in-memory source server.
 #[derive(Clone, Default)]
-struct Old(Arc<Mutex<Has>>);
+struct MockSource(Arc<Mutex<MockState>>);
 
 fn message(subject: &str) -> String {
     format!("Subject: {subject}\r\n\r\ntext\r\n")
 }
 
-impl Old {
-    fn opened(&self) -> Vec<Opened> {
+impl MockSource {
+    fn opened(&self) -> Vec<OpenedSource> {
         let (id, address) = (Uuid::from_u128(1), "old".into());
-        vec![Opened { id, address, is_server: true, source: Ok(Box::new(self.clone())) }]
+        vec![OpenedSource { id, address, is_server: true, source: Ok(Box::new(self.clone())) }]
     }
 
     /// Creates a folder. `|` separates the levels of `name`.
-    fn folder(&self, name: &str, role: Role) {
+    fn folder(&self, name: &str, role: FolderRole) {
         self.0.lock().folders.entry(name.into()).or_default().0 = role;
     }
 
     fn put(&self, folder: &str, text: &str) -> String {
-        let mut has = self.0.lock();
-        has.keys += 1;
-        let (key, size) = (has.keys.to_string(), text.len() as u64);
-        let entry =
-            Entry { key: key.clone(), size, received: Some(1_000_000_000), ..Entry::default() };
-        has.folders.entry(folder.into()).or_default().1.push((entry, text.to_owned().into()));
+        let mut state = self.0.lock();
+        state.keys += 1;
+        let (key, size) = (state.keys.to_string(), text.len() as u64);
+        let entry = SourceItem {
+            key: key.clone(),
+            size,
+            received: Some(1_000_000_000),
+            ..SourceItem::default()
+        };
+        state.folders.entry(folder.into()).or_default().1.push((entry, text.to_owned().into()));
         key
     }
 
@@ -175,40 +200,42 @@ impl Old {
         subjects.map(|subject| self.put(folder, &message(subject)))
     }
 
-    fn edit(&self, key: &str, edit: impl FnOnce(&mut (Entry, Bytes))) {
-        let mut has = self.0.lock();
-        edit(has.folders.values_mut().flat_map(|it| &mut it.1).find(|it| it.0.key == key).unwrap());
+    fn edit(&self, key: &str, edit: impl FnOnce(&mut (SourceItem, Bytes))) {
+        let mut state = self.0.lock();
+        edit(
+            state.folders.values_mut().flat_map(|it| &mut it.1).find(|it| it.0.key == key).unwrap(),
+        );
     }
 
-    fn flag(&self, key: &str, system: u8, words: &[&str]) {
-        let keywords = words.iter().map(|word| (*word).to_owned()).collect();
-        self.edit(key, |it| it.0.flags = Flags { system, keywords });
+    fn flag(&self, key: &str, system: u8, keywords: &[&str]) {
+        let keywords = keywords.iter().map(|word| (*word).to_owned()).collect();
+        self.edit(key, |it| it.0.flags = SourceFlags { system, keywords });
     }
 
     fn remove(&self, key: &str) -> String {
-        let mut has = self.0.lock();
-        let found = has
+        let mut state = self.0.lock();
+        let found = state
             .folders
             .values_mut()
             .find_map(|it| it.1.extract_if(.., |it| it.0.key == key).next());
         String::from_utf8(found.unwrap().1.to_vec()).unwrap()
     }
 
-    fn shift(&self, key: &str, to: &str) -> String {
+    fn move_to(&self, key: &str, to: &str) -> String {
         self.put(to, &self.remove(key))
     }
 
     /// Returns the number of items fetched since the last call.
-    fn fetched(&self) -> usize {
+    fn take_fetch_count(&self) -> usize {
         std::mem::take(&mut self.0.lock().fetched)
     }
 }
 
-impl Source for Old {
-    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>> {
-        let folder = |(key, (role, _)): (&String, &(Role, _))| {
+impl ImportSource for MockSource {
+    fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
+        let folder = |(key, (role, _)): (&String, &(FolderRole, _))| {
             let (path, subscribed) = (key.split('|').map(str::to_owned).collect(), key != "Hidden");
-            Folder {
+            SourceFolder {
                 key: key.clone(),
                 path,
                 role: *role,
@@ -222,38 +249,40 @@ impl Source for Old {
 
     fn list<'a>(
         &'a mut self,
-        folder: &'a Folder,
-    ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
-        let mut has = self.0.lock();
-        if let Some(odd) = has.odd.get_mut(&folder.key).and_then(VecDeque::pop_front).flatten() {
-            return Box::pin(async { Ok(odd) });
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
+        let mut state = self.0.lock();
+        if let Some(listing_overrides) =
+            state.listing_overrides.get_mut(&folder.key).and_then(VecDeque::pop_front).flatten()
+        {
+            return Box::pin(async { Ok(listing_overrides) });
         }
-        let all: Vec<_> = has.folders[&folder.key].1.iter().map(|it| it.0.clone()).collect();
-        let is_bad = has.bad.contains(&folder.key);
+        let all: Vec<_> = state.folders[&folder.key].1.iter().map(|it| it.0.clone()).collect();
+        let is_bad = state.bad.contains(&folder.key);
         Box::pin(async move {
-            if is_bad { Err(Trouble::Passing("dropped".into())) } else { Ok(all.into()) }
+            if is_bad { Err(SourceError::Transient("dropped".into())) } else { Ok(all.into()) }
         })
     }
 
     fn fetch<'a>(
         &'a mut self,
-        folder: &'a Folder,
-        entries: &'a [Entry],
-        _: &'a [Entry],
-    ) -> BoxFuture<'a, Result<Vec<Fetched>, Trouble>> {
-        let mut has = self.0.lock();
-        has.fetched += entries.len();
-        let one = |entry: &Entry| match has.folders[&folder.key]
+        folder: &'a SourceFolder,
+        entries: &'a [SourceItem],
+        _: &'a [SourceItem],
+    ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
+        let mut state = self.0.lock();
+        state.fetched += entries.len();
+        let one = |entry: &SourceItem| match state.folders[&folder.key]
             .1
             .iter()
             .find(|it| it.0.key == entry.key)
         {
-            _ if has.at_once.is_some_and(|most| entries.len() > most) => {
-                Err(Trouble::Passing("too much".into()))
+            _ if state.max_batch.is_some_and(|limit| entries.len() > limit) => {
+                Err(SourceError::Transient("too much".into()))
             }
-            _ if has.bad.contains(&entry.key) => Err(Trouble::Passing("dropped".into())),
-            Some((_, bytes)) => Ok(Fetched::Bytes(bytes.clone())),
-            None => Ok(Fetched::Gone),
+            _ if state.bad.contains(&entry.key) => Err(SourceError::Transient("dropped".into())),
+            Some((_, bytes)) => Ok(FetchResult::Bytes(bytes.clone())),
+            None => Ok(FetchResult::Gone),
         };
         let all = entries.iter().map(one).collect();
         Box::pin(async { all })

@@ -1,11 +1,11 @@
 //! Errors of retention operations.
 
 use posthouse_directory::ChangeError;
-use posthouse_store::{BinError, Refusal, Response, StoreError};
+use posthouse_store::{RecoverableItemsError, Refusal, Response, StoreError};
 
 /// The reason why a retention operation failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum RetentionError {
     /// A store is unavailable.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -17,29 +17,29 @@ pub enum Error {
     Directory(#[from] ChangeError),
     /// The named mailbox is on hold.
     #[error("a hold lies on the mail of {0}")]
-    Held(String),
+    OnHold(String),
     /// The named mailbox is being transferred to another user.
     #[error("the mailbox of {0} is being given to another user")]
-    BeingGiven(String),
+    TransferInProgress(String),
     /// The name of an invalid field, and the reason.
     #[error("{1}")]
     Invalid(&'static str, String),
 }
 
-impl From<BinError> for Error {
-    fn from(error: BinError) -> Self {
+impl From<RecoverableItemsError> for RetentionError {
+    fn from(error: RecoverableItemsError) -> Self {
         match error {
-            BinError::Refused(refusal) => refusal.into(),
-            BinError::Store(error) => error.into(),
-            BinError::TooEarly => StoreError::Unavailable(error.to_string()).into(),
+            RecoverableItemsError::Refused(refusal) => refusal.into(),
+            RecoverableItemsError::Store(error) => error.into(),
+            RecoverableItemsError::LevelTooLow => StoreError::Unavailable(error.to_string()).into(),
         }
     }
 }
 
-impl Error {
+impl RetentionError {
     /// Converts an unexpected store response into an error.
-    pub(crate) fn of(answer: Response) -> Self {
-        match answer {
+    pub(crate) fn from_response(response: Response) -> Self {
+        match response {
             Response::Refused(refusal) => refusal.into(),
             _ => StoreError::Damaged("the store gave a wrong answer".into()).into(),
         }

@@ -4,18 +4,18 @@
 //! [`posthouse_directory::RetainedMailbox`]). Recoverable items are managed by the store.
 #![forbid(unsafe_code)]
 
-pub mod clean;
 mod error;
-pub mod kept;
+pub mod expiry;
+pub mod retained;
 #[cfg(test)]
 mod tests;
 
-pub use error::Error;
+pub use error::RetentionError;
 use posthouse_directory::{ChangeError, Directory};
 
 /// Waits until this node has applied all committed directory changes, in particular holds. Call
 /// this before erasing anything permanently.
-pub async fn catch_up(directory: &Directory) -> Result<(), Error> {
+pub async fn catch_up(directory: &Directory) -> Result<(), RetentionError> {
     let barrier = directory.group().read_barrier().await;
     Ok(barrier.map_err(|error| ChangeError::Unavailable(error.to_string()))?)
 }

@@ -1,24 +1,24 @@
 //! A test fixture with a real directory, a real store and one domain.
 
-mod cleaning;
-mod kept;
+mod expiry;
+mod retained;
 
 use posthouse_archive::Hold;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, User, new_id,
 };
 use posthouse_store::{
-    Flags, FolderUse, Keep, MailboxId, Message, NewItem, Quota, Request, Response, Store,
-    StoreOptions, Stores,
+    DeletedItemRetention, Flags, FolderUse, MailboxId, Message, NewItem, Quota, Request, Response,
+    Store, StoreOptions, Stores,
 };
 use uuid::Uuid;
 
 const DAY: u64 = 86_400_000;
 const DOMAIN: DomainId = DomainId(Uuid::from_u128(1));
 
-struct World {
+struct RetentionFixture {
     directory: Directory,
     stores: Stores,
     now: Timestamp,
@@ -30,46 +30,48 @@ fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-impl World {
+impl RetentionFixture {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         let env = Environment::real();
         let node =
-            Node::open(env.clone(), NodeOptions::alone(NodeId(1), path("log"))).await.unwrap();
+            Node::open(env.clone(), NodeOptions::standalone(NodeId(1), path("log"))).await.unwrap();
         let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let options =
             StoreOptions { group: GroupId(1), folder: path("store"), bootstrap: true, readers: 1 };
         let store = Store::open(&node, options).await.unwrap();
-        let stores = Stores::single_keeping(store, Keep { days: 30, held: false });
-        let world = Self { directory, stores, now: env.clock.now(), _node: node, _folder: folder };
+        let stores =
+            Stores::single_with_retention(store, DeletedItemRetention { days: 30, on_hold: false });
+        let fixture =
+            Self { directory, stores, now: env.clock.now(), _node: node, _folder: folder };
         let (name, aliases) = ("example.test".into(), vec!["example.org".into()]);
         let domain =
             Domain { id: DOMAIN, name, aliases, primary: true, description: String::new() };
-        world.change(Change::PutDomain(domain)).await;
-        world
+        fixture.change(Change::PutDomain(domain)).await;
+        fixture
     }
 
     async fn change(&self, change: Change) {
         self.directory.change(actor(), change).await.unwrap();
     }
 
-    async fn ask(&self, request: Request) -> Response {
-        let answer = self.stores.request(request).await.unwrap();
-        assert!(!matches!(answer, Response::Refused(_)), "{answer:?}");
-        answer
+    async fn request(&self, request: Request) -> Response {
+        let response = self.stores.request(request).await.unwrap();
+        assert!(!matches!(response, Response::Refused(_)), "{response:?}");
+        response
     }
 
-    async fn account(&self, name: &str, kind: Kind) -> Account {
+    async fn account(&self, name: &str, kind: AccountKind) -> Account {
         let account = Account {
-            id: AccountId(fresh_id()),
+            id: AccountId(new_id()),
             domain: DOMAIN,
             name: name.into(),
             display_name: String::new(),
             addresses: Vec::new(),
-            origin: Origin::Local,
-            state: State::Enabled,
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
             published: true,
             description: String::new(),
             kind,
@@ -81,8 +83,8 @@ impl World {
     }
 
     async fn user(&self, name: &str) -> Account {
-        let account = self.account(name, Kind::User(User::default())).await;
-        self.ask(Request::CreateMailbox {
+        let account = self.account(name, AccountKind::User(User::default())).await;
+        self.request(Request::CreateMailbox {
             mailbox: MailboxId(account.id.0),
             quota: Quota::default(),
         })
@@ -97,16 +99,16 @@ impl World {
     /// Appends messages that were received `days` days ago, creating their folder if necessary.
     async fn append(&self, user: &Account, folder: &str, days: u64, texts: &[&str]) {
         let (mailbox, folder) = (MailboxId(user.id.0), folder.to_owned());
-        let make =
+        let create =
             Request::CreateFolder { mailbox, name: folder.clone(), purpose: FolderUse::None };
-        self.stores.request(make).await.unwrap();
+        self.stores.request(create).await.unwrap();
         let item = |text: &&str| NewItem {
             message: Message(text.to_string().into()),
             flags: Flags::default(),
             received: self.ago(days),
         };
         if !texts.is_empty() {
-            self.ask(Request::Append {
+            self.request(Request::Append {
                 mailbox,
                 folder,
                 messages: texts.iter().map(item).collect(),
@@ -116,10 +118,10 @@ impl World {
     }
 
     /// Places a hold on a user's mail from the given time, and returns the change that releases it.
-    async fn hold(&self, user: &Account, since: Option<Timestamp>) -> Change {
+    async fn place_hold(&self, user: &Account, since: Option<Timestamp>) -> Change {
         let hold =
             Hold { account: Some(user.id.0), since: since.map(|at| at.0), ..Hold::default() };
-        let id = fresh_id();
+        let id = new_id();
         self.change(Hold::set(id, Some(&hold))).await;
         Hold::set(id, None)
     }

@@ -11,10 +11,10 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::{Column, DIRECTIONS, Days, Session, readable, verify};
-use crate::cli::accounts::encode;
+use super::{CliSession, Column, DIRECTIONS, DateRange, format_for_display, verify};
+use crate::cli::accounts::percent_encode;
 
-const FOUND: &[Column] = &[
+const RESULT_COLUMNS: &[Column] = &[
     ("ID", "id"),
     ("ACCEPTED", "at"),
     ("WAY", "directions"),
@@ -28,7 +28,7 @@ pub(in crate::cli) enum SearchCommand {
     /// Search the archive, newest mail first. The search is recorded in the audit log.
     Search {
         #[command(flatten)]
-        question: Box<Question>,
+        question: Box<SearchCriteria>,
         /// Maximum number of results, up to 200.
         #[arg(long, default_value_t = 50)]
         limit: u32,
@@ -52,13 +52,13 @@ pub(in crate::cli) enum SearchCommand {
         /// The output file.
         file: PathBuf,
         #[command(flatten)]
-        question: Box<Question>,
+        question: Box<SearchCriteria>,
     },
 }
 
 /// Addresses and words match as case-insensitive substrings.
 #[derive(Debug, Args)]
-pub(in crate::cli) struct Question {
+pub(in crate::cli) struct SearchCriteria {
     /// A user who has permission to search the archive.
     #[arg(long)]
     by: String,
@@ -81,11 +81,11 @@ pub(in crate::cli) struct Question {
     #[arg(long, value_parser = DIRECTIONS)]
     direction: Option<String>,
     #[command(flatten)]
-    days: Days,
+    days: DateRange,
 }
 
-impl Question {
-    fn query(self) -> String {
+impl SearchCriteria {
+    fn into_query_string(self) -> String {
         let parts = [
             ("by", Some(self.by)),
             ("sender", self.sender),
@@ -95,30 +95,32 @@ impl Question {
             ("words", self.words),
             ("direction", self.direction),
             ("since", self.days.since.map(|at| at.to_string())),
-            ("before", self.days.before().map(|at| at.to_string())),
+            ("before", self.days.end_exclusive().map(|at| at.to_string())),
         ];
         let parts = parts
             .into_iter()
-            .filter_map(|(name, value)| Some(format!("{name}={}", encode(&value?))));
+            .filter_map(|(name, value)| Some(format!("{name}={}", percent_encode(&value?))));
         parts.collect::<Vec<_>>().join("&")
     }
 }
 
-pub(super) async fn run(session: &Session, command: SearchCommand) -> Result<()> {
+pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<()> {
     match command {
         SearchCommand::Search { question, limit, from } => {
-            let from = from.map(|from| format!("&from={}", encode(&from))).unwrap_or_default();
-            let path = format!("archive/messages?{}&limit={limit}{from}", question.query());
+            let from =
+                from.map(|from| format!("&from={}", percent_encode(&from))).unwrap_or_default();
+            let path =
+                format!("archive/messages?{}&limit={limit}{from}", question.into_query_string());
             let found = session.get(&path).await?;
             if session.json {
                 return session.print_object(&found);
             }
-            let mut items = readable(session, found["items"].clone(), &["at"], &[]);
+            let mut items = format_for_display(session, found["items"].clone(), &["at"], &[]);
             for item in items.as_array_mut().into_iter().flatten() {
                 let to = item["recipients"].as_array().into_iter().flatten();
                 item["to"] = to.map(|one| one["address"].clone()).collect();
             }
-            session.print_list(&items, FOUND)?;
+            session.print_list(&items, RESULT_COLUMNS)?;
             if let Some(next) = found["next"].as_str() {
                 say!("There is more: --from {next}");
             }
@@ -128,38 +130,51 @@ pub(super) async fn run(session: &Session, command: SearchCommand) -> Result<()>
             Ok(())
         }
         SearchCommand::Get { id, file, by } => {
-            save(
+            download_to_file(
                 session,
-                &format!("archive/messages/{}/file?by={}", encode(&id), encode(&by)),
+                &format!(
+                    "archive/messages/{}/file?by={}",
+                    percent_encode(&id),
+                    percent_encode(&by)
+                ),
                 &file,
             )
             .await?;
-            session.done(&format!("{} has the message.", file.display()), &json!({ "file": file }))
+            session.print_success(
+                &format!("{} has the message.", file.display()),
+                &json!({ "file": file }),
+            )
         }
         SearchCommand::Export { file, question } => {
-            save(session, &format!("archive/export?{}", question.query()), &file).await?;
-            verify::tell(&verify::read(&file).await?, None, session.json)
+            download_to_file(
+                session,
+                &format!("archive/export?{}", question.into_query_string()),
+                &file,
+            )
+            .await?;
+            verify::print_result(&verify::read(&file).await?, None, session.json)
         }
     }
 }
 
 /// Downloads to a temporary file and renames it, so that `file` exists only when it is complete.
-async fn save(session: &Session, path: &str, file: &Path) -> Result<()> {
+async fn download_to_file(session: &CliSession, path: &str, file: &Path) -> Result<()> {
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
     let opened =
         fs::OpenOptions::new().mode(0o600).write(true).create(true).truncate(true).open(&part);
     let mut out = opened.with_context(|| format!("{} cannot be written", file.display()))?;
-    let (mut bytes, shows) = (0, !session.json && std::io::stderr().is_terminal());
-    let take = |piece: &[u8]| {
+    let (mut bytes, show_progress) = (0, !session.json && std::io::stderr().is_terminal());
+    let write_chunk = |chunk: &[u8]| {
         let before = bytes / 1_000_000;
-        bytes += piece.len();
-        if shows && bytes / 1_000_000 > before {
+        bytes += chunk.len();
+        if show_progress && bytes / 1_000_000 > before {
             eprint!("{} MB\r", bytes / 1_000_000);
         }
-        out.write_all(piece)
+        out.write_all(chunk)
     };
-    let taken = session.client.download(path, take).await;
-    let done = taken.and_then(|()| Ok(out.sync_all().and_then(|()| fs::rename(&part, file))?));
+    let downloaded = session.client.download(path, write_chunk).await;
+    let done =
+        downloaded.and_then(|()| Ok(out.sync_all().and_then(|()| fs::rename(&part, file))?));
     done.inspect_err(|_| drop(fs::remove_file(&part)))
 }

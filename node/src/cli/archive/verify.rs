@@ -3,30 +3,35 @@
 use std::{fs, io::BufReader, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_archive::{CheckedExport, EXPORT_DONE, check_export};
-use posthouse_datadir::client::Client;
+use posthouse_archive::{EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
+use posthouse_datadir::client::AdminClient;
 use serde_json::{Value, json};
 
-use super::Session;
-use crate::cli::{accounts::encode, output::visible};
+use super::CliSession;
+use crate::cli::{accounts::percent_encode, output::sanitize_char};
 
-pub(super) async fn read(file: &Path) -> Result<CheckedExport> {
+pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
     let opened =
         fs::File::open(file).with_context(|| format!("{} cannot be read", file.display()))?;
-    let checked = tokio::task::spawn_blocking(move || check_export(BufReader::new(opened))).await?;
+    let checked =
+        tokio::task::spawn_blocking(move || verify_export(BufReader::new(opened))).await?;
     checked.with_context(|| format!("{} is no whole export of the archive", file.display()))
 }
 
 /// Prints the result of checking an export, and fails if the export is invalid. `logged` is whether
 /// the audit log contains its fingerprint, or `None` if the log was not consulted.
-pub(super) fn tell(checked: &CheckedExport, logged: Option<bool>, json: bool) -> Result<()> {
+pub(super) fn print_result(
+    checked: &ExportVerification,
+    logged: Option<bool>,
+    json: bool,
+) -> Result<()> {
     if json {
         let mut all = json!(checked);
         all["in_audit_log"] = json!(logged);
         say!("{all:#}");
     } else {
         for problem in &checked.problems {
-            say!("{}", problem.chars().map(visible).collect::<String>());
+            say!("{}", problem.chars().map(sanitize_char).collect::<String>());
         }
         say!("{} messages fit their hashes and envelopes.", checked.messages);
         say!("Fingerprint: {}", checked.fingerprint);
@@ -46,40 +51,46 @@ pub(super) fn tell(checked: &CheckedExport, logged: Option<bool>, json: bool) ->
 
 pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
     let checked = read(file).await?;
-    let Ok(client) = Client::of(data) else { return tell(&checked, None, json) };
-    let line = format!("{EXPORT_DONE}{}", checked.fingerprint);
-    let lines = Session { client, json }.get(&format!("audit?search={}", encode(&line))).await;
+    let Ok(client) = AdminClient::new(data) else { return print_result(&checked, None, json) };
+    let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
+    let lines =
+        CliSession { client, json }.get(&format!("audit?search={}", percent_encode(&line))).await;
     // A search for this text is itself logged, so only an entry that starts with the text counts.
-    let is_it = |one: &Value| one["text"].as_str().is_some_and(|text| text.starts_with(&line));
-    tell(&checked, lines.ok().map(|all| all.as_array().into_iter().flatten().any(is_it)), json)
+    let is_match = |one: &Value| one["text"].as_str().is_some_and(|text| text.starts_with(&line));
+    print_result(
+        &checked,
+        lines.ok().map(|all| all.as_array().into_iter().flatten().any(is_match)),
+        json,
+    )
 }
 
-pub(super) async fn volumes(session: &Session, against: Option<&Path>) -> Result<()> {
+pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Result<()> {
     let read = |file: &Path| {
-        let kept = fs::read(file).map_err(anyhow::Error::from);
-        let kept = kept.and_then(|bytes| Ok(serde_json::from_slice::<Vec<Value>>(&bytes)?));
-        kept.with_context(|| {
+        let saved = fs::read(file).map_err(anyhow::Error::from);
+        let saved = saved.and_then(|bytes| Ok(serde_json::from_slice::<Vec<Value>>(&bytes)?));
+        saved.with_context(|| {
             format!("{} is not what posthouse archive volumes --json prints", file.display())
         })
     };
-    let kept = against.map(read).transpose()?.unwrap_or_default();
+    let saved = against.map(read).transpose()?.unwrap_or_default();
     let mut all: Vec<Value> = serde_json::from_value(session.get("archive/volumes").await?)?;
-    let gone =
-        |one: &&Value| !one["seal"].is_null() && all.iter().all(|there| there["id"] != one["id"]);
-    let gone: Vec<_> = kept.iter().filter(gone).cloned().collect();
-    all.extend(gone);
+    let missing = |one: &&Value| {
+        !one["seal"].is_null() && all.iter().all(|current| current["id"] != one["id"])
+    };
+    let missing: Vec<_> = saved.iter().filter(missing).cloned().collect();
+    all.extend(missing);
     let (mut results, mut wrong) = (Vec::new(), 0);
     for volume in &all {
         let id = volume["id"].as_str().context("a volume has no id")?;
-        let seal = kept.iter().find(|one| one["id"] == id).map(|one| &one["seal"]);
+        let seal = saved.iter().find(|one| one["id"] == id).map(|one| &one["seal"]);
         let seal = seal.and_then(|seal| {
-            Some(format!("&seal={}:{}", seal["number"], encode(seal["hash"].as_str()?)))
+            Some(format!("&seal={}:{}", seal["number"], percent_encode(seal["hash"].as_str()?)))
         });
         let (mut next, mut messages, mut erased, mut problems) = (Some(0), 0, 0, Vec::new());
         while let Some(after) = next {
             let seal = seal.as_deref().unwrap_or_default();
             let part = session
-                .get(&format!("archive/volumes/{}/check?after={after}{seal}", encode(id)))
+                .get(&format!("archive/volumes/{}/check?after={after}{seal}", percent_encode(id)))
                 .await?;
             messages += part["messages"].as_u64().unwrap_or(0);
             erased += part["erased"].as_u64().unwrap_or(0);
@@ -99,7 +110,7 @@ pub(super) async fn volumes(session: &Session, against: Option<&Path>) -> Result
         );
     }
     if session.json || wrong == 0 {
-        session.done("The archive is unchanged.", &json!(results))?;
+        session.print_success("The archive is unchanged.", &json!(results))?;
     }
     ensure!(wrong == 0, "{wrong} volumes are not what they were: keep the backups that you have");
     Ok(())

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use super::{items, text};
 use crate::cli::{
-    Session,
-    output::{Column, visible},
+    CliSession,
+    output::{Column, sanitize_char},
 };
 
-const PEOPLE: &[Column] = &[
+const USER_COLUMNS: &[Column] = &[
     ("USER", "address"),
     ("NAME THERE", "login"),
     ("STAGE", "stage"),
@@ -35,31 +35,36 @@ const FOLDERS: &[Column] = &[
 ];
 /// The interval between status polls. If the output is not a terminal, progress is printed only
 /// every `PROGRESS_LINE_INTERVAL`.
-const LOOK: Duration = Duration::from_millis(300);
-const LINE: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+const PROGRESS_LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Replaces control characters in text that came from another server.
-pub(super) fn harmless(value: &Value) -> String {
-    text(value).chars().map(visible).collect()
+pub(super) fn sanitized_text(value: &Value) -> String {
+    text(value).chars().map(sanitize_char).collect()
 }
 
 fn sum(people: &[Value], pointer: &str) -> u64 {
     people.iter().filter_map(|one| one["progress"].pointer(pointer)?.as_u64()).sum()
 }
 
-pub(super) fn print(session: &Session, all: &Value) -> Result<()> {
-    session.print_list(all, PEOPLE)?;
+pub(super) fn print(session: &CliSession, all: &Value) -> Result<()> {
+    session.print_list(all, USER_COLUMNS)?;
     if session.json {
         return Ok(());
     }
     for one in items(all).iter().filter(|one| one["progress"]["failure"].is_string()) {
-        say!("{}: {}", harmless(&one["address"]), harmless(&one["progress"]["failure"]));
+        say!(
+            "{}: {}",
+            sanitized_text(&one["address"]),
+            sanitized_text(&one["progress"]["failure"])
+        );
     }
     if sum(items(all), "/problems") > 0 {
         say!("`posthouse migration report MOVE USER` says what did not come, and why.");
     }
-    let lacks = |one: &Value| one["stage"] == "switched" && one["progress"]["problems"] != 0;
-    if items(all).iter().any(lacks) {
+    let has_missing_items =
+        |one: &Value| one["stage"] == "switched" && one["progress"]["problems"] != 0;
+    if items(all).iter().any(has_missing_items) {
         say!("For who is switched, only `posthouse migration run` tries that again.");
     }
     if items(all).iter().any(|one| one["progress"]["seconds"].is_u64()) {
@@ -70,7 +75,7 @@ pub(super) fn print(session: &Session, all: &Value) -> Result<()> {
 }
 
 /// Returns a warning if some users have not had their final run, or an empty string otherwise.
-pub(super) async fn left_behind(session: &Session, path: &str) -> Result<String> {
+pub(super) async fn unswitched_users_warning(session: &CliSession, path: &str) -> Result<String> {
     let all = session.get(&format!("{path}/people")).await?;
     Ok(match items(&all).iter().filter(|one| one["stage"] != "switched").count() {
         0 => String::new(),
@@ -80,14 +85,14 @@ pub(super) async fn left_behind(session: &Session, path: &str) -> Result<String>
     })
 }
 
-pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
+pub(super) fn report(session: &CliSession, report: &Value) -> Result<()> {
     if session.json {
         return session.print_object(report);
     }
     session.print_list(&report["folders"], FOLDERS)?;
     for remark in report["remarks"].as_array().into_iter().flatten() {
         let kind = if remark["is_missing"] == true { "Missing" } else { "Note" };
-        let [folder, what, why] = ["folder", "what", "why"].map(|key| harmless(&remark[key]));
+        let [folder, what, why] = ["folder", "what", "why"].map(|key| sanitized_text(&remark[key]));
         let folder = if folder.is_empty() { folder } else { format!("{folder}: ") };
         say!("{kind}: {folder}{what}: {why}");
     }
@@ -99,25 +104,27 @@ pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
 
 /// Waits until the runs of the selected users have finished or, with `until_switched`, until the
 /// users are switched. The runs continue on the node if the command is interrupted.
-pub(super) async fn follow(
-    session: &Session,
+pub(super) async fn wait_for_runs(
+    session: &CliSession,
     path: &str,
-    is_meant: impl Fn(&Value) -> bool,
-    last: bool,
+    is_selected: impl Fn(&Value) -> bool,
+    until_switched: bool,
 ) -> Result<()> {
-    let (began, mut said) = (Instant::now(), Instant::now());
+    let (started, mut last_printed) = (Instant::now(), Instant::now());
     let is_terminal = std::io::stderr().is_terminal();
     let mut first: Option<Vec<Value>> = None;
     let people = loop {
         let all = session.get(&format!("{path}/people")).await?;
-        let people: Vec<Value> = items(&all).iter().filter(|one| is_meant(one)).cloned().collect();
+        let people: Vec<Value> =
+            items(&all).iter().filter(|one| is_selected(one)).cloned().collect();
         let first = first.get_or_insert_with(|| people.clone());
         // A failure that was recorded before the wait began does not belong to the final run.
-        let is_old = |one: &Value| began.elapsed() < LINE && first.contains(one);
+        let is_old =
+            |one: &Value| started.elapsed() < PROGRESS_LINE_INTERVAL && first.contains(one);
         let is_busy = |one: &&Value| match text(&one["progress"]["activity"]) {
             "waiting" | "working" => true,
             "failed" | "stopped" if !is_old(one) => false,
-            _ => last && one["stage"] == "switching",
+            _ => until_switched && one["stage"] == "switching",
         };
         let busy = people.iter().filter(is_busy).count();
         if busy == 0 {
@@ -131,11 +138,11 @@ pub(super) async fn follow(
         );
         if is_terminal {
             eprint!("\r{line} (Ctrl-C ends only the waiting) ");
-        } else if said.elapsed() > LINE {
+        } else if last_printed.elapsed() > PROGRESS_LINE_INTERVAL {
             eprintln!("{line}");
-            said = Instant::now();
+            last_printed = Instant::now();
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
     if is_terminal {
         eprintln!();

@@ -17,42 +17,42 @@ use hyper::{
     header,
 };
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
-use posthouse_datadir::web_client::{self, Reach};
+use posthouse_datadir::web_client::{self, AddressPolicy};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use tokio::time::timeout;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-const MAX_ANSWER: usize = 1 << 20;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Sends requests to an ACME server, over HTTPS only.
 #[derive(Clone)]
-pub(super) struct Https {
+pub(super) struct AcmeHttpClient {
     tls: Arc<ClientConfig>,
     /// The server's `Retry-After` value in seconds, or 0 if it sent none.
-    rest: Arc<AtomicU64>,
+    retry_after: Arc<AtomicU64>,
 }
 
-impl Https {
+impl AcmeHttpClient {
     /// Creates a client that trusts the given CA certificates (PEM), or the system trust store if
     /// there are none.
-    pub(super) fn new(authorities: &str) -> Result<Self> {
-        let tls = if authorities.trim().is_empty() {
+    pub(super) fn new(ca_pem: &str) -> Result<Self> {
+        let tls = if ca_pem.trim().is_empty() {
             web_client::system_tls()?
         } else {
-            let read = CertificateDer::pem_slice_iter(authorities.as_bytes());
+            let read = CertificateDer::pem_slice_iter(ca_pem.as_bytes());
             let read = read.collect::<Result<Vec<_>, _>>();
-            web_client::tls(read.context("tls.acme.authorities is not PEM")?.into_iter())?
+            web_client::tls_config(read.context("tls.acme.authorities is not PEM")?.into_iter())?
         };
-        Ok(Self { tls, rest: Arc::default() })
+        Ok(Self { tls, retry_after: Arc::default() })
     }
 
     /// Returns the delay that the server requested with `Retry-After`.
-    pub(super) fn rest(&self) -> Duration {
-        Duration::from_secs(self.rest.load(Ordering::Relaxed))
+    pub(super) fn retry_after(&self) -> Duration {
+        Duration::from_secs(self.retry_after.load(Ordering::Relaxed))
     }
 
-    pub(super) async fn ask<B>(&self, request: Request<B>) -> Result<BytesResponse>
+    pub(super) async fn send<B>(&self, request: Request<B>) -> Result<BytesResponse>
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
@@ -62,31 +62,38 @@ impl Https {
             "the directory URL of an authority begins with https://"
         );
         let exchange = async {
-            let answer = web_client::ask(request, Reach::Any, || Ok(self.tls.clone())).await?;
-            let (parts, body) = answer.into_parts();
-            let body = Limited::new(body, MAX_ANSWER).collect().await;
+            let response =
+                web_client::send_request(request, AddressPolicy::Any, || Ok(self.tls.clone()))
+                    .await?;
+            let (parts, body) = response.into_parts();
+            let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
             let body = body.map_err(|error| anyhow::anyhow!("the answer broke off: {error}"))?;
             anyhow::Ok((parts, body.to_bytes()))
         };
-        let answer = timeout(PATIENCE, exchange).await;
-        let (parts, body) = answer.context("the authority does not answer")??;
+        let response = timeout(REQUEST_TIMEOUT, exchange).await;
+        let (parts, body) = response.context("the authority does not answer")??;
         if matches!(parts.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
-            let rest = parts.headers.get(header::RETRY_AFTER).and_then(|rest| rest.to_str().ok());
-            self.rest
-                .store(rest.and_then(|rest| rest.parse().ok()).unwrap_or(0), Ordering::Relaxed);
+            let retry_after = parts
+                .headers
+                .get(header::RETRY_AFTER)
+                .and_then(|retry_after| retry_after.to_str().ok());
+            self.retry_after.store(
+                retry_after.and_then(|retry_after| retry_after.parse().ok()).unwrap_or(0),
+                Ordering::Relaxed,
+            );
         }
         Ok(BytesResponse { parts, body: Box::new(body) })
     }
 }
 
-impl HttpClient for Https {
+impl HttpClient for AcmeHttpClient {
     fn request(
         &self,
         request: Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
         let own = self.clone();
         Box::pin(async move {
-            own.ask(request).await.map_err(|error| Error::Other(format!("{error:#}").into()))
+            own.send(request).await.map_err(|error| Error::Other(format!("{error:#}").into()))
         })
     }
 }

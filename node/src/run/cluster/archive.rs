@@ -3,19 +3,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_archive::{Archive, Sealing};
+use posthouse_archive::{Archive, SealState};
 use posthouse_directory::Directory;
 
 use super::Cluster;
 
 /// The interval at which retired stores are checked.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Retention uses the earlier of two clock readings taken this far apart, so a clock that is wrong
 /// for a shorter time erases nothing.
-const SETTLING: Duration = Duration::from_secs(10 * 60);
+const CLOCK_CONFIRMATION_DELAY: Duration = Duration::from_secs(10 * 60);
 /// The interval between retention and sealing runs.
-const ROUND: Duration = Duration::from_secs(6 * 3600);
-const AGAIN: Duration = Duration::from_secs(30);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
@@ -23,42 +23,44 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let (directory, stores, env) =
         (parts.directory.clone(), parts.stores.clone(), parts.env.clone());
     let archive = Archive { directory, stores, env };
-    let (mut next, mut said) = (clock.monotonic(), None);
+    let (mut next, mut previous_time) = (clock.monotonic(), None);
     loop {
-        clock.sleep(LOOK).await;
-        if !cluster.governs() {
-            said = None;
+        clock.sleep(POLL_INTERVAL).await;
+        if !cluster.is_controller() {
+            previous_time = None;
             continue;
         }
         let work = async {
             if clock.monotonic() >= next {
-                let now = cluster.common_time();
-                next = clock.monotonic() + SETTLING;
-                if let Some(before) = said.replace(now)
-                    && archive.keep_up(now.min(before)).await.inspect_err(warn).is_ok()
+                let now = cluster.median_time();
+                next = clock.monotonic() + CLOCK_CONFIRMATION_DELAY;
+                if let Some(before) = previous_time.replace(now)
+                    && archive.run_maintenance(now.min(before)).await.inspect_err(warn).is_ok()
                 {
-                    (next, said) = (clock.monotonic() + ROUND - SETTLING, None);
+                    (next, previous_time) =
+                        (clock.monotonic() + MAINTENANCE_INTERVAL - CLOCK_CONFIRMATION_DELAY, None);
                 }
             }
-            if archive.leave_retired_stores().await.inspect_err(warn).is_err() {
-                clock.sleep(AGAIN).await;
+            if archive.drain_retired_stores().await.inspect_err(warn).is_err() {
+                clock.sleep(RETRY_DELAY).await;
             }
         };
-        let deposed = async {
-            while cluster.governs() {
-                clock.sleep(LOOK).await;
+        let leadership_lost = async {
+            while cluster.is_controller() {
+                clock.sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::select! { () = work => {}, () = deposed => {} }
+        tokio::select! { () = work => {}, () = leadership_lost => {} }
     }
 }
 
 /// Describes the archive data that could be lost with a node. A store without users can still hold
 /// volumes, and an offline store cannot be queried.
-pub(super) fn lost_with(directory: &Directory, node: u64) -> Vec<String> {
-    let is_used = posthouse_archive::archives(directory) || !Sealing::all(directory).is_empty();
-    let alone = directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);
-    alone
+pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String> {
+    let is_used = posthouse_archive::is_enabled(directory) || !SealState::all(directory).is_empty();
+    let unreplicated =
+        directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);
+    unreplicated
         .map(|store| {
             format!(
                 "what store {} has of the archive would be lost: it has no other replica",

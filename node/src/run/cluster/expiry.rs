@@ -9,16 +9,16 @@ use super::Cluster;
 /// The interval at which the leader of the domain group purges. An entry must also have been
 /// expired at the previous check, so a clock that is wrong for a shorter time, as is common just
 /// after boot, purges nothing.
-const INTERVAL: Duration = Duration::from_secs(10 * 60);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut before = None;
     loop {
-        cluster.parts.env.clock.sleep(INTERVAL).await;
-        let time = cluster.governs().then(|| cluster.common_time());
+        cluster.parts.env.clock.sleep(EXPIRY_INTERVAL).await;
+        let time = cluster.is_controller().then(|| cluster.median_time());
         if let (Some(last), Some(time)) = (before, time)
-            && let Err(error) = cluster.parts.directory.forget_expired(time.min(last)).await
+            && let Err(error) = cluster.parts.directory.purge_expired(time.min(last)).await
         {
             tracing::debug!(target: "debug", %error, "expired sign-on state is kept for now");
         }
@@ -28,16 +28,16 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 
 impl Cluster {
     /// Returns the median of the clocks of all responding nodes.
-    pub(super) fn common_time(&self) -> Timestamp {
+    pub(super) fn median_time(&self) -> Timestamp {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
-        let said = nodes.filter_map(|node| self.heard(node.id)).map(|status| status.now);
-        middle(said.collect(), self.parts.env.clock.now())
+        let times = nodes.filter_map(|node| self.peer_status(node.id)).map(|status| status.now);
+        median(times.collect(), self.parts.env.clock.now())
     }
 }
 
 /// Returns the median time. For an even count, returns the earlier of the two middle values,
 /// because purging late is harmless.
-fn middle(mut others: Vec<Timestamp>, own: Timestamp) -> Timestamp {
+fn median(mut others: Vec<Timestamp>, own: Timestamp) -> Timestamp {
     others.push(own);
     others.sort_unstable();
     others.get((others.len() - 1) / 2).copied().unwrap_or(own)
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_in_the_middle_counts() {
+    fn median_time_ignores_a_wrong_clock() {
         const YEAR: u64 = 31_536_000_000;
         for (others, own, common) in [
             (vec![], 50, 50),
@@ -59,7 +59,7 @@ mod tests {
             (vec![0, YEAR, 51], 50, 50),
         ] {
             let others = others.into_iter().map(Timestamp).collect();
-            assert_eq!(middle(others, Timestamp(own)), Timestamp(common), "{own}");
+            assert_eq!(median(others, Timestamp(own)), Timestamp(common), "{own}");
         }
     }
 }

@@ -4,25 +4,26 @@ use std::sync::atomic::Ordering;
 
 use posthouse_cluster::{NodeId, network::Network, placement};
 use posthouse_datadir::write_file;
-use posthouse_directory::{Actor, Change, NodeState};
+use posthouse_directory::{Actor, Change, MembershipState};
 use posthouse_http::ClusterError;
 
-use super::{Cluster, control::changed, on_disk};
+use super::{Cluster, api::to_cluster_error, run_blocking};
 
 /// The message that is logged when this node detects its removal.
-pub(in crate::run) const REMOVED: &str = "this node was removed from the cluster, for good: it stops. To join again, empty its data folder first";
+pub(in crate::run) const REMOVED_MESSAGE: &str = "this node was removed from the cluster, for good: it stops. To join again, empty its data folder first";
 /// The marker file that records, across restarts, that an administrator asked this node to leave.
-const MARK: &str = "leaving";
+const LEAVING_MARKER: &str = "leaving";
 
 impl Cluster {
     /// Starts draining this node. The node leaves the cluster as soon as it is empty.
-    pub(super) async fn begin_to_leave(&self, actor: Actor) -> Result<(), ClusterError> {
-        let mark = self.layout.links().join(MARK);
-        on_disk(move || write_file(&mark, b"", false)).await.map_err(|error| {
+    pub(super) async fn begin_leave(&self, actor: Actor) -> Result<(), ClusterError> {
+        let marker = self.layout.links().join(LEAVING_MARKER);
+        run_blocking(move || write_file(&marker, b"", false)).await.map_err(|error| {
             ClusterError::Unavailable(format!("leaving was not noted: {error:#}"))
         })?;
-        let drain = Change::SetNodeState { node: self.parts.node, state: NodeState::Draining };
-        self.parts.directory.change(actor, drain).await.map_err(changed)?;
+        let drain =
+            Change::SetNodeState { node: self.parts.node, state: MembershipState::Draining };
+        self.parts.directory.change(actor, drain).await.map_err(to_cluster_error)?;
         // The flag is set last, because a node that is active while the flag is set cancels the
         // leave.
         self.leaving.store(true, Ordering::SeqCst);
@@ -30,10 +31,10 @@ impl Cluster {
     }
 
     /// Cancels a pending leave after an administrator has returned the node to service.
-    async fn stay(&self) {
-        let mark = self.layout.links().join(MARK);
-        let forgotten = on_disk(move || Ok(std::fs::remove_file(&mark)?)).await;
-        if let Err(error) = forgotten {
+    async fn cancel_leave(&self) {
+        let marker = self.layout.links().join(LEAVING_MARKER);
+        let removed = run_blocking(move || Ok(std::fs::remove_file(&marker)?)).await;
+        if let Err(error) = removed {
             tracing::warn!(target: "warning", "it was not noted that this node stays: {error:#}");
             return;
         }
@@ -42,8 +43,8 @@ impl Cluster {
     }
 
     /// Resumes a leave that was requested before the last restart. This reads from disk.
-    pub(super) fn recall_leaving(&self) {
-        if self.layout.links().join(MARK).exists() {
+    pub(super) fn load_leaving_marker(&self) {
+        if self.layout.links().join(LEAVING_MARKER).exists() {
             self.leaving.store(true, Ordering::SeqCst);
         }
     }
@@ -53,14 +54,14 @@ impl Cluster {
         if !self.leaving.load(Ordering::SeqCst) {
             return;
         }
-        if self.own_info().is_some_and(|info| info.state == NodeState::Active) {
-            return self.stay().await;
+        if self.own_info().is_some_and(|info| info.state == MembershipState::Active) {
+            return self.cancel_leave().await;
         }
-        let view = self.world().await;
+        let view = self.placement_view().await;
         let me = NodeId(self.parts.node);
         // While a store has no leader, its membership is not authoritative, so it may still need
         // this node's vote.
-        if view.stores.iter().any(|store| store.stuck.voters.contains(&me)) {
+        if view.stores.iter().any(|store| store.leaderless.voters.contains(&me)) {
             tracing::info!(target: "operation", waits_for = "a store has no leader.", "this node leaves");
             return;
         }
@@ -79,10 +80,11 @@ impl Cluster {
     }
 
     /// Returns whether this node was removed from the cluster, and logs an error if so.
-    pub(super) fn is_out(&self) -> bool {
-        let removed = self.links.removed() || self.own_info().is_some_and(|info| !info.is_member());
+    pub(super) fn is_removed(&self) -> bool {
+        let removed =
+            self.links.is_removed() || self.own_info().is_some_and(|info| !info.is_member());
         if removed {
-            tracing::error!(target: "error", "{REMOVED}");
+            tracing::error!(target: "error", "{REMOVED_MESSAGE}");
         }
         removed
     }

@@ -11,21 +11,22 @@ use posthouse_http::{ClusterError, ClusterPlan};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Cluster, on_disk,
-    seen::{MemberSeen, Said, Seen, replica_of},
+    Cluster,
+    group_state::{GroupState, MemberState, NodeStatuses, replica_status},
+    run_blocking,
 };
-use crate::cli::utc;
+use crate::cli::format_utc;
 
 /// The file that holds the request until it is completed.
-const FILE: &str = "recovery.json";
+const RECOVERY_FILE: &str = "recovery.json";
 /// The interval between attempts at the next step.
-const INTERVAL: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The reason for refusing to force a new membership on the directory.
-const OTHERS_GO_ON: &str = "another node still hears a leader of the directory: mend the lines between this node and the others instead";
+const LEADER_ALIVE_MESSAGE: &str = "another node still hears a leader of the directory: mend the lines between this node and the others instead";
 
 /// An administrator's request to recover the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Recovery {
+pub(super) struct RecoveryRequest {
     /// The nodes that are permanently lost.
     lost: BTreeSet<u64>,
     /// The administrator who made the request.
@@ -34,31 +35,31 @@ pub(super) struct Recovery {
 
 /// The state of a recovery.
 #[derive(Debug, Default)]
-pub(super) enum State {
+pub(super) enum RecoveryState {
     /// No recovery is requested.
     #[default]
     Idle,
     /// A recovery is in progress. The string describes what it is waiting for.
-    Busy(Recovery, String),
+    InProgress(RecoveryRequest, String),
 }
 
 /// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {
-        clock.sleep(INTERVAL).await;
-        let Some((order, before)) = cluster.ordered() else { continue };
-        let outcome = match cluster.go_on_without(&order).await {
-            Ok(end) => cluster.end_recovery(&order, end).await,
+        clock.sleep(RETRY_INTERVAL).await;
+        let Some((request, before)) = cluster.pending_recovery() else { continue };
+        let outcome = match cluster.recovery_step(&request).await {
+            Ok(end) => cluster.finish_recovery(&request, end).await,
             Err(waits) => Err(waits),
         };
         match outcome {
-            Ok(()) => *cluster.recovery.lock() = State::Idle,
+            Ok(()) => *cluster.recovery.lock() = RecoveryState::Idle,
             Err(waits) => {
                 if waits != before {
                     tracing::info!(target: "operation", waits, "going on without lost nodes");
                 }
-                *cluster.recovery.lock() = State::Busy(order, waits);
+                *cluster.recovery.lock() = RecoveryState::InProgress(request, waits);
             }
         }
     }
@@ -67,26 +68,30 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 impl Cluster {
     /// Returns the pending request and what it last waited for. Returns `None` once this node is
     /// about to restart.
-    fn ordered(&self) -> Option<(Recovery, String)> {
+    fn pending_recovery(&self) -> Option<(RecoveryRequest, String)> {
         match &*self.recovery.lock() {
-            State::Busy(order, waits) if !self.anew.is_cancelled() => {
-                Some((order.clone(), waits.clone()))
+            RecoveryState::InProgress(request, waits) if !self.restart.is_cancelled() => {
+                Some((request.clone(), waits.clone()))
             }
             _ => None,
         }
     }
 
     fn recovery_file(&self) -> PathBuf {
-        self.layout.links().join(FILE)
+        self.layout.links().join(RECOVERY_FILE)
     }
 
     /// Resumes a recovery that was requested before the last restart. This reads from disk and must
     /// run before the node serves requests.
-    pub(super) fn recall_recovery(&self) {
-        let read = || -> anyhow::Result<State> {
+    pub(super) fn load_recovery(&self) {
+        let read = || -> anyhow::Result<RecoveryState> {
             match std::fs::read(self.recovery_file()) {
-                Ok(bytes) => Ok(State::Busy(serde_json::from_slice(&bytes)?, String::new())),
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(State::Idle),
+                Ok(bytes) => {
+                    Ok(RecoveryState::InProgress(serde_json::from_slice(&bytes)?, String::new()))
+                }
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                    Ok(RecoveryState::Idle)
+                }
                 Err(error) => Err(error.into()),
             }
         };
@@ -100,11 +105,11 @@ impl Cluster {
 
     /// Describes what the recovery is waiting for. Returns an empty string if no recovery is in
     /// progress.
-    pub(super) fn recovers(&self) -> String {
+    pub(super) fn recovery_status(&self) -> String {
         match &*self.recovery.lock() {
-            State::Idle => String::new(),
-            State::Busy(_, waits) if waits.is_empty() => "it has begun".into(),
-            State::Busy(_, waits) => waits.clone(),
+            RecoveryState::Idle => String::new(),
+            RecoveryState::InProgress(_, waits) if waits.is_empty() => "it has begun".into(),
+            RecoveryState::InProgress(_, waits) => waits.clone(),
         }
     }
 
@@ -114,23 +119,23 @@ impl Cluster {
         by: Actor,
         lost: BTreeSet<u64>,
     ) -> Result<(), ClusterError> {
-        let order = Recovery { lost, by };
-        let (file, noted) = (self.recovery_file(), order.clone());
-        let write = move || write_file(&file, &serde_json::to_vec(&noted)?, true);
-        on_disk(write).await.map_err(|error| {
+        let request = RecoveryRequest { lost, by };
+        let (file, stored) = (self.recovery_file(), request.clone());
+        let write = move || write_file(&file, &serde_json::to_vec(&stored)?, true);
+        run_blocking(write).await.map_err(|error| {
             ClusterError::Unavailable(format!("the order was not noted: {error:#}"))
         })?;
-        *self.recovery.lock() = State::Busy(order, String::new());
+        *self.recovery.lock() = RecoveryState::InProgress(request, String::new());
         Ok(())
     }
 
-    async fn end_recovery(&self, order: &Recovery, text: String) -> Result<(), String> {
+    async fn finish_recovery(&self, request: &RecoveryRequest, text: String) -> Result<(), String> {
         let file = self.recovery_file();
-        let forgotten = on_disk(move || Ok(std::fs::remove_file(&file)?)).await;
-        forgotten.map_err(|error| format!("its end could not be noted: {error:#}"))?;
+        let removed = run_blocking(move || Ok(std::fs::remove_file(&file)?)).await;
+        removed.map_err(|error| format!("its end could not be noted: {error:#}"))?;
         tracing::info!(target: "operation", "{text}");
-        let told = self.parts.directory.change(order.by.clone(), Change::Audit(text)).await;
-        if let Err(error) = told {
+        let audited = self.parts.directory.change(request.by.clone(), Change::Audit(text)).await;
+        if let Err(error) = audited {
             tracing::warn!(target: "warning", %error, "not in the audit log");
         }
         Ok(())
@@ -138,36 +143,43 @@ impl Cluster {
 
     /// Runs one recovery step. `Ok` describes how the recovery ended, and `Err` describes what it
     /// is waiting for.
-    async fn go_on_without(&self, order: &Recovery) -> Result<String, String> {
-        self.ask_all().await;
-        let said = self.said().await;
-        let mut lost = self.lost_members(&order.lost).into_iter();
-        if let Some(back) = lost.find(|node| self.lives(node.id, &said)) {
+    async fn recovery_step(&self, request: &RecoveryRequest) -> Result<String, String> {
+        self.poll_all_statuses().await;
+        let statuses = self.node_statuses().await;
+        let mut lost = self.lost_members(&request.lost).into_iter();
+        if let Some(back) = lost.find(|node| self.is_alive(node.id, &statuses)) {
             // The node has returned with all its data, so nothing may be discarded.
-            return Ok(format!("{} answers again and is not given up", name(&back)));
+            return Ok(format!("{} answers again and is not given up", describe_node(&back)));
         }
-        if let Some(silent) = self.silent(&order.lost, &said).first() {
-            return Err(format!("{} does not answer, and may have more", name(silent)));
+        if let Some(unresponsive) = self.unresponsive_members(&request.lost, &statuses).first() {
+            return Err(format!(
+                "{} does not answer, and may have more",
+                describe_node(unresponsive)
+            ));
         }
-        let gone = self.gone(&order.lost);
+        let gone = self.lost_or_removed(&request.lost);
         if !self.parts.directory.has_quorum() {
-            return Err(self.direct_alone(&gone, &said).await);
+            return Err(self.force_directory_membership(&gone, &statuses).await);
         }
-        for node in self.lost_members(&order.lost) {
+        for node in self.lost_members(&request.lost) {
             let remove = Change::RemoveNode { id: node.id, force: true };
-            let removed = self.parts.directory.change(order.by.clone(), remove).await;
-            removed.map_err(|error| format!("{} cannot be removed yet: {error}", name(&node)))?;
+            let removed = self.parts.directory.change(request.by.clone(), remove).await;
+            removed.map_err(|error| {
+                format!("{} cannot be removed yet: {error}", describe_node(&node))
+            })?;
         }
-        let mut waits =
-            Ok(format!("everything that is left goes on without {}", numbers(&order.lost)));
-        for (store, seen) in self.stuck_stores(&said) {
+        let mut waits = Ok(format!(
+            "everything that is left goes on without {}",
+            describe_nodes(&request.lost)
+        ));
+        for (store, state) in self.leaderless_stores(&statuses) {
             let id = store.id.0;
             waits = Err(format!("store {id} has no leader yet"));
             // While a replica is still being opened, the most up-to-date replica cannot be
             // determined.
-            if !seen.can_elect(&gone)
-                && all_tell(&store, &said)
-                && let Some(best) = seen.best(|node| missing_bodies(id, node, &said))
+            if !state.can_elect(&gone)
+                && all_replicas_reported(&store, &statuses)
+                && let Some(best) = state.best_replica(|node| missing_bodies(id, node, &statuses))
                 && let Err(error) = self.promote(GroupId(id), best.node.0).await
             {
                 waits = Err(format!("store {id} does not go on yet: {error}"));
@@ -178,20 +190,24 @@ impl Cluster {
 
     /// Makes this node the only voter of the directory and triggers a restart. Returns what the
     /// recovery waits for next.
-    async fn direct_alone(&self, gone: &BTreeSet<u64>, said: &Said) -> String {
-        let seen = Seen::of(GroupId::DOMAIN, said);
-        if seen.leader.is_some() || seen.can_elect(gone) {
+    async fn force_directory_membership(
+        &self,
+        gone: &BTreeSet<u64>,
+        statuses: &NodeStatuses,
+    ) -> String {
+        let state = GroupState::from_statuses(GroupId::DOMAIN, statuses);
+        if state.leader.is_some() || state.can_elect(gone) {
             return "the directory has no leader yet".into();
         }
-        if others_go_on(said) {
-            return OTHERS_GO_ON.into();
+        if directory_has_quorum_anywhere(statuses) {
+            return LEADER_ALIVE_MESSAGE.into();
         }
-        if let Some(better) = self.ahead(&seen) {
+        if let Some(better) = self.more_up_to_date_node(&state) {
             return format!("{better} has changes of the directory that this node has not");
         }
         match self.node.force_members(GroupId::DOMAIN).await {
             Ok(_) => {
-                self.anew.cancel();
+                self.restart.cancel();
                 "this node starts anew".into()
             }
             Err(error) => format!("the directory does not go on: {error}"),
@@ -200,29 +216,29 @@ impl Cluster {
 
     /// Returns whether this node or any other node can reach `node`. One broken link does not mean
     /// that a node is lost.
-    fn lives(&self, node: u64, said: &Said) -> bool {
-        self.is_reachable(node) || is_heard(node, said)
+    fn is_alive(&self, node: u64, statuses: &NodeStatuses) -> bool {
+        self.is_reachable(node) || is_reachable_by_any(node, statuses)
     }
 
     /// Returns another node whose directory log is more up to date than this node's.
-    fn ahead(&self, seen: &Seen) -> Option<NodeId> {
-        let here = seen.member(self.parts.node).and_then(|member| member.lag);
+    fn more_up_to_date_node(&self, state: &GroupState) -> Option<NodeId> {
+        let here = state.member(self.parts.node).and_then(|member| member.lag);
         if here == Some(0) {
             return None;
         }
-        seen.members.iter().find(|member| member.lag == Some(0)).map(|member| member.node)
+        state.members.iter().find(|member| member.lag == Some(0)).map(|member| member.node)
     }
 
     /// Returns the lost nodes together with the nodes that were removed earlier.
-    fn gone(&self, lost: &BTreeSet<u64>) -> BTreeSet<u64> {
+    fn lost_or_removed(&self, lost: &BTreeSet<u64>) -> BTreeSet<u64> {
         let removed = self.parts.directory.removed_nodes().into_iter().map(|node| node.id);
         removed.chain(lost.iter().copied()).collect()
     }
 
     /// Returns the members that do not respond and were not declared lost.
-    fn silent(&self, lost: &BTreeSet<u64>, said: &Said) -> Vec<NodeInfo> {
+    fn unresponsive_members(&self, lost: &BTreeSet<u64>, statuses: &NodeStatuses) -> Vec<NodeInfo> {
         let mut nodes = self.parts.directory.nodes();
-        nodes.retain(|n| n.is_member() && !lost.contains(&n.id) && !said.contains_key(&n.id));
+        nodes.retain(|n| n.is_member() && !lost.contains(&n.id) && !statuses.contains_key(&n.id));
         nodes
     }
 
@@ -233,14 +249,14 @@ impl Cluster {
     }
 
     /// Returns the stores that have replicas but no leader.
-    fn stuck_stores(&self, said: &Said) -> Vec<(StoreInfo, Seen)> {
+    fn leaderless_stores(&self, statuses: &NodeStatuses) -> Vec<(StoreInfo, GroupState)> {
         let stores = self.parts.directory.stores().into_iter();
         let stores = stores.filter(|store| !store.replicas.is_empty());
-        let seen = stores.map(|store| {
-            let seen = Seen::of(GroupId(store.id.0), said);
-            (store, seen)
+        let state = stores.map(|store| {
+            let state = GroupState::from_statuses(GroupId(store.id.0), statuses);
+            (store, state)
         });
-        seen.filter(|(_, seen)| seen.leader.is_none()).collect()
+        state.filter(|(_, state)| state.leader.is_none()).collect()
     }
 
     /// Adds the steps of a recovery without the `lost` nodes to `plan`, with warnings about
@@ -250,51 +266,56 @@ impl Cluster {
         lost: &BTreeSet<u64>,
         plan: &mut ClusterPlan,
     ) -> Result<(), ClusterError> {
-        let said = self.said().await;
+        let statuses = self.node_statuses().await;
         for node in lost {
             let known = self.parts.directory.nodes().into_iter().find(|known| known.id == *node);
             let known = known.ok_or_else(|| ClusterError::NotFound(format!("node {node}")))?;
             if *node == self.parts.node {
                 plan.refuses
                     .push("this node is not lost: name those that will not come back".into());
-            } else if known.is_member() && self.lives(*node, &said) {
+            } else if known.is_member() && self.is_alive(*node, &statuses) {
                 plan.refuses.push(format!(
                     "{} answers: turn it off first if it is to be given up, or let it leave (`posthouse cluster leave` on it)",
-                    name(&known)
+                    describe_node(&known)
                 ));
             }
         }
-        for silent in self.silent(lost, &said) {
+        for unresponsive in self.unresponsive_members(lost, &statuses) {
             plan.refuses.push(format!(
                 "{} does not answer and may have more than this node: start it, or name it as lost, too",
-                name(&silent)
+                describe_node(&unresponsive)
             ));
         }
-        let gone = self.gone(lost);
-        self.plan_directory(&gone, &said, plan);
+        let gone = self.lost_or_removed(lost);
+        self.plan_directory(&gone, &statuses, plan);
         for node in self.lost_members(lost) {
             plan.steps.push(format!(
                 "{} is removed for good: its old copies can never come back",
-                name(&node)
+                describe_node(&node)
             ));
         }
-        self.plan_stores(&gone, &said, plan);
+        self.plan_stores(&gone, &statuses, plan);
         if plan.steps.is_empty() && plan.refuses.is_empty() {
             plan.refuses.push("nothing stands still, and no lost node is named".into());
         }
         Ok(())
     }
 
-    fn plan_directory(&self, gone: &BTreeSet<u64>, said: &Said, plan: &mut ClusterPlan) {
-        let seen = Seen::of(GroupId::DOMAIN, said);
-        if self.parts.directory.has_quorum() || seen.leader.is_some() || seen.can_elect(gone) {
+    fn plan_directory(
+        &self,
+        gone: &BTreeSet<u64>,
+        statuses: &NodeStatuses,
+        plan: &mut ClusterPlan,
+    ) {
+        let state = GroupState::from_statuses(GroupId::DOMAIN, statuses);
+        if self.parts.directory.has_quorum() || state.leader.is_some() || state.can_elect(gone) {
             return;
         }
-        if others_go_on(said) {
-            plan.refuses.push(OTHERS_GO_ON.into());
+        if directory_has_quorum_anywhere(statuses) {
+            plan.refuses.push(LEADER_ALIVE_MESSAGE.into());
             return;
         }
-        if let Some(better) = self.ahead(&seen) {
+        if let Some(better) = self.more_up_to_date_node(&state) {
             plan.refuses.push(format!(
                 "{better} has changes of the directory that this node has not: give the order there"
             ));
@@ -302,16 +323,16 @@ impl Cluster {
         plan.steps.push(
             "this node goes on alone with the directory, and starts anew for that: it serves again within seconds".into(),
         );
-        let here = seen.member(self.parts.node);
+        let here = state.member(self.parts.node);
         plan.warnings.push(format!(
             "users, groups, passwords and settings: this node has what was changed {}. Later changes are missing if {} had accepted any",
-            until(here), numbers(&seen.lost_voters(gone))
+            describe_last_change(here), describe_nodes(&state.lost_voters(gone))
         ));
     }
 
-    fn plan_stores(&self, gone: &BTreeSet<u64>, said: &Said, plan: &mut ClusterPlan) {
+    fn plan_stores(&self, gone: &BTreeSet<u64>, statuses: &NodeStatuses, plan: &mut ClusterPlan) {
         for store in self.parts.directory.stores() {
-            let (id, mailboxes) = (store.id.0, self.parts.directory.mailboxes(store.id));
+            let (id, mailboxes) = (store.id.0, self.parts.directory.mailbox_count(store.id));
             if !store.replicas.is_empty() && store.replicas.iter().all(|node| gone.contains(node)) {
                 plan.warnings.push(format!(
                     "store {id} with {mailboxes} mailboxes is LOST: no other node has a copy. Its users get new, empty mailboxes, or what \
@@ -319,78 +340,78 @@ impl Cluster {
                 ));
             }
         }
-        for (store, seen) in self.stuck_stores(said) {
-            let (id, mailboxes) = (store.id.0, self.parts.directory.mailboxes(store.id));
-            let best = seen.best(|node| missing_bodies(id, node, said));
-            let Some(best) = best.filter(|_| !seen.can_elect(gone)) else { continue };
+        for (store, state) in self.leaderless_stores(statuses) {
+            let (id, mailboxes) = (store.id.0, self.parts.directory.mailbox_count(store.id));
+            let best = state.best_replica(|node| missing_bodies(id, node, statuses));
+            let Some(best) = best.filter(|_| !state.can_elect(gone)) else { continue };
             plan.steps.push(format!("store {id} goes on with the copy on {}", best.node));
             plan.warnings.push(format!(
                 "store {id} with {mailboxes} mailboxes: {} has what came and was changed {}. Later mail is missing if {} had accepted any",
                 best.node,
-                until(Some(best)),
-                numbers(&seen.lost_voters(gone))
+                describe_last_change(Some(best)),
+                describe_nodes(&state.lost_voters(gone))
             ));
         }
     }
 }
 
-impl Seen {
+impl GroupState {
     /// Returns whether the remaining voters form a quorum and can elect a leader without
     /// intervention. A joint configuration needs a quorum of both the old and the new voters.
     fn can_elect(&self, lost: &BTreeSet<u64>) -> bool {
-        let voters: BTreeSet<u64> = self.numbers(true).into_iter().collect();
-        let most_left = |set: &BTreeSet<u64>| set.difference(lost).count() > set.len() / 2;
-        most_left(&voters) && self.changing.iter().all(most_left)
+        let voters: BTreeSet<u64> = self.member_ids(true).into_iter().collect();
+        let has_quorum = |set: &BTreeSet<u64>| set.difference(lost).count() > set.len() / 2;
+        has_quorum(&voters) && self.joint_voters.iter().all(has_quorum)
     }
 
     /// Returns the voters among the lost nodes. They may have accepted entries that no other node
     /// has.
     fn lost_voters(&self, lost: &BTreeSet<u64>) -> BTreeSet<u64> {
-        self.numbers(true).into_iter().filter(|node| lost.contains(node)).collect()
+        self.member_ids(true).into_iter().filter(|node| lost.contains(node)).collect()
     }
 
     /// Returns the member with the most up-to-date log. Among several, prefers the one with the
     /// fewest missing message bodies.
-    fn best(&self, missing: impl Fn(NodeId) -> u64) -> Option<&MemberSeen> {
-        let most = self.members.iter().filter(|member| member.lag == Some(0));
-        most.min_by_key(|member| (missing(member.node), !member.voter, member.node))
+    fn best_replica(&self, missing: impl Fn(NodeId) -> u64) -> Option<&MemberState> {
+        let up_to_date = self.members.iter().filter(|member| member.lag == Some(0));
+        up_to_date.min_by_key(|member| (missing(member.node), !member.voter, member.node))
     }
 }
 
-fn missing_bodies(store: u64, node: NodeId, said: &Said) -> u64 {
-    replica_of(store, node.0, said).map_or(u64::MAX, |replica| replica.missing_bodies)
+fn missing_bodies(store: u64, node: NodeId, statuses: &NodeStatuses) -> u64 {
+    replica_status(store, node.0, statuses).map_or(u64::MAX, |replica| replica.missing_bodies)
 }
 
 /// Returns whether any responding node can reach `node`.
-fn is_heard(node: u64, said: &Said) -> bool {
-    let mut peers = said.values().flat_map(|status| &status.peers);
+fn is_reachable_by_any(node: u64, statuses: &NodeStatuses) -> bool {
+    let mut peers = statuses.values().flat_map(|status| &status.peers);
     peers.any(|peer| peer.node.0 == node && peer.reachable)
 }
 
 /// Returns whether any responding node is still in contact with a directory leader. Forcing a new
 /// membership would then cause a split brain.
-fn others_go_on(said: &Said) -> bool {
-    let mut groups = said.values().flat_map(|status| &status.groups);
+fn directory_has_quorum_anywhere(statuses: &NodeStatuses) -> bool {
+    let mut groups = statuses.values().flat_map(|status| &status.groups);
     groups.any(|group| group.id == GroupId::DOMAIN && group.quorum)
 }
 
 /// Returns whether every node that should have a replica of the store has reported the end of its
 /// log.
-fn all_tell(store: &StoreInfo, said: &Said) -> bool {
-    let tells = |node: &u64| {
-        let ends = said.get(node).into_iter().flat_map(|status| &status.ends);
+fn all_replicas_reported(store: &StoreInfo, statuses: &NodeStatuses) -> bool {
+    let has_reported = |node: &u64| {
+        let ends = statuses.get(node).into_iter().flat_map(|status| &status.ends);
         ends.into_iter().any(|end| end.group.0 == store.id.0)
     };
-    store.replicas.iter().all(tells)
+    store.replicas.iter().all(has_reported)
 }
 
-fn name(node: &NodeInfo) -> String {
+fn describe_node(node: &NodeInfo) -> String {
     format!("node {} ({})", node.id, node.host)
 }
 
-fn numbers(nodes: &BTreeSet<u64>) -> String {
-    let numbers: Vec<String> = nodes.iter().map(u64::to_string).collect();
-    match numbers.as_slice() {
+fn describe_nodes(nodes: &BTreeSet<u64>) -> String {
+    let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
+    match ids.as_slice() {
         [] => "a lost node".into(),
         [one] => format!("node {one}"),
         [many @ .., last] => format!("nodes {} or {last}", many.join(", ")),
@@ -398,9 +419,9 @@ fn numbers(nodes: &BTreeSet<u64>) -> String {
 }
 
 /// Describes the time up to which a replica has all changes.
-pub(super) fn until(member: Option<&MemberSeen>) -> String {
+pub(super) fn describe_last_change(member: Option<&MemberState>) -> String {
     match member.and_then(|member| member.last_change) {
-        Some(at) => format!("until {}", utc(at.0)),
+        Some(at) => format!("until {}", format_utc(at.0)),
         None => "until a time that is not known any more".into(),
     }
 }
@@ -412,38 +433,45 @@ mod tests {
     use super::{super::status::NodeStatus, *};
 
     #[test]
-    fn whom_another_node_hears_is_not_lost_and_a_directory_that_goes_on_elsewhere_is_not_doubled() {
-        let said = |reachable, quorum| {
+    fn reachability_and_quorum_consider_all_node_statuses() {
+        let statuses = |reachable, quorum| {
             let peer = PeerState { node: NodeId(1), reachable, ..PeerState::default() };
             let group = GroupStatus { id: GroupId::DOMAIN, quorum, ..GroupStatus::default() };
             let status =
                 NodeStatus { peers: vec![peer], groups: vec![group], ..NodeStatus::default() };
-            Said::from([(3, status), (4, NodeStatus::default())])
+            NodeStatuses::from([(3, status), (4, NodeStatus::default())])
         };
-        assert!(is_heard(1, &said(true, false)) && !is_heard(2, &said(true, false)));
-        assert!(!is_heard(1, &said(false, false)));
-        assert!(others_go_on(&said(false, true)) && !others_go_on(&said(true, false)));
+        assert!(
+            is_reachable_by_any(1, &statuses(true, false))
+                && !is_reachable_by_any(2, &statuses(true, false))
+        );
+        assert!(!is_reachable_by_any(1, &statuses(false, false)));
+        assert!(
+            directory_has_quorum_anywhere(&statuses(false, true))
+                && !directory_has_quorum_anywhere(&statuses(true, false))
+        );
     }
 
     #[test]
-    fn while_voters_change_both_sets_need_a_majority() {
-        let members = (1..=4).map(|node| MemberSeen {
+    fn joint_configuration_needs_a_quorum_of_both_sets() {
+        let members = (1..=4).map(|node| MemberState {
             node: NodeId(node),
             voter: true,
-            answers: true,
+            responsive: true,
             lag: Some(0),
             last_change: None,
         });
-        let changing = vec![BTreeSet::from([1, 2, 3]), BTreeSet::from([4])];
-        let seen = Seen { members: members.collect(), changing, ..Seen::default() };
+        let joint_voters = vec![BTreeSet::from([1, 2, 3]), BTreeSet::from([4])];
+        let state =
+            GroupState { members: members.collect(), joint_voters, ..GroupState::default() };
         // In the second case, three of four voters remain, but no leader can be elected.
         for (lost, can) in [(vec![3], true), (vec![4], false), (vec![2, 3], false)] {
-            assert_eq!(seen.can_elect(&lost.iter().copied().collect()), can, "without {lost:?}");
+            assert_eq!(state.can_elect(&lost.iter().copied().collect()), can, "without {lost:?}");
         }
     }
 
     #[test]
-    fn only_a_group_whose_majority_is_lost_is_forced_and_the_best_copy_goes_on() {
+    fn best_replica_is_promoted_only_after_quorum_loss() {
         // The columns are: voters, learners, lost nodes, up-to-date nodes with their number of
         // missing bodies, and the expected choice.
         for (voters, learners, lost, all, best) in [
@@ -454,10 +482,10 @@ mod tests {
             (&[1, 2, 3, 4, 5], &[], &[1, 2, 3], &[(4, 7)], Some(4)),
             (&[1], &[2, 3], &[1], &[], None),
         ] {
-            let member = |node: &u64, voter| MemberSeen {
+            let member = |node: &u64, voter| MemberState {
                 node: NodeId(*node),
                 voter,
-                answers: !lost.contains(node),
+                responsive: !lost.contains(node),
                 lag: match all.iter().any(|(id, _)| id == node) {
                     true => Some(0),
                     false => (!lost.contains(node)).then_some(9),
@@ -466,11 +494,13 @@ mod tests {
             };
             let members = voters.iter().map(|id| member(id, true));
             let members = members.chain(learners.iter().map(|id| member(id, false))).collect();
-            let (seen, lost) =
-                (Seen { members, ..Seen::default() }, BTreeSet::from_iter(lost.to_vec()));
+            let (state, lost) = (
+                GroupState { members, ..GroupState::default() },
+                BTreeSet::from_iter(lost.to_vec()),
+            );
             let missing =
                 |node: NodeId| all.iter().find(|(id, _)| *id == node.0).map_or(0, |(_, n)| *n);
-            let found = seen.best(missing).filter(|_| !seen.can_elect(&lost));
+            let found = state.best_replica(missing).filter(|_| !state.can_elect(&lost));
             assert_eq!(found.map(|member| member.node.0), best, "{voters:?} without {lost:?}");
         }
     }

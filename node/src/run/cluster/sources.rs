@@ -9,14 +9,14 @@ use posthouse_http::{SourceControl, SourceEntryPreview, SourcePreview, SourceRep
 use posthouse_sources::SourceOptions;
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, status::Question};
+use super::{Cluster, status::NodeRequest};
 
 /// How long the leader may take to synchronise a source for another node.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(300);
+const SYNC_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 
 /// The wire format of a [`SourceReport`] between nodes.
 #[derive(Debug, Serialize, Deserialize)]
-struct Report {
+struct SyncReport {
     changed: usize,
     disabled: usize,
     withheld: usize,
@@ -26,20 +26,24 @@ struct Report {
 /// The cluster-wide implementation of `SourceControl` for this node's API.
 pub(in crate::run) struct ClusterSources {
     /// This node's own synchronisers.
-    pub(in crate::run) own: Arc<dyn SourceControl>,
+    pub(in crate::run) local: Arc<dyn SourceControl>,
     pub(in crate::run) cluster: Arc<Cluster>,
 }
 
 impl ClusterSources {
-    fn read(&self, id: SourceId, confirm: bool) -> BoxFuture<Result<SourceReport, String>> {
+    fn sync_on_leader(
+        &self,
+        id: SourceId,
+        confirm: bool,
+    ) -> BoxFuture<Result<SourceReport, String>> {
         let leader = self.cluster.parts.directory.leader().map(|node| node.0);
         match leader {
             Some(leader) if leader != self.cluster.parts.node => {
                 let cluster = self.cluster.clone();
-                Box::pin(async move { cluster.ask_to_read(leader, id, confirm).await })
+                Box::pin(async move { cluster.request_sync(leader, id, confirm).await })
             }
-            _ if confirm => self.own.confirm_removals(id),
-            _ => self.own.sync(id),
+            _ if confirm => self.local.confirm_removals(id),
+            _ => self.local.sync(id),
         }
     }
 }
@@ -51,7 +55,7 @@ impl SourceControl for ClusterSources {
         options: SourceOptions,
         password: String,
     ) -> BoxFuture<Result<SourcePreview, String>> {
-        self.own.preview(spec, options, password)
+        self.local.preview(spec, options, password)
     }
 
     fn preview_entry(
@@ -61,41 +65,45 @@ impl SourceControl for ClusterSources {
         password: String,
         entry: String,
     ) -> BoxFuture<Result<Option<SourceEntryPreview>, String>> {
-        self.own.preview_entry(spec, options, password, entry)
+        self.local.preview_entry(spec, options, password, entry)
     }
 
     fn sync(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>> {
-        self.read(id, false)
+        self.sync_on_leader(id, false)
     }
 
     fn confirm_removals(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>> {
-        self.read(id, true)
+        self.sync_on_leader(id, true)
     }
 }
 
 impl Cluster {
-    async fn ask_to_read(
+    async fn request_sync(
         &self,
         leader: u64,
         id: SourceId,
         confirm: bool,
     ) -> Result<SourceReport, String> {
-        let question = Question::ReadSource { id, confirm };
-        let answer = self.ask_within(leader, &question, PATIENCE).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        let Report { changed, disabled, withheld, notes } =
-            serde_json::from_slice(&answer).map_err(|error| error.to_string())?;
+        let request = NodeRequest::ReadSource { id, confirm };
+        let response = self.send_request_with_timeout(leader, &request, SYNC_TIMEOUT).await;
+        let response = response.map_err(|error| error.to_string())?;
+        let SyncReport { changed, disabled, withheld, notes } =
+            serde_json::from_slice(&response).map_err(|error| error.to_string())?;
         Ok(SourceReport { changed, disabled, withheld, notes })
     }
 
     /// Synchronises a source on this node on behalf of another node.
-    pub(super) async fn read_source(&self, id: SourceId, confirm: bool) -> Result<Vec<u8>, String> {
+    pub(super) async fn sync_source_for_peer(
+        &self,
+        id: SourceId,
+        confirm: bool,
+    ) -> Result<Vec<u8>, String> {
         let read = match confirm {
             true => self.sources.confirm_removals(id),
             false => self.sources.sync(id),
         };
         let SourceReport { changed, disabled, withheld, notes } = read.await?;
-        let report = Report { changed, disabled, withheld, notes };
+        let report = SyncReport { changed, disabled, withheld, notes };
         serde_json::to_vec(&report).map_err(|error| error.to_string())
     }
 }

@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use posthouse_cluster::{
     GroupId, GroupStatus, NodeId, Timestamp,
     env::BoxFuture,
-    network::{Handler, LinkError, Network, PeerState, Service},
-    placement::Rules,
+    network::{LinkError, Network, PeerState, RequestHandler, Service},
+    placement::PlacementRules,
 };
 use posthouse_directory::SourceId;
 use posthouse_http::MessageSearch;
@@ -20,20 +20,21 @@ use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Cluster, Heard, messages,
-    moves::Progress,
-    seen::{End, Said},
+    CachedStatus, Cluster,
+    group_state::{LogPosition, NodeStatuses},
+    mailbox_moves::MoveProgress,
+    message_tracking,
 };
 
 /// The interval at which the status of all other nodes is polled.
-const INTERVAL: Duration = Duration::from_secs(1);
-pub(super) const PATIENCE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The age at which a cached status is ignored.
-pub(super) const FRESH: Duration = Duration::from_secs(5);
+pub(super) const MAX_STATUS_AGE: Duration = Duration::from_secs(5);
 
 /// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Question {
+pub(super) enum NodeRequest {
     /// Returns the node's status.
     Status,
     /// Transfers the leadership of a group.
@@ -101,13 +102,13 @@ pub(super) struct NodeStatus {
     /// The node's Raft groups.
     pub(super) groups: Vec<GroupStatus>,
     /// The log positions of the groups that have no quorum.
-    pub(super) ends: Vec<End>,
+    pub(super) ends: Vec<LogPosition>,
     /// The node's store replicas.
     pub(super) replicas: Vec<ReplicaStatus>,
     /// The state of the node's connections to other nodes.
     pub(super) peers: Vec<PeerState>,
     /// The mailbox moves that the node drives.
-    pub(super) moves: Vec<Progress>,
+    pub(super) moves: Vec<MoveProgress>,
     /// Descriptions of the node's database problems. Earlier releases omit this field.
     #[serde(default)]
     pub(super) damages: Vec<String>,
@@ -117,7 +118,7 @@ impl NodeStatus {
     /// Whether a full disk prevents the node from accepting writes. Earlier releases report only their free space.
     pub(super) fn is_disk_full(&self) -> bool {
         self.groups.iter().any(GroupStatus::is_disk_full)
-            || (self.disk_total > 0 && self.disk_free < Rules::default().low_disk)
+            || (self.disk_total > 0 && self.disk_free < PlacementRules::default().low_disk)
     }
 }
 
@@ -139,7 +140,7 @@ pub(super) struct ReplicaStatus {
 }
 
 impl ReplicaStatus {
-    async fn of(store: &Store) -> Self {
+    async fn from_store(store: &Store) -> Self {
         let totals = store.totals().await.unwrap_or_default();
         Self {
             store: store.id(),
@@ -153,16 +154,16 @@ impl ReplicaStatus {
 }
 
 impl Cluster {
-    async fn own_status(&self) -> NodeStatus {
+    async fn local_status(&self) -> NodeStatus {
         let now = self.parts.env.clock.now();
         let (certificate_days, authority) = self.certificate_state(now);
         let local = self.parts.stores.local();
         let mut all = vec![self.parts.directory.group()];
         all.extend(local.iter().map(Store::group));
         let groups: Vec<GroupStatus> = all.iter().map(|group| group.status()).collect();
-        let stuck = all.iter().zip(&groups).filter(|(_, status)| !status.quorum);
-        let ends = join_all(stuck.map(|(group, _)| End::of(group))).await;
-        let (disk_free, disk_total) = self.disk();
+        let without_quorum = all.iter().zip(&groups).filter(|(_, status)| !status.quorum);
+        let ends = join_all(without_quorum.map(|(group, _)| LogPosition::from_group(group))).await;
+        let (disk_free, disk_total) = self.disk_space();
         NodeStatus {
             version: super::super::VERSION.to_owned(),
             level: self.config.level(),
@@ -170,19 +171,19 @@ impl Cluster {
             now,
             certificate_days,
             authority,
-            trusts: self.trusted(),
+            trusts: self.trusted_ca_fingerprints(),
             disk_free,
             disk_total,
             groups,
             ends: ends.into_iter().flatten().collect(),
-            replicas: join_all(local.iter().map(ReplicaStatus::of)).await,
+            replicas: join_all(local.iter().map(ReplicaStatus::from_store)).await,
             peers: self.links.peers(),
-            moves: self.moving.progress(),
-            damages: self.damages(),
+            moves: self.moves.progress(),
+            damages: self.database_problems(),
         }
     }
 
-    fn disk(&self) -> (u64, u64) {
+    fn disk_space(&self) -> (u64, u64) {
         match nix::sys::statvfs::statvfs(&self.layout.data) {
             Ok(disk) => {
                 let unit = disk.fragment_size();
@@ -193,60 +194,64 @@ impl Cluster {
     }
 
     /// Returns the cached status of another node, if it is recent enough.
-    pub(super) fn heard(&self, node: u64) -> Option<NodeStatus> {
+    pub(super) fn peer_status(&self, node: u64) -> Option<NodeStatus> {
         let now = self.parts.env.clock.monotonic();
-        let heard = self.heard.lock();
-        let heard = heard.get(&node)?;
-        (now.saturating_sub(heard.at) < FRESH).then(|| heard.status.clone())
+        let cached = self.peer_statuses.lock();
+        let cached = cached.get(&node)?;
+        (now.saturating_sub(cached.at) < MAX_STATUS_AGE).then(|| cached.status.clone())
     }
 
     /// Returns the recent statuses of all nodes, including this one.
-    pub(super) async fn said(&self) -> Said {
+    pub(super) async fn node_statuses(&self) -> NodeStatuses {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
-        let mut said: Said =
-            nodes.filter_map(|node| Some((node.id, self.heard(node.id)?))).collect();
-        said.insert(self.parts.node, self.own_status().await);
-        said
+        let mut statuses: NodeStatuses =
+            nodes.filter_map(|node| Some((node.id, self.peer_status(node.id)?))).collect();
+        statuses.insert(self.parts.node, self.local_status().await);
+        statuses
     }
 
     /// Sends a request to another node, with the default timeout.
-    pub(super) async fn ask(&self, node: u64, question: &Question) -> Result<Bytes, LinkError> {
-        self.ask_within(node, question, PATIENCE).await
-    }
-
-    pub(super) async fn ask_within(
+    pub(super) async fn send_request(
         &self,
         node: u64,
-        question: &Question,
-        patience: Duration,
+        request: &NodeRequest,
     ) -> Result<Bytes, LinkError> {
-        let to = NodeId(node);
-        let bytes = serde_json::to_vec(question)
-            .map_err(|error| LinkError::Unreachable(to, error.to_string()))?;
-        self.links.ask(to, Service::NODE, bytes.into(), patience).await
+        self.send_request_with_timeout(node, request, REQUEST_TIMEOUT).await
     }
 
-    async fn ask_status(&self, node: u64) {
-        let answer = self.ask(node, &Question::Status).await;
-        let status = answer.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    pub(super) async fn send_request_with_timeout(
+        &self,
+        node: u64,
+        request: &NodeRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, LinkError> {
+        let to = NodeId(node);
+        let bytes = serde_json::to_vec(request)
+            .map_err(|error| LinkError::Unreachable(to, error.to_string()))?;
+        self.links.request(to, Service::NODE, bytes.into(), timeout).await
+    }
+
+    async fn poll_status(&self, node: u64) {
+        let response = self.send_request(node, &NodeRequest::Status).await;
+        let status = response.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let at = self.parts.env.clock.monotonic();
         if let Some(status) = status {
-            self.heard.lock().insert(node, Heard { at, status });
+            self.peer_statuses.lock().insert(node, CachedStatus { at, status });
         }
     }
 
     /// Refreshes the cached statuses of all other members now.
-    pub(super) async fn ask_all(&self) {
+    pub(super) async fn poll_all_statuses(&self) {
         let others = self.parts.directory.nodes().into_iter();
         let others = others.filter(|node| node.is_member() && node.id != self.parts.node);
-        join_all(others.map(|node| self.ask_status(node.id))).await;
+        join_all(others.map(|node| self.poll_status(node.id))).await;
     }
 }
 
 /// Polls the status of all other members until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     loop {
-        cluster.ask_all().await;
+        cluster.poll_all_statuses().await;
         let members: Vec<u64> = cluster
             .parts
             .directory
@@ -255,51 +260,63 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             .filter(|node| node.is_member())
             .map(|node| node.id)
             .collect();
-        cluster.heard.lock().retain(|node, _| members.contains(node));
-        cluster.parts.env.clock.sleep(INTERVAL).await;
+        cluster.peer_statuses.lock().retain(|node, _| members.contains(node));
+        cluster.parts.env.clock.sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Handles requests from other nodes.
-pub(super) struct Answerer(pub(super) Weak<Cluster>);
+pub(super) struct NodeRequestHandler(pub(super) Weak<Cluster>);
 
-impl Handler for Answerer {
-    fn handle(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>> {
+impl RequestHandler for NodeRequestHandler {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
         let cluster = self.0.upgrade();
         Box::pin(async move {
             let cluster = cluster.ok_or("the node is stopping")?;
-            let question = serde_json::from_slice(&question)
+            let request = serde_json::from_slice(&request)
                 .map_err(|_| "this program does not know the question".to_owned())?;
-            match question {
-                Question::Status => serde_json::to_vec(&cluster.own_status().await)
+            match request {
+                NodeRequest::Status => serde_json::to_vec(&cluster.local_status().await)
                     .map(Bytes::from)
                     .map_err(|error| error.to_string()),
-                Question::Transfer { group, to } => {
+                NodeRequest::Transfer { group, to } => {
                     let found = cluster.node.group(group).ok_or("no such group here")?;
                     tracing::info!(target: "operation", %from, group = group.0, %to, "leadership is handed over");
-                    found.transfer(to).await.map(|()| Bytes::new()).map_err(|e| e.to_string())
+                    found
+                        .transfer_leadership(to)
+                        .await
+                        .map(|()| Bytes::new())
+                        .map_err(|e| e.to_string())
                 }
-                Question::ReadSource { id, confirm } => {
-                    cluster.read_source(id, confirm).await.map(Bytes::from)
+                NodeRequest::ReadSource { id, confirm } => {
+                    cluster.sync_source_for_peer(id, confirm).await.map(Bytes::from)
                 }
-                Question::Promote { group } => {
-                    let text = cluster.promote_here(group).await?;
+                NodeRequest::Promote { group } => {
+                    let text = cluster.promote_locally(group).await?;
                     Ok(Bytes::from(text))
                 }
-                Question::AskDomain(question) => {
-                    let answer = cluster.parts.auth.answer_for_domain(&question).await;
-                    answer.map(Bytes::from)
+                NodeRequest::AskDomain(request) => {
+                    let response = cluster.parts.auth.handle_netlogon_request(&request).await;
+                    response.map(Bytes::from)
                 }
-                Question::Failures { name, limit } => cluster.own_failures(name.as_deref(), limit),
-                Question::Messages(search) => {
-                    messages::answer(&cluster.own_messages(&search).await)
+                NodeRequest::Failures { name, limit } => {
+                    cluster.local_login_failures(name.as_deref(), limit)
                 }
-                Question::MailReports(since) => messages::answer(&cluster.own_reports(since).await),
-                Question::Correct { id, is_spam } => {
-                    messages::answer(&Vec::from_iter(cluster.own_correction(&id, is_spam).await))
+                NodeRequest::Messages(search) => {
+                    message_tracking::encode_response(&cluster.local_messages(&search).await)
                 }
-                Question::Log(search) => messages::answer(&cluster.own_log(&search)),
-                Question::MailCounts(since) => messages::answer(&cluster.own_counts(since).await),
+                NodeRequest::MailReports(since) => {
+                    message_tracking::encode_response(&cluster.local_reports(since).await)
+                }
+                NodeRequest::Correct { id, is_spam } => message_tracking::encode_response(
+                    &Vec::from_iter(cluster.reclassify_locally(&id, is_spam).await),
+                ),
+                NodeRequest::Log(search) => {
+                    message_tracking::encode_response(&cluster.local_log(&search))
+                }
+                NodeRequest::MailCounts(since) => {
+                    message_tracking::encode_response(&cluster.local_counts(since).await)
+                }
             }
         })
     }
@@ -320,16 +337,16 @@ mod tests {
         };
         NodeStatus {
             groups: vec![group],
-            ends: vec![End::default()],
+            ends: vec![LogPosition::default()],
             replicas: vec![ReplicaStatus::default()],
             peers: vec![PeerState::default()],
-            moves: vec![Progress::default()],
+            moves: vec![MoveProgress::default()],
             ..NodeStatus::default()
         }
     }
 
     #[test]
-    fn a_full_disk_is_recognized_in_the_status_of_any_release() {
+    fn full_disk_is_recognised_in_status_of_any_release() {
         for (json, full) in [
             (r#"{"disk_free":9000000000,"disk_total":9000000000,"groups":[{}]}"#, false),
             (r#"{"disk_free":1000,"disk_total":9000000000,"groups":[{}]}"#, true),
@@ -361,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_with_an_older_program_does_not_tell_hides_nothing_else() {
+    fn status_from_older_release_parses_with_missing_fields() {
         let whole = serde_json::to_value(full()).unwrap();
         let mut all = Vec::new();
         fields(&whole, "", &mut all);

@@ -3,11 +3,11 @@
 //! rollout and is updated last. It persists the progress in its data directory, so that the rollout
 //! continues after its own restart.
 
-mod control;
+mod api;
 mod host;
-mod offer;
 mod peers;
-mod round;
+mod rollout;
+mod staging;
 
 use std::{
     path::PathBuf,
@@ -18,58 +18,59 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::network::{Network, Service};
-use posthouse_datadir::{door, write_file};
+use posthouse_datadir::{update_protocol, write_file};
 use posthouse_http::{RoundState, UpdateRound};
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use self::{
-    host::Host,
-    offer::Offer,
-    peers::{Answerer, NodeSaid, Question, Work},
-    round::{Next, Round, next},
+    host::ApplianceHost,
+    peers::{InstallProgress, NodeUpdateState, UpdateRequest, UpdateRequestHandler},
+    rollout::{Rollout, RolloutAction, next_action},
+    staging::StagedUpdate,
 };
-use super::{Cluster, on_disk};
-use crate::run::services::Ended;
+use super::{Cluster, run_blocking};
+use crate::run::services::TaskResult;
 
 /// The interval at which the node that is being updated is polled.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of chunks that are buffered on the way to the appliance host.
-const PIECES: usize = 4;
+const MAX_QUEUED_CHUNKS: usize = 4;
 
 /// This node's role in rolling updates.
-pub(in crate::run) struct Updates {
+pub(in crate::run) struct UpdateManager {
     cluster: Arc<Cluster>,
-    host: Host,
+    host: ApplianceHost,
     folder: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<UpdateState>,
     /// A reference to this value for background tasks.
-    own: Weak<Self>,
+    weak_self: Weak<Self>,
 }
 
-struct State {
-    offer: Offer,
+struct UpdateState {
+    staged: StagedUpdate,
     /// Whether an upload or a download is being written to disk.
     receiving: bool,
-    work: Option<Work>,
-    round: Option<Round>,
+    install: Option<InstallProgress>,
+    rollout: Option<Rollout>,
 }
 
-impl Updates {
+impl UpdateManager {
     /// Loads the state that was saved before the last restart.
     pub(in crate::run) fn new(cluster: Arc<Cluster>) -> Arc<Self> {
         let folder = cluster.layout.data.join("update");
         let bytes = std::fs::read(folder.join("round.json")).unwrap_or_default();
-        let round: Option<Round> = serde_json::from_slice(&bytes).ok();
-        let version = round.as_ref().filter(|round| round.turn().is_some());
-        let offer = Offer::open(&folder, version.map(|round| round.shown.version.clone()));
-        let state = State { offer, receiving: false, work: None, round };
-        Arc::new_cyclic(|own| Self {
+        let rollout: Option<Rollout> = serde_json::from_slice(&bytes).ok();
+        let version = rollout.as_ref().filter(|rollout| rollout.current_node().is_some());
+        let staged =
+            StagedUpdate::open(&folder, version.map(|rollout| rollout.shown.version.clone()));
+        let state = UpdateState { staged, receiving: false, install: None, rollout };
+        Arc::new_cyclic(|weak_self| Self {
             cluster,
-            host: Host::of_node(),
+            host: ApplianceHost::from_env(),
             folder,
             state: Mutex::new(state),
-            own: own.clone(),
+            weak_self: weak_self.clone(),
         })
     }
 
@@ -77,70 +78,90 @@ impl Updates {
     /// cancelled.
     pub(in crate::run) fn start(
         self: &Arc<Self>,
-        tasks: &mut JoinSet<Ended>,
+        tasks: &mut JoinSet<TaskResult>,
         stop: &CancellationToken,
     ) {
-        self.cluster.links.serve(Service::UPDATES, Arc::new(Answerer(Arc::downgrade(self))));
+        self.cluster
+            .links
+            .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
         let (this, stop) = (self.clone(), stop.clone());
         tasks.spawn(async move {
-            tokio::select! { () = stop.cancelled() => {}, () = this.lead() => {} }
+            tokio::select! { () = stop.cancelled() => {}, () = this.coordinate_rollout() => {} }
             ("updates", Ok(()))
         });
     }
 
     /// Drives the rollout, one step at a time.
-    async fn lead(&self) {
+    async fn coordinate_rollout(&self) {
         let clock = self.cluster.parts.env.clock.clone();
-        let mut begun = (None, clock.monotonic());
+        let mut step_start = (None, clock.monotonic());
         loop {
-            clock.sleep(LOOK).await;
-            let Some(round) = self.state.lock().round.clone() else { continue };
-            let Some(node) = round.turn() else { continue };
+            clock.sleep(POLL_INTERVAL).await;
+            let Some(round) = self.state.lock().rollout.clone() else { continue };
+            let Some(node) = round.current_node() else { continue };
             let now = (Some((node, round.step)), clock.monotonic());
-            if begun.0 != now.0 {
-                begun = now;
+            if step_start.0 != now.0 {
+                step_start = now;
             }
-            let next = self.look(&round, node, now.1.saturating_sub(begun.1)).await;
-            if let Err(error) = self.go_on(&round, node, next).await {
+            let next =
+                self.decide_next_action(&round, node, now.1.saturating_sub(step_start.1)).await;
+            if let Err(error) = self.apply_action(&round, node, next).await {
                 tracing::warn!(target: "warning", "the update of node {node}: {error:#}");
             }
         }
     }
 
-    async fn look(&self, round: &Round, node: u64, waited: Duration) -> Next {
-        let said = self.ask_any::<NodeSaid>(node, &Question::State).await;
-        let calm = self.calm(node).await;
-        next(round.step, &round.shown.version, said.as_ref().map_err(Clone::clone), calm, waited)
+    async fn decide_next_action(
+        &self,
+        round: &Rollout,
+        node: u64,
+        waited: Duration,
+    ) -> RolloutAction {
+        let node_state = self.call_node::<NodeUpdateState>(node, &UpdateRequest::State).await;
+        let health = self.check_cluster_health(node).await;
+        next_action(
+            round.step,
+            &round.shown.version,
+            node_state.as_ref().map_err(Clone::clone),
+            health,
+            waited,
+        )
     }
 
     /// Performs the next action. The new state is persisted first, so that the node is evaluated
     /// again after a crash.
-    async fn go_on(&self, round: &Round, node: u64, next: Next) -> anyhow::Result<()> {
-        let kept = {
+    async fn apply_action(
+        &self,
+        round: &Rollout,
+        node: u64,
+        next: RolloutAction,
+    ) -> anyhow::Result<()> {
+        let changed = {
             let mut state = self.state.lock();
             // An administrator has stopped the rollout in the meantime.
-            let Some(present) = state.round.as_mut().filter(|present| present.turn().is_some())
+            let Some(current) =
+                state.rollout.as_mut().filter(|current| current.current_node().is_some())
             else {
                 return Ok(());
             };
-            present.take(&next).then(|| present.clone())
+            current.apply(&next).then(|| current.clone())
         };
-        if let Some(round) = kept {
+        if let Some(round) = changed {
             tracing::info!(target: "operation", node, next = ?next, version = round.shown.version, "update of the nodes");
-            self.keep(round).await?;
+            self.save_rollout(round).await?;
         }
-        let question = match next {
-            Next::Write => Question::Write { size: round.size },
-            Next::Start => Question::Start { version: round.shown.version.clone() },
-            Next::Wait(_) | Next::Good | Next::Stop(_) => return Ok(()),
+        let request = match next {
+            RolloutAction::Write => UpdateRequest::Write { size: round.size },
+            RolloutAction::Start => UpdateRequest::Start { version: round.shown.version.clone() },
+            RolloutAction::Wait(_) | RolloutAction::Good | RolloutAction::Stop(_) => return Ok(()),
         };
         // The next poll shows whether the node received the request.
-        self.ask_any::<()>(node, &question).await.map_err(anyhow::Error::msg)
+        self.call_node::<()>(node, &request).await.map_err(anyhow::Error::msg)
     }
 
-    async fn keep(&self, round: Round) -> anyhow::Result<()> {
+    async fn save_rollout(&self, round: Rollout) -> anyhow::Result<()> {
         let folder = self.folder.clone();
-        on_disk(move || {
+        run_blocking(move || {
             std::fs::create_dir_all(&folder)?;
             write_file(&folder.join("round.json"), &serde_json::to_vec(&round)?, false)
         })
@@ -151,71 +172,75 @@ impl Updates {
     /// groups have a quorum, and all replicas on other nodes are complete. The node's own replicas
     /// may be waiting for the update, because an older release does not accept a snapshot from a
     /// newer one.
-    async fn calm(&self, missed: u64) -> Result<(), String> {
-        let view = self.cluster.view().await;
-        let silent = view.nodes.iter().find(|node| {
+    async fn check_cluster_health(&self, updating_node: u64) -> Result<(), String> {
+        let view = self.cluster.cluster_status().await;
+        let unhealthy = view.nodes.iter().find(|node| {
             node.state != posthouse_http::ClusterNodeState::Removed && !node.problem.is_empty()
         });
-        if let Some(node) = silent {
+        if let Some(node) = unhealthy {
             return Err(format!("node {}: {}", node.id, node.problem));
         }
         if !view.domain_group.quorum {
             return Err("the directory has no majority".to_owned());
         }
         for store in &view.stores {
-            let mut others = store.replicas.iter().filter(|replica| replica.node != missed);
-            let whole = others.all(|replica| replica.complete);
-            if !store.quorum || !whole {
+            let mut others = store.replicas.iter().filter(|replica| replica.node != updating_node);
+            let is_complete = others.all(|replica| replica.complete);
+            if !store.quorum || !is_complete {
                 return Err(format!("store {} is not whole", store.id));
             }
         }
         Ok(())
     }
 
-    async fn own_state(&self) -> NodeSaid {
+    async fn local_state(&self) -> NodeUpdateState {
         // The install state is read before the releases, so that a finished installation is always
         // reported as written.
         let (work, round) = {
             let state = self.state.lock();
-            (state.work.clone(), state.round.as_ref().map(|round| round.shown.clone()))
+            (state.install.clone(), state.rollout.as_ref().map(|round| round.shown.clone()))
         };
         let releases = match self.host.is_appliance() {
             true => self.host.releases().await,
             false => Err(anyhow::anyhow!("no appliance")),
         };
         let program = super::super::VERSION.to_owned();
-        NodeSaid { releases: releases.ok(), program, work, round }
+        NodeUpdateState { releases: releases.ok(), program, work, round }
     }
 
     /// Starts installing the update that is staged on node `from`, which may be this node.
-    fn write(&self, from: u64, size: u64) -> Result<(), String> {
-        let own = self.own.upgrade().ok_or("the node is stopping")?;
+    fn start_install(&self, from: u64, size: u64) -> Result<(), String> {
+        let weak_self = self.weak_self.upgrade().ok_or("the node is stopping")?;
         let mut state = self.state.lock();
-        if state.work.as_ref().is_some_and(|work| !work.failed) {
+        if state.install.as_ref().is_some_and(|work| !work.failed) {
             return Err("an update is being written already".to_owned());
         }
-        state.work = Some(Work { text: "the update is being fetched".to_owned(), failed: false });
+        state.install =
+            Some(InstallProgress { text: "the update is being fetched".to_owned(), failed: false });
         drop(state);
         tokio::spawn(async move {
-            let done = own.write_from(from, size).await;
+            let done = weak_self.install_from(from, size).await;
             if let Err(error) = &done {
                 tracing::warn!(target: "warning", "the update was not written: {error:#}");
             }
-            let failed = |error| Work { text: format!("{error:#}"), failed: true };
-            own.state.lock().work = done.err().map(failed);
+            let failed = |error| InstallProgress { text: format!("{error:#}"), failed: true };
+            weak_self.state.lock().install = done.err().map(failed);
         });
         Ok(())
     }
 
-    async fn write_from(self: &Arc<Self>, from: u64, size: u64) -> anyhow::Result<()> {
-        let (sender, receiver) = mpsc::channel(PIECES);
+    async fn install_from(self: &Arc<Self>, from: u64, size: u64) -> anyhow::Result<()> {
+        let (sender, receiver) = mpsc::channel(MAX_QUEUED_CHUNKS);
         let this = self.clone();
-        let feeding = tokio::spawn(async move { this.feed(from, size, sender).await });
-        let tell = |text: String| {
+        let feeding = tokio::spawn(async move { this.stream_chunks(from, size, sender).await });
+        let on_progress = |text: String| {
             let text = text.trim().to_owned();
-            self.state.lock().work = Some(Work { text, failed: false });
+            self.state.lock().install = Some(InstallProgress { text, failed: false });
         };
-        let written = self.host.version(door::Question::Install, Some(receiver), tell).await;
+        let written = self
+            .host
+            .request_version(update_protocol::UpdateRequest::Install, Some(receiver), on_progress)
+            .await;
         // If the update was truncated, the transfer error is the cause.
         match (written, feeding.await?) {
             (Ok(_), _) => Ok(()),
@@ -224,35 +249,40 @@ impl Updates {
         }
     }
 
-    async fn feed(&self, from: u64, size: u64, pieces: mpsc::Sender<Bytes>) -> Result<(), String> {
+    async fn stream_chunks(
+        &self,
+        from: u64,
+        size: u64,
+        chunks: mpsc::Sender<Bytes>,
+    ) -> Result<(), String> {
         let mut offset = 0;
         while offset < size {
-            let piece = match from == self.cluster.parts.node {
-                true => self.own_piece(offset).await?,
-                false => self.piece(from, offset).await?,
+            let chunk = match from == self.cluster.parts.node {
+                true => self.read_local_chunk(offset).await?,
+                false => self.fetch_chunk(from, offset).await?,
             };
-            if piece.is_empty() {
+            if chunk.is_empty() {
                 return Err("the update is shorter than it should be".to_owned());
             }
-            offset += piece.len() as u64;
+            offset += chunk.len() as u64;
             // The host has stopped reading and reports the reason itself.
-            if pieces.send(piece).await.is_err() {
+            if chunks.send(chunk).await.is_err() {
                 return Ok(());
             }
         }
         Ok(())
     }
 
-    async fn own_piece(&self, offset: u64) -> Result<Bytes, String> {
-        let path = self.state.lock().offer.file();
-        let piece = on_disk(move || Offer::read(&path, offset)).await;
-        piece.map(Bytes::from).map_err(|error| format!("{error:#}"))
+    async fn read_local_chunk(&self, offset: u64) -> Result<Bytes, String> {
+        let path = self.state.lock().staged.file();
+        let chunk = run_blocking(move || StagedUpdate::read_chunk(&path, offset)).await;
+        chunk.map(Bytes::from).map_err(|error| format!("{error:#}"))
     }
 
     /// Returns the running rollout that this node coordinates, if there is one.
-    fn leads(&self) -> Option<UpdateRound> {
+    fn running_rollout(&self) -> Option<UpdateRound> {
         let state = self.state.lock();
-        let round = state.round.as_ref().map(|round| round.shown.clone());
+        let round = state.rollout.as_ref().map(|round| round.shown.clone());
         round.filter(|round| round.state == RoundState::Running)
     }
 }

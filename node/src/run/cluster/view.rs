@@ -3,10 +3,10 @@
 use posthouse_cluster::{
     GroupId, NodeId,
     network::Network,
-    placement::{self, Rules, View},
+    placement::{self, ClusterView, PlacementRules},
 };
 use posthouse_datadir::nearly_full;
-use posthouse_directory::{NodeInfo, NodeState, StoreInfo};
+use posthouse_directory::{MembershipState, NodeInfo, StoreInfo};
 use posthouse_http::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
     ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
@@ -14,64 +14,72 @@ use posthouse_http::{
 
 use super::{
     Cluster,
-    seen::{Said, Seen, leader_of, replica_of},
+    group_state::{GroupState, NodeStatuses, leader_status, replica_status},
     status::NodeStatus,
 };
 
 /// The clock skew above which a warning is shown.
-const CLOCK_WARNING: i64 = 2_000;
+const CLOCK_SKEW_WARNING_MS: i64 = 2_000;
 /// The remaining validity of a node's certificate at which a warning is shown.
-const CERTIFICATE_WARNING: i64 = 5;
+const CERTIFICATE_WARNING_DAYS: i64 = 5;
 
 impl Cluster {
-    pub(super) async fn view(&self) -> ClusterStatus {
+    pub(super) async fn cluster_status(&self) -> ClusterStatus {
         let nodes = self.parts.directory.nodes();
-        let said = self.said().await;
+        let statuses = self.node_statuses().await;
         let writable = self.writable();
-        let world = self.world_of(&said);
+        let placement_view = self.placement_view_from(&statuses);
         let mut status = ClusterStatus {
             name: self.parts.directory.cluster_name(),
             this_node: self.parts.node,
             settings_writable: writable.is_ok(),
             read_only_reason: writable.err().unwrap_or_default(),
-            domain_group: self.domain_group(&said),
-            nodes: nodes.iter().map(|node| self.node_view(node, &said, &world)).collect(),
-            matrix: matrix(&said),
+            domain_group: self.domain_group(&statuses),
+            nodes: nodes
+                .iter()
+                .map(|node| self.node_view(node, &statuses, &placement_view))
+                .collect(),
+            matrix: matrix(&statuses),
             stores: self
                 .parts
                 .directory
                 .stores()
                 .iter()
-                .map(|s| self.store_view(s, &said))
+                .map(|s| self.store_view(s, &statuses))
                 .collect(),
-            moves: self.open_moves(&said),
-            planned: self.planned(&said),
-            authority: self.authority_view(&nodes, &said),
-            recovery: self.recovers(),
+            moves: self.unfinished_moves(&statuses),
+            planned: self.planned(&statuses),
+            authority: self.ca_view(&nodes, &statuses),
+            recovery: self.recovery_status(),
             warnings: Vec::new(),
         };
         status.warnings = warnings(&status);
         status
     }
 
-    fn domain_group(&self, said: &Said) -> DomainGroupView {
+    fn domain_group(&self, statuses: &NodeStatuses) -> DomainGroupView {
         let own = self.parts.directory.status();
-        let seen = Seen::of(GroupId::DOMAIN, said);
+        let state = GroupState::from_statuses(GroupId::DOMAIN, statuses);
         DomainGroupView {
             leader: own.leader.map(|node| node.0),
             quorum: own.quorum,
-            voters: seen.numbers(true),
-            learners: seen.numbers(false),
+            voters: state.member_ids(true),
+            learners: state.member_ids(false),
             level: self.parts.directory.level(),
-            membership_change: seen.membership_change(GroupId::DOMAIN, said),
+            membership_change: state.membership_change(GroupId::DOMAIN, statuses),
         }
     }
 
-    fn node_view(&self, node: &NodeInfo, said: &Said, world: &View) -> ClusterNode {
-        let directory = Seen::of(GroupId::DOMAIN, said);
+    fn node_view(
+        &self,
+        node: &NodeInfo,
+        statuses: &NodeStatuses,
+        placement_view: &ClusterView,
+    ) -> ClusterNode {
+        let directory = GroupState::from_statuses(GroupId::DOMAIN, statuses);
         let directory = directory.member(node.id);
         let me = node.id == self.parts.node;
-        let status = said.get(&node.id);
+        let status = statuses.get(&node.id);
         let peer = self.links.peers().into_iter().find(|peer| peer.node.0 == node.id);
         let reachable = me || peer.as_ref().is_some_and(|peer| peer.reachable);
         let now = self.parts.env.clock.now();
@@ -95,17 +103,17 @@ impl Cluster {
             problems.push("its disk is full".into());
         }
         if !reachable && node.is_member() {
-            let why = peer.as_ref().and_then(|peer| peer.problem.clone());
-            problems.push(why.unwrap_or_else(|| "it does not answer".into()));
+            let reason = peer.as_ref().and_then(|peer| peer.problem.clone());
+            problems.push(reason.unwrap_or_else(|| "it does not answer".into()));
         }
         ClusterNode {
             id: node.id,
             host: node.host.clone(),
             site: node.site.clone(),
             state: match node.state {
-                NodeState::Active => ClusterNodeState::Active,
-                NodeState::Draining => ClusterNodeState::Draining,
-                NodeState::Removed => ClusterNodeState::Removed,
+                MembershipState::Active => ClusterNodeState::Active,
+                MembershipState::Draining => ClusterNodeState::Draining,
+                MembershipState::Removed => ClusterNodeState::Removed,
             },
             reachable,
             since: if me { Some(self.started.0) } else { since },
@@ -122,7 +130,7 @@ impl Cluster {
             stores_led: groups(true),
             stores_held: groups(false),
             what_if_lost: if node.is_member() {
-                placement::what_if_lost(world, NodeId(node.id)).to_string()
+                placement::impact_of_losing(placement_view, NodeId(node.id)).to_string()
             } else {
                 String::new()
             },
@@ -130,16 +138,16 @@ impl Cluster {
         }
     }
 
-    fn store_view(&self, info: &StoreInfo, said: &Said) -> ClusterStore {
+    fn store_view(&self, info: &StoreInfo, statuses: &NodeStatuses) -> ClusterStore {
         let group = GroupId(info.id.0);
-        let seen = Seen::of(group, said);
+        let state = GroupState::from_statuses(group, statuses);
         let mut nodes = info.replicas.clone();
-        let members = seen.members.iter().map(|member| member.node.0);
+        let members = state.members.iter().map(|member| member.node.0);
         nodes.extend(members.filter(|node| !info.replicas.contains(node)));
-        let leading = seen.leader;
-        let main = leading.and_then(|node| replica_of(info.id.0, node.0, said));
-        let main =
-            main.or_else(|| nodes.iter().find_map(|node| replica_of(info.id.0, *node, said)));
+        let leading = state.leader;
+        let main = leading.and_then(|node| replica_status(info.id.0, node.0, statuses));
+        let main = main
+            .or_else(|| nodes.iter().find_map(|node| replica_status(info.id.0, *node, statuses)));
         ClusterStore {
             id: info.id.0,
             home: info.home,
@@ -147,22 +155,22 @@ impl Cluster {
             wanted: u32::from(info.wanted),
             replicas: nodes
                 .iter()
-                .map(|node| replica_view(info.id.0, *node, &seen, said))
+                .map(|node| replica_view(info.id.0, *node, &state, statuses))
                 .collect(),
             // The directory knows the number of mailboxes even if the store does not respond.
             mailboxes: main.map_or_else(
-                || self.parts.directory.mailboxes(info.id),
+                || self.parts.directory.mailbox_count(info.id),
                 |replica| replica.mailboxes,
             ),
             bytes: main.map_or(0, |replica| replica.bytes),
             quorum: leading.is_some(),
-            membership_change: seen.membership_change(group, said),
+            membership_change: state.membership_change(group, statuses),
         }
     }
 
-    fn planned(&self, said: &Said) -> Vec<PlannedAction> {
+    fn planned(&self, statuses: &NodeStatuses) -> Vec<PlannedAction> {
         // Only the cluster controller has planned actions. The list is empty on other nodes.
-        let _ = said;
+        let _ = statuses;
         let planned = self.planned.lock();
         let action = |(action, reason): &(String, String)| PlannedAction {
             action: action.clone(),
@@ -171,28 +179,29 @@ impl Cluster {
         planned.iter().map(action).collect()
     }
 
-    fn authority_view(&self, nodes: &[NodeInfo], said: &Said) -> AuthorityView {
-        let Ok(authorities) = self.authorities() else { return AuthorityView::default() };
-        let (fingerprint, next) = authorities.fingerprints();
+    fn ca_view(&self, nodes: &[NodeInfo], statuses: &NodeStatuses) -> AuthorityView {
+        let Ok(cas) = self.cluster_cas() else { return AuthorityView::default() };
+        let (fingerprint, next) = cas.fingerprints();
         let newest = next.clone().unwrap_or_else(|| fingerprint.clone());
         let behind = |node: &&NodeInfo| {
-            node.is_member() && said.get(&node.id).is_none_or(|status| status.authority != newest)
+            node.is_member()
+                && statuses.get(&node.id).is_none_or(|status| status.authority != newest)
         };
-        let waiting_for = match authorities.is_rotating() {
+        let waiting_for = match cas.is_rotating() {
             true => nodes.iter().filter(behind).map(|node| node.id).collect(),
             false => Vec::new(),
         };
         AuthorityView {
             fingerprint,
-            days: Some(authorities.days_left(self.parts.env.clock.now())),
+            days: Some(cas.days_left(self.parts.env.clock.now())),
             next_fingerprint: next.unwrap_or_default(),
             waiting_for,
         }
     }
 }
 
-fn matrix(said: &Said) -> Vec<ClusterLink> {
-    let links = said.iter().flat_map(|(from, status)| {
+fn matrix(statuses: &NodeStatuses) -> Vec<ClusterLink> {
+    let links = statuses.iter().flat_map(|(from, status)| {
         status.peers.iter().map(|peer| ClusterLink {
             from: *from,
             to: peer.node.0,
@@ -204,17 +213,22 @@ fn matrix(said: &Said) -> Vec<ClusterLink> {
     links.collect()
 }
 
-fn replica_view(store: u64, node: u64, seen: &Seen, said: &Said) -> ClusterReplica {
-    let member = seen.member(node);
-    let replica = replica_of(store, node, said);
-    let leader = leader_of(GroupId(store), said);
+fn replica_view(
+    store: u64,
+    node: u64,
+    state: &GroupState,
+    statuses: &NodeStatuses,
+) -> ClusterReplica {
+    let member = state.member(node);
+    let replica = replica_status(store, node, statuses);
+    let leader = leader_status(GroupId(store), statuses);
     let copies = leader.into_iter().flat_map(|status| &status.snapshots);
     let copy = copies.filter(|copy| copy.sending).find(|copy| copy.peer.0 == node);
     let lag = member.and_then(|member| member.lag);
     ClusterReplica {
         node,
         voter: member.is_some_and(|member| member.voter),
-        reachable: said.contains_key(&node),
+        reachable: statuses.contains_key(&node),
         lag,
         last_change: member.and_then(|member| member.last_change).map(|at| at.0),
         complete: replica.is_some_and(|replica| replica.complete)
@@ -244,39 +258,39 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
         if !node.problem.is_empty() {
             all.push(format!("{name}: {}", node.problem));
         }
-        if node.clock_difference_ms.is_some_and(|ms| ms.abs() > CLOCK_WARNING) {
+        if node.clock_difference_ms.is_some_and(|ms| ms.abs() > CLOCK_SKEW_WARNING_MS) {
             let seconds = node.clock_difference_ms.unwrap_or(0) as f64 / 1000.0;
             all.push(format!("{name}: its clock differs by {seconds:.1} s from this node's"));
         }
-        if node.certificate_days.is_some_and(|days| days <= CERTIFICATE_WARNING) {
+        if node.certificate_days.is_some_and(|days| days <= CERTIFICATE_WARNING_DAYS) {
             let days = node.certificate_days.unwrap_or(0);
             all.push(format!("{name}: its certificate for other nodes ends in {days} days"));
         }
         if let (Some(free), Some(total)) = (node.disk_free, node.disk_total)
             && nearly_full(free, total)
-            && free >= Rules::default().low_disk
+            && free >= PlacementRules::default().low_disk
         {
             all.push(format!("{name}: its disk is nearly full ({} MiB left)", free >> 20));
         }
     }
     if let Some(change) = &status.domain_group.membership_change {
-        all.push(unfinished_change("the directory", change));
+        all.push(unfinished_change_warning("the directory", change));
     }
     for store in &status.stores {
         if let Some(change) = &store.membership_change {
-            all.push(unfinished_change(&format!("store {}", store.id), change));
+            all.push(unfinished_change_warning(&format!("store {}", store.id), change));
         }
-        let whole = store.replicas.iter().filter(|replica| replica.complete).count();
-        if store.quorum && whole < 2 && status.nodes.len() > 1 {
+        let complete = store.replicas.iter().filter(|replica| replica.complete).count();
+        if store.quorum && complete < 2 && status.nodes.len() > 1 {
             all.push(format!("store {} has only one complete replica", store.id));
         }
-        all.extend(votes_elsewhere(status, store));
+        all.extend(remote_quorum_warning(status, store));
     }
     all
 }
 
 /// Returns the warning about an unfinished membership change of `group`.
-fn unfinished_change(group: &str, change: &MembershipChange) -> String {
+fn unfinished_change_warning(group: &str, change: &MembershipChange) -> String {
     let MembershipChange { old_voters, new_voters } = change;
     format!(
         "{group} has an unfinished membership change from voters {old_voters:?} to {new_voters:?} and needs a majority of \
@@ -286,7 +300,7 @@ fn unfinished_change(group: &str, change: &MembershipChange) -> String {
 
 /// Returns a warning if a store with mailboxes would lose its quorum in its home site when the link
 /// between sites fails.
-fn votes_elsewhere(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
+fn remote_quorum_warning(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
     let site = |id: u64| {
         status.nodes.iter().find(|node| node.id == id).map_or("", |node| node.site.as_str())
     };
@@ -329,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_a_cut_line_would_stop_deserves_a_warning() {
+    fn store_that_loses_quorum_in_site_partition_is_a_warning() {
         let node =
             |(id, site): (u64, &str)| ClusterNode { id, site: site.into(), ..Default::default() };
         // The columns are: the site of each node starting at node 1, home node, voters, number of
@@ -355,7 +369,7 @@ mod tests {
                 quorum: true,
                 ..Default::default()
             };
-            let text = votes_elsewhere(&status, &store);
+            let text = remote_quorum_warning(&status, &store);
             assert_eq!(text.is_some(), warned, "{sites:?} {home} {voters:?}: {text:?}");
             assert!(text.is_none_or(|text| text.contains("set-replicas 7 2")));
         }

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use crate::{BodyHash, DeliveryId, Uid};
 
 /// A header that makes a record a valid message with no content for the full-text index.
-const HEAD: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
+const RECORD_HEADER: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
 
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub enum Direction {
 
 /// An address and the account that owned it at the time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Party {
+pub struct ArchiveParty {
     pub address: String,
     /// The account, if the address is local.
     pub account: Option<Uuid>,
@@ -36,26 +36,26 @@ pub struct Party {
 
 /// An envelope recipient.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recipient {
+pub struct ArchiveRecipient {
     /// The address as the sender gave it.
     pub address: String,
     /// The parties to which the address resolved.
-    pub reached: Vec<Party>,
+    pub targets: Vec<ArchiveParty>,
 }
 
 /// The envelope of an archived message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct ArchiveEnvelope {
     /// The id of the message in message tracking.
     pub delivery: DeliveryId,
     /// The domains and directions for which the message is archived.
-    pub ways: Vec<(Option<Uuid>, Direction)>,
+    pub matched_scopes: Vec<(Option<Uuid>, Direction)>,
     /// The MAIL FROM address, which is empty for the null sender.
-    pub sender: Party,
+    pub sender: ArchiveParty,
     /// All recipients, including Bcc recipients.
-    pub recipients: Vec<Recipient>,
+    pub recipients: Vec<ArchiveRecipient>,
     /// The sending account, followed by the authenticated user if that is a different account.
-    pub signed_on: Vec<Party>,
+    pub authenticated: Vec<ArchiveParty>,
     /// The client's IP address, or `None` if the server generated the message.
     pub client: Option<IpAddr>,
     /// The address in the From header.
@@ -64,29 +64,29 @@ pub struct Entry {
     pub subject: String,
 }
 
-impl Entry {
+impl ArchiveEnvelope {
     /// Returns the authenticated users, the envelope sender and the author.
     fn senders(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
-        let parties = self.signed_on.iter().chain([&self.sender]);
+        let parties = self.authenticated.iter().chain([&self.sender]);
         parties.map(|one| (one.address.as_str(), one.account)).chain([(self.author.as_str(), None)])
     }
 
-    fn receivers(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
+    fn recipient_addresses(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
         self.recipients.iter().flat_map(|to| {
-            let reached = to.reached.iter().map(|one| (one.address.as_str(), one.account));
-            reached.chain([(to.address.as_str(), None)])
+            let targets = to.targets.iter().map(|one| (one.address.as_str(), one.account));
+            targets.chain([(to.address.as_str(), None)])
         })
     }
 
     /// Returns the addresses and accounts of all senders and recipients.
-    pub fn people(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
-        self.senders().chain(self.receivers())
+    pub fn participants(&self) -> impl Iterator<Item = (&str, Option<Uuid>)> {
+        self.senders().chain(self.recipient_addresses())
     }
 }
 
 /// A run of consecutive records that were erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Gap {
+pub struct ChainGap {
     /// The predecessor hash in the first erased record.
     pub previous: BodyHash,
     /// The hash of the last erased record.
@@ -97,16 +97,16 @@ pub struct Gap {
 
 /// The event that an archive record documents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Recorded {
+pub enum RecordContent {
     /// A message was accepted.
     Mail {
         body: BodyHash,
         /// The size of the message in bytes.
         size: u32,
-        entry: Box<Entry>,
+        envelope: Box<ArchiveEnvelope>,
     },
     /// Messages were erased with their records. This record is never erased.
-    Erased(Vec<Gap>),
+    Erased(Vec<ChainGap>),
     /// A seal, whose hash is recorded elsewhere and covers all earlier records. This record is
     /// never erased.
     Sealed,
@@ -114,32 +114,32 @@ pub enum Recorded {
 
 /// One record in the hash chain of a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
+pub struct ArchiveRecord {
     /// The hash of the previous record.
     pub previous: BodyHash,
     /// The record number within the volume.
     pub number: Uid,
     /// The time at which the record was created.
     pub at: Timestamp,
-    pub what: Recorded,
+    pub content: RecordContent,
 }
 
-impl Record {
+impl ArchiveRecord {
     /// Encodes the record in the form that is stored and hashed.
     pub fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
-        postcard::to_extend(self, HEAD.to_vec())
+        postcard::to_extend(self, RECORD_HEADER.to_vec())
     }
 
     /// Decodes a record, or returns `None` if the bytes are not a record.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes.strip_prefix(HEAD)?).ok()
+        postcard::from_bytes(bytes.strip_prefix(RECORD_HEADER)?).ok()
     }
 }
 
 /// Criteria for an archive search. Strings are in lower case and match as substrings. An empty
 /// string matches every message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sought {
+pub struct ArchiveFilter {
     /// The earliest time, inclusive.
     pub since: Option<Timestamp>,
     /// The latest time, exclusive.
@@ -156,23 +156,26 @@ pub struct Sought {
     pub domains: Option<Vec<Uuid>>,
 }
 
-impl Sought {
+impl ArchiveFilter {
     /// Returns whether the record describes a matching message.
-    pub fn matches(&self, record: &Record) -> bool {
-        fn has<'a>(part: &str, mut all: impl Iterator<Item = (&'a str, Option<Uuid>)>) -> bool {
+    pub fn matches(&self, record: &ArchiveRecord) -> bool {
+        fn any_contains<'a>(
+            part: &str,
+            mut all: impl Iterator<Item = (&'a str, Option<Uuid>)>,
+        ) -> bool {
             part.is_empty() || all.any(|(text, _)| text.to_lowercase().contains(part))
         }
-        let Recorded::Mail { entry, .. } = &record.what else { return false };
-        let is_way = |(domain, direction): &(Option<Uuid>, Direction)| {
+        let RecordContent::Mail { envelope, .. } = &record.content else { return false };
+        let is_in_scope = |(domain, direction): &(Option<Uuid>, Direction)| {
             self.direction.is_none_or(|wanted| wanted == *direction)
                 && self.domains.as_ref().is_none_or(|all| domain.is_some_and(|d| all.contains(&d)))
         };
         self.since.is_none_or(|since| since <= record.at)
             && self.before.is_none_or(|before| record.at < before)
-            && entry.ways.iter().any(is_way)
-            && has(&self.sender, entry.senders())
-            && has(&self.recipient, entry.receivers())
-            && has(&self.person, entry.people())
-            && has(&self.subject, [(entry.subject.as_str(), None)].into_iter())
+            && envelope.matched_scopes.iter().any(is_in_scope)
+            && any_contains(&self.sender, envelope.senders())
+            && any_contains(&self.recipient, envelope.recipient_addresses())
+            && any_contains(&self.person, envelope.participants())
+            && any_contains(&self.subject, [(envelope.subject.as_str(), None)].into_iter())
     }
 }

@@ -3,59 +3,59 @@
 use std::path::Path;
 
 use posthouse_cluster::{
-    env::{Disk, Open},
+    env::{Disk, OpenMode},
     sim::SimDisk,
 };
 
 use super::{
-    record::{ALIGN, HEADER, Header, OLD_MARK},
-    scan::{Scan, scan},
+    record::{ALIGN, HEADER_LEN, LEGACY_MARKER, RecordHeader},
+    scan::{ScanResult, scan},
 };
 
 /// Scans the data both as the last file and as an earlier file.
 pub(crate) fn file(data: &[u8], repair: bool) {
     let mut content = data.to_vec();
     if repair {
-        put_right(&mut content);
+        fix_headers(&mut content);
     }
     for last in [true, false] {
-        let Some(found) = scanned(&content, last) else { continue };
+        let Some(found) = scan_bytes(&content, last) else { continue };
         check(&found, &content);
         let cut = content.get(..found.end as usize).unwrap_or_default();
-        let again = scanned(cut, last);
+        let again = scan_bytes(cut, last);
         assert_eq!(again.map(|again| again.records), Some(found.records), "cut to what is valid");
     }
 }
 
-fn check(found: &Scan, content: &[u8]) {
+fn check(found: &ScanResult, content: &[u8]) {
     let mut at = 0;
     for (offset, header) in &found.records {
         assert_eq!(*offset, at, "records follow each other");
         let bytes = content.get(at as usize..).unwrap_or_default();
         assert_eq!(
-            bytes.get(..HEADER),
-            Some(&header.encode(&OLD_MARK)[..]),
+            bytes.get(..HEADER_LEN),
+            Some(&header.encode(&LEGACY_MARKER)[..]),
             "a header has one form"
         );
-        at += header.record();
+        at += header.record_len();
     }
     assert!(at == found.end && found.end as usize <= content.len() && at % ALIGN == 0);
 }
 
-fn scanned(content: &[u8], last: bool) -> Option<Scan> {
+fn scan_bytes(content: &[u8], last: bool) -> Option<ScanResult> {
     let disk = SimDisk::new(1);
     let path = Path::new("/bodies");
-    let file = disk.open(path, Open::New).ok()?;
+    let file = disk.open(path, OpenMode::CreateNew).ok()?;
     file.write_at(content, 0).ok()?;
-    scan(&*file, &OLD_MARK, "bodies", last).ok()
+    scan(&*file, &LEGACY_MARKER, "bodies", last).ok()
 }
 
 /// Writes valid headers into the content at each record boundary, with a marker, a body length and
 /// correct checksums.
-fn put_right(content: &mut [u8]) {
+fn fix_headers(content: &mut [u8]) {
     let mut at = 0;
     while let Some((header, rest)) =
-        content.get_mut(at..).and_then(|c| c.split_at_mut_checked(HEADER))
+        content.get_mut(at..).and_then(|c| c.split_at_mut_checked(HEADER_LEN))
     {
         let Some([low, high]) = header.get(24..26).and_then(|b| <[u8; 2]>::try_from(b).ok()) else {
             return;
@@ -69,7 +69,7 @@ fn put_right(content: &mut [u8]) {
                 field.copy_from_slice(bytes);
             }
         };
-        put(0, &OLD_MARK);
+        put(0, &LEGACY_MARKER);
         put(24, &(length as u32).to_le_bytes());
         put(28, &crc.to_le_bytes());
         put(68, &[0; 4]);
@@ -77,7 +77,8 @@ fn put_right(content: &mut [u8]) {
         if let Some(field) = header.get_mut(64..68) {
             field.copy_from_slice(&sum.to_le_bytes());
         }
-        at += Header::decode(header, &OLD_MARK).map_or(HEADER, |header| header.record() as usize);
+        at += RecordHeader::decode(header, &LEGACY_MARKER)
+            .map_or(HEADER_LEN, |header| header.record_len() as usize);
     }
 }
 
@@ -88,14 +89,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_of_any_content_are_cut_or_refused_the_same_way_twice() {
-        let mut sound = vec![0; 400];
-        put_right(&mut sound);
-        let whole = scanned(&sound, true).unwrap();
+    fn scan_of_arbitrary_file_is_stable_after_truncation() {
+        let mut valid = vec![0; 400];
+        fix_headers(&mut valid);
+        let whole = scan_bytes(&valid, true).unwrap();
         assert!(whole.records.len() > 3, "{}", whole.records.len());
         let mut random = StdRng::seed_from_u64(29);
         for round in 0..2_000 {
-            let mut content = sound.clone();
+            let mut content = valid.clone();
             for _ in 0..random.random_range(1..20) {
                 let at = random.random_range(0..content.len());
                 content[at] = random.random();

@@ -21,17 +21,17 @@ use posthouse_cluster::Timestamp;
 use crate::BodyHash;
 
 /// The bytes with which every record of a file begins.
-pub(super) type Mark = [u8; 8];
+pub(super) type Marker = [u8; 8];
 /// The marker in files written by releases that had no secret.
-pub(super) const OLD_MARK: Mark = *b"PHbody1\n";
+pub(super) const LEGACY_MARKER: Marker = *b"PHbody1\n";
 /// The length of a header in bytes.
-pub(super) const HEADER: usize = 72;
+pub(super) const HEADER_LEN: usize = 72;
 /// The alignment of records in bytes.
 pub(super) const ALIGN: u64 = 8;
 
 /// A decoded record header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Header {
+pub(super) struct RecordHeader {
     pub synced: u64,
     pub staged: Timestamp,
     pub length: u32,
@@ -39,20 +39,20 @@ pub(super) struct Header {
     pub hash: BodyHash,
 }
 
-impl Header {
-    pub(super) fn of(body: &[u8], hash: BodyHash, staged: Timestamp, synced: u64) -> Self {
+impl RecordHeader {
+    pub(super) fn new(body: &[u8], hash: BodyHash, staged: Timestamp, synced: u64) -> Self {
         let crc = crc32fast::hash(body);
         Self { synced, staged, length: u32::try_from(body.len()).unwrap_or(u32::MAX), crc, hash }
     }
 
-    pub(super) fn encode(&self, mark: &Mark) -> [u8; HEADER] {
-        let mut bytes = [0; HEADER];
+    pub(super) fn encode(&self, marker: &Marker) -> [u8; HEADER_LEN] {
+        let mut bytes = [0; HEADER_LEN];
         let mut at = 0;
         let mut put = |field: &[u8]| {
             bytes[at..at + field.len()].copy_from_slice(field);
             at += field.len();
         };
-        put(mark);
+        put(marker);
         put(&self.synced.to_le_bytes());
         put(&self.staged.0.to_le_bytes());
         put(&self.length.to_le_bytes());
@@ -65,35 +65,35 @@ impl Header {
 
     /// Decodes a header. Returns `None` unless the bytes begin with a complete, valid header that
     /// has this marker.
-    pub(super) fn decode(bytes: &[u8], mark: &Mark) -> Option<Self> {
-        let bytes: &[u8; HEADER] = bytes.get(..HEADER)?.try_into().ok()?;
-        let sound = bytes[..8] == *mark
-            && word(bytes, 64) == crc32fast::hash(&bytes[..64])
+    pub(super) fn decode(bytes: &[u8], marker: &Marker) -> Option<Self> {
+        let bytes: &[u8; HEADER_LEN] = bytes.get(..HEADER_LEN)?.try_into().ok()?;
+        let is_valid = bytes[..8] == *marker
+            && read_u32(bytes, 64) == crc32fast::hash(&bytes[..64])
             && bytes[68..] == [0; 4];
-        sound.then(|| Self {
-            synced: long(bytes, 8),
-            staged: Timestamp(long(bytes, 16)),
-            length: word(bytes, 24),
-            crc: word(bytes, 28),
+        is_valid.then(|| Self {
+            synced: read_u64(bytes, 8),
+            staged: Timestamp(read_u64(bytes, 16)),
+            length: read_u32(bytes, 24),
+            crc: read_u32(bytes, 28),
             hash: BodyHash(std::array::from_fn(|at| bytes[32 + at])),
         })
     }
 
     /// Returns the length of the whole record, including padding.
-    pub(super) fn record(&self) -> u64 {
-        (HEADER as u64 + u64::from(self.length)).next_multiple_of(ALIGN)
+    pub(super) fn record_len(&self) -> u64 {
+        (HEADER_LEN as u64 + u64::from(self.length)).next_multiple_of(ALIGN)
     }
 }
 
 /// Returns the number of padding bytes after a body of this length.
 pub(super) fn padding(length: usize) -> usize {
-    (HEADER + length).next_multiple_of(ALIGN as usize) - HEADER - length
+    (HEADER_LEN + length).next_multiple_of(ALIGN as usize) - HEADER_LEN - length
 }
 
-fn word(bytes: &[u8; HEADER], at: usize) -> u32 {
+fn read_u32(bytes: &[u8; HEADER_LEN], at: usize) -> u32 {
     u32::from_le_bytes(std::array::from_fn(|n| bytes[at + n]))
 }
 
-fn long(bytes: &[u8; HEADER], at: usize) -> u64 {
+fn read_u64(bytes: &[u8; HEADER_LEN], at: usize) -> u64 {
     u64::from_le_bytes(std::array::from_fn(|n| bytes[at + n]))
 }

@@ -7,22 +7,22 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_cluster::{Timestamp, env::Open, failpoint};
+use posthouse_cluster::{Timestamp, env::OpenMode, failpoint};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    BodyLogError, Location, LogFile, Shared, path_of,
-    record::{HEADER, Header, OLD_MARK, padding},
+    BodyLogError, Location, LogFile, Shared, file_path,
+    record::{HEADER_LEN, LEGACY_MARKER, RecordHeader, padding},
 };
 use crate::{BodyHash, FAIL_POINTS};
 
 /// The number of bytes at which a batch is closed and synced.
-const BATCH_BYTES: usize = 64 << 20;
+const MAX_BATCH_BYTES: usize = 64 << 20;
 /// The maximum number of bodies written per sync.
-const BATCH: usize = 1024;
+const MAX_BATCH_BODIES: usize = 1024;
 
 /// A body to be written.
-pub(super) struct Job {
+pub(super) struct WriteJob {
     pub hash: BodyHash,
     pub body: Bytes,
     pub staged: Timestamp,
@@ -30,20 +30,20 @@ pub(super) struct Job {
 }
 
 /// The channel to the writer. The writer exits when the last sender is dropped.
-pub(super) type Queue = mpsc::UnboundedSender<Job>;
+pub(super) type WriteQueue = mpsc::UnboundedSender<WriteJob>;
 
-pub(super) fn start(shared: Arc<Shared>) -> io::Result<Queue> {
+pub(super) fn start(shared: Arc<Shared>) -> io::Result<WriteQueue> {
     let (queue, jobs) = mpsc::unbounded_channel();
     let spawner = shared.env.spawner.clone();
     spawner.worker("body-log", Box::pin(run(shared, jobs)))?;
     Ok(queue)
 }
 
-async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<Job>) {
+async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<WriteJob>) {
     while let Some(first) = jobs.recv().await {
         let mut bytes = first.body.len();
         let mut batch = vec![first];
-        while bytes < BATCH_BYTES && batch.len() < BATCH {
+        while bytes < MAX_BATCH_BYTES && batch.len() < MAX_BATCH_BODIES {
             let Ok(job) = jobs.try_recv() else { break };
             bytes += job.body.len();
             batch.push(job);
@@ -57,19 +57,19 @@ async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<Job>) {
 }
 
 /// Writes and syncs a batch. Either all of its bodies are added to the index or none.
-fn write(shared: &Shared, batch: &[Job]) -> Result<(), BodyLogError> {
+fn write(shared: &Shared, batch: &[WriteJob]) -> Result<(), BodyLogError> {
     if shared.failed.load(Ordering::SeqCst) {
         return Err(BodyLogError::Storage("a sync failed earlier; restart the node".into()));
     }
-    let (number, file) = current(shared)?;
+    let (number, file) = current_file(shared)?;
     let mut end = file.length;
     let mut seen = HashSet::new();
     let mut written = Vec::with_capacity(batch.len());
     for job in batch {
-        if !seen.insert(job.hash) || is_there(shared, &job.hash) {
+        if !seen.insert(job.hash) || is_stored(shared, &job.hash) {
             continue;
         }
-        let header = Header::of(&job.body, job.hash, job.staged, file.length);
+        let header = RecordHeader::new(&job.body, job.hash, job.staged, file.length);
         if let Err(error) = append(&file, end, &header, &job.body) {
             // The disk is probably full. Restore the previous length so that the next batch can
             // succeed.
@@ -79,7 +79,7 @@ fn write(shared: &Shared, batch: &[Job]) -> Result<(), BodyLogError> {
         }
         let length = header.length;
         written.push((job.hash, Location { file: number, offset: end, length, damaged: false }));
-        end += header.record();
+        end += header.record_len();
     }
     failpoint::hit(FAIL_POINTS[0]);
     if !written.is_empty() {
@@ -94,35 +94,35 @@ fn write(shared: &Shared, batch: &[Job]) -> Result<(), BodyLogError> {
     Ok(())
 }
 
-fn is_there(shared: &Shared, hash: &BodyHash) -> bool {
+fn is_stored(shared: &Shared, hash: &BodyHash) -> bool {
     shared.index.read().bodies.get(hash).is_some_and(|location| !location.damaged)
 }
 
-fn append(file: &LogFile, at: u64, header: &Header, body: &[u8]) -> io::Result<()> {
-    let mut record = Vec::with_capacity(header.record() as usize);
-    record.extend_from_slice(&header.encode(&file.mark));
+fn append(file: &LogFile, at: u64, header: &RecordHeader, body: &[u8]) -> io::Result<()> {
+    let mut record = Vec::with_capacity(header.record_len() as usize);
+    record.extend_from_slice(&header.encode(&file.marker));
     record.extend_from_slice(body);
-    record.resize(HEADER + body.len() + padding(body.len()), 0);
+    record.resize(HEADER_LEN + body.len() + padding(body.len()), 0);
     file.handle.write_at(&record, at)
 }
 
 /// Returns the file to append to, and creates a new one if the last is full.
-fn current(shared: &Shared) -> Result<(u32, LogFile), BodyLogError> {
+fn current_file(shared: &Shared) -> Result<(u32, LogFile), BodyLogError> {
     let size = shared.file_size.load(Ordering::Relaxed);
     let last = shared.index.read().files.last_key_value().map(|(n, file)| (*n, file.clone()));
     let number = match last {
-        Some((number, file)) if file.length < size && file.mark != OLD_MARK => {
+        Some((number, file)) if file.length < size && file.marker != LEGACY_MARKER => {
             return Ok((number, file));
         }
         Some((number, _)) => number + 1,
         None => 1,
     };
-    let path = path_of(&shared.folder, number);
-    let handle = shared.env.disk.open(&path, Open::Create)?;
+    let path = file_path(&shared.folder, number);
+    let handle = shared.env.disk.open(&path, OpenMode::Create)?;
     handle.set_len(0)?;
     handle.sync_data().inspect_err(|error| shared.fail(error))?;
     shared.env.disk.sync_dir(&shared.folder).inspect_err(|error| shared.fail(error))?;
-    let file = LogFile { handle, path, mark: shared.secret.mark(u64::from(number)), length: 0 };
+    let file = LogFile { handle, path, marker: shared.secret.tag(u64::from(number)), length: 0 };
     shared.index.write().files.insert(number, file.clone());
     Ok((number, file))
 }

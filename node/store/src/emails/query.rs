@@ -10,12 +10,12 @@ use crate::FolderId;
 /// [`crate::Refusal::NotFound`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct EmailQuery {
-    pub filter: Filter,
+    pub filter: EmailFilter,
     /// The comparators, most significant first. An empty list sorts the newest email first.
-    pub sort: Vec<Order>,
+    pub sort: Vec<EmailComparator>,
     /// Returns only the first email of each thread.
     pub collapse: bool,
-    pub start: Start,
+    pub start: QueryStart,
     /// The maximum number of ids, capped at [`EmailQuery::MAX_LIMIT`].
     pub limit: u32,
     /// Whether to calculate [`EmailQueryResult::total`].
@@ -24,15 +24,15 @@ pub struct EmailQuery {
 
 impl EmailQuery {
     /// The maximum number of ids in a response.
-    pub const MAX: u32 = 5000;
+    pub const MAX_LIMIT: u32 = 5000;
     /// The maximum number of conditions and operators in a filter.
     pub const MAX_FILTERS: usize = 200;
-    pub const MAX_ORDERS: usize = 8;
+    pub const MAX_COMPARATORS: usize = 8;
 }
 
 /// The start of a page within a query result.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub enum Start {
+pub enum QueryStart {
     /// A zero-based position. A negative value counts from the end.
     Position(i64),
     /// An offset from this email.
@@ -41,7 +41,7 @@ pub enum Start {
 
 /// The response to an [`EmailQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listed {
+pub struct EmailQueryResult {
     /// The emails with their threads.
     pub ids: Vec<(EmailId, ThreadId)>,
     /// The position of the first email within the whole result.
@@ -61,7 +61,7 @@ pub enum Keyword {
 
 /// The part of a message in which a full-text condition searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum TextIn {
+pub enum TextField {
     /// All of the other fields.
     Text,
     From,
@@ -76,13 +76,13 @@ pub enum TextIn {
 
 /// A filter operator or condition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Filter {
+pub enum EmailFilter {
     /// All of the filters match. An empty list matches every email.
-    And(Vec<Filter>),
+    And(Vec<EmailFilter>),
     /// At least one of the filters matches.
-    Or(Vec<Filter>),
+    Or(Vec<EmailFilter>),
     /// None of the filters matches.
-    Not(Vec<Filter>),
+    Not(Vec<EmailFilter>),
     /// The email is in this folder.
     In(FolderId),
     /// The email is in none of these folders.
@@ -95,7 +95,7 @@ pub enum Filter {
     MinSize(u64),
     /// The size in bytes is less than this.
     MaxSize(u64),
-    Has(Keyword),
+    HasKeyword(Keyword),
     /// All emails in the thread have the keyword.
     AllInThread(Keyword),
     /// At least one email in the thread has the keyword.
@@ -106,20 +106,20 @@ pub enum Filter {
     /// any value.
     Header(String, String),
     /// The field contains the search terms, which are given as the user typed them.
-    Words(TextIn, String),
+    FullText(TextField, String),
 }
 
 /// A sort property with its direction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Order {
-    pub by: By,
+pub struct EmailComparator {
+    pub by: EmailSortProperty,
     /// Sorts the smallest value first, and emails without a keyword before those with it.
     pub ascending: bool,
 }
 
 /// A property by which emails are sorted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum By {
+pub enum EmailSortProperty {
     /// INTERNALDATE.
     Received,
     /// The Date header.
@@ -132,7 +132,7 @@ pub enum By {
     /// The base subject.
     Subject,
     /// Whether the email has the keyword.
-    Has(Keyword),
+    HasKeyword(Keyword),
     /// Whether all emails in the thread have the keyword.
     AllInThread(Keyword),
     /// Whether at least one email in the thread has the keyword.

@@ -2,13 +2,17 @@
 
 use rusqlite::{OptionalExtension, params};
 
-use super::{Step, Stop};
+use super::{ApplyContext, OperationError};
 use crate::{command::NewBody, rows::cached};
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Inserts a body from a command unless it exists, adds `references` to its count, and returns
     /// its row id.
-    pub(super) fn take_body(&self, body: &NewBody, references: usize) -> Result<i64, Stop> {
+    pub(super) fn insert_body(
+        &self,
+        body: &NewBody,
+        references: usize,
+    ) -> Result<i64, OperationError> {
         let known: Option<i64> = cached(self.db, "SELECT id FROM bodies WHERE hash = ?")?
             .query_row([&body.hash.0], |row| row.get(0))
             .optional()?;
@@ -28,14 +32,18 @@ impl Step<'_> {
         Ok(row)
     }
 
-    pub(super) fn add_references(&self, body: i64, references: usize) -> Result<(), Stop> {
+    pub(super) fn add_references(
+        &self,
+        body: i64,
+        references: usize,
+    ) -> Result<(), OperationError> {
         cached(self.db, "UPDATE bodies SET refs = refs + ? WHERE id = ?")?
             .execute([references as i64, body])?;
         Ok(())
     }
 
     /// Records that one more item of the mailbox references the body.
-    pub(super) fn hold(&self, mailbox: i64, body: i64) -> Result<(), Stop> {
+    pub(super) fn link_body(&self, mailbox: i64, body: i64) -> Result<(), OperationError> {
         cached(
             self.db,
             "INSERT INTO mailbox_bodies (body, mailbox, refs) VALUES (?, ?, 1)
@@ -46,22 +54,27 @@ impl Step<'_> {
     }
 
     /// Returns the number of items in the mailbox that reference the body.
-    pub(super) fn held(&self, mailbox: i64, body: i64) -> Result<i64, Stop> {
+    pub(super) fn mailbox_references(
+        &self,
+        mailbox: i64,
+        body: i64,
+    ) -> Result<i64, OperationError> {
         let sql = "SELECT refs FROM mailbox_bodies WHERE body = ? AND mailbox = ?";
-        let held = cached(self.db, sql)?.query_row([body, mailbox], |row| row.get(0)).optional()?;
-        Ok(held.unwrap_or(0))
+        let count =
+            cached(self.db, sql)?.query_row([body, mailbox], |row| row.get(0)).optional()?;
+        Ok(count.unwrap_or(0))
     }
 
     /// Releases the reference that one item of the mailbox has to the body.
-    pub(super) fn let_go(&self, mailbox: i64, body: i64) -> Result<(), Stop> {
-        let left: Option<i64> = cached(
+    pub(super) fn unlink_body(&self, mailbox: i64, body: i64) -> Result<(), OperationError> {
+        let remaining: Option<i64> = cached(
             self.db,
             "UPDATE mailbox_bodies SET refs = refs - 1 WHERE body = ? AND mailbox = ?
              RETURNING refs",
         )?
         .query_row([body, mailbox], |row| row.get(0))
         .optional()?;
-        if left.is_some_and(|left| left <= 0) {
+        if remaining.is_some_and(|remaining| remaining <= 0) {
             cached(self.db, "DELETE FROM mailbox_bodies WHERE body = ? AND mailbox = ?")?
                 .execute([body, mailbox])?;
         }
@@ -69,12 +82,12 @@ impl Step<'_> {
     }
 
     /// Releases one reference, and deletes the body with the last one.
-    pub(super) fn drop_reference(&self, body: i64) -> Result<(), Stop> {
-        let left: Option<i64> =
+    pub(super) fn drop_reference(&self, body: i64) -> Result<(), OperationError> {
+        let remaining: Option<i64> =
             cached(self.db, "UPDATE bodies SET refs = refs - 1 WHERE id = ? RETURNING refs")?
                 .query_row([body], |row| row.get(0))
                 .optional()?;
-        if left.is_some_and(|left| left <= 0) {
+        if remaining.is_some_and(|remaining| remaining <= 0) {
             for sql in [
                 "DELETE FROM bodies WHERE id = ?",
                 "DELETE FROM structures WHERE body = ?",

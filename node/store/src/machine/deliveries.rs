@@ -3,29 +3,29 @@
 
 use rusqlite::{Connection, OptionalExtension, params};
 
-use super::{Step, Stop};
+use super::{ApplyContext, OperationError};
 use crate::{
     DeliveryId, MailboxId,
     rows::{cached, signed, unsigned},
 };
 
 /// Deliveries are retained for this many days, counting only days on which there were deliveries.
-const DAYS: u64 = 30;
-const DAY: u64 = 24 * 3600 * 1000;
+const RETENTION_DAYS: u64 = 30;
+const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 /// One in this many deliveries, selected by its id, prunes old records.
-const EVERY: u128 = 16;
+const PRUNE_INTERVAL: u128 = 16;
 /// The maximum number of records that one command prunes.
-const REMOVED: i64 = 1024;
+const PRUNE_BATCH_SIZE: i64 = 1024;
 
 /// The target to which a message was delivered.
 #[derive(Clone, Copy)]
-pub(super) enum Whom {
+pub(super) enum DeliveryTarget {
     Mailbox(MailboxId),
     /// All recipients outside the store, which share one spool entry.
     Spool,
 }
 
-impl Whom {
+impl DeliveryTarget {
     fn key(&self) -> &[u8] {
         match self {
             Self::Mailbox(mailbox) => mailbox.0.as_bytes(),
@@ -34,44 +34,52 @@ impl Whom {
     }
 }
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Returns whether this delivery has already taken effect.
-    pub(super) fn is_delivered(&self, whom: Whom, delivery: DeliveryId) -> Result<bool, Stop> {
+    pub(super) fn is_delivered(
+        &self,
+        target: DeliveryTarget,
+        delivery: DeliveryId,
+    ) -> Result<bool, OperationError> {
         let mut known =
             cached(self.db, "SELECT 1 FROM deliveries WHERE mailbox = ? AND delivery = ?")?;
-        Ok(known.exists(params![whom.key(), delivery.0.to_be_bytes()])?)
+        Ok(known.exists(params![target.key(), delivery.0.to_be_bytes()])?)
     }
 
     /// Records that a delivery has taken effect.
-    pub(super) fn note_delivery(&self, whom: Whom, delivery: DeliveryId) -> Result<(), Stop> {
-        let day = self.day()?;
+    pub(super) fn record_delivery(
+        &self,
+        target: DeliveryTarget,
+        delivery: DeliveryId,
+    ) -> Result<(), OperationError> {
+        let day = self.current_day()?;
         cached(
             self.db,
             "INSERT OR IGNORE INTO deliveries (mailbox, delivery, day) VALUES (?, ?, ?)",
         )?
-        .execute(params![whom.key(), delivery.0.to_be_bytes(), signed(day)])?;
+        .execute(params![target.key(), delivery.0.to_be_bytes(), signed(day)])?;
         Ok(())
     }
 
     /// Prunes a batch of expired records if the delivery id selects this command.
-    pub(super) fn forget_deliveries(&self, now: DeliveryId) -> Result<(), Stop> {
-        if !now.0.is_multiple_of(EVERY) {
+    pub(super) fn prune_deliveries(&self, delivery: DeliveryId) -> Result<(), OperationError> {
+        if !delivery.0.is_multiple_of(PRUNE_INTERVAL) {
             return Ok(());
         }
-        let Some(limit) = self.day()?.checked_sub(DAYS) else { return Ok(()) };
+        let Some(limit) = self.current_day()?.checked_sub(RETENTION_DAYS) else { return Ok(()) };
         cached(
             self.db,
             "DELETE FROM deliveries WHERE (mailbox, delivery) IN
              (SELECT mailbox, delivery FROM deliveries WHERE day < ? LIMIT ?)",
         )?
-        .execute([signed(limit), REMOVED])?;
+        .execute([signed(limit), PRUNE_BATCH_SIZE])?;
         Ok(())
     }
 
     /// Returns the current day number, which counts the distinct days seen in command timestamps. A
     /// forward clock jump advances it by one, and a backward jump has no effect.
-    fn day(&self) -> Result<u64, Stop> {
-        let date = self.at.0 / DAY;
+    fn current_day(&self) -> Result<u64, OperationError> {
+        let date = self.at.0 / DAY_MILLIS;
         let last = cached(self.db, "SELECT day, date FROM days ORDER BY day DESC LIMIT 1")?
             .query_row([], |row| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?))))
             .optional()?;
@@ -89,12 +97,12 @@ impl Step<'_> {
 
 /// Returns the delivery ids of a mailbox above `after` in ascending order, for a move to another
 /// store.
-pub(super) fn of_mailbox(
+pub(super) fn list_for_mailbox(
     db: &Connection,
     mailbox: MailboxId,
     after: DeliveryId,
     limit: usize,
-) -> Result<Vec<DeliveryId>, Stop> {
+) -> Result<Vec<DeliveryId>, OperationError> {
     let mut statement = cached(
         db,
         "SELECT delivery FROM deliveries WHERE mailbox = ? AND delivery > ? ORDER BY delivery LIMIT ?",

@@ -1,73 +1,73 @@
 //! Keeps emails consistent with their items. A mailbox has no email rows, and none are written,
 //! until its emails are first requested.
 
+mod assign_ids;
+mod change_log;
 mod edit;
-mod events;
 pub(super) mod fuzz;
 mod import;
-mod number;
 mod uploads;
 
 #[cfg(test)]
-pub(crate) use events::{MAX_EVENTS, TOLD};
-pub(crate) use uploads::has_old_uploads;
+pub(crate) use change_log::{MAX_EVENTS, MAX_FOLDER_EVENTS};
+pub(crate) use uploads::has_expired_uploads;
 
 use rusqlite::params;
 
-use super::{Outcome, Step, Stop, only, row};
+use super::{ApplyContext, OperationError, OperationResult, row, single_body};
 use crate::{
-    AsOf, EmailAnswer, EmailChange, EmailNumbers, FolderId, Gist, MailboxId, Response, Uid,
+    EmailChange, EmailCounters, EmailResponse, EmailSummary, FolderId, MailboxId, Response, Uid,
+    WithState,
     command::NewBody,
     rows::{FolderRow, ItemRow, MailboxRow, cached, email::EmailRow, signed},
 };
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Applies [`crate::Request::ChangeEmails`].
     pub(super) fn change_emails(
         &mut self,
         mailbox: MailboxId,
         change: EmailChange,
         bodies: &[NewBody],
-    ) -> Outcome {
+    ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
         let owner = mailbox.row;
-        let value =
-            match change {
-                EmailChange::Edit { edits, only_in, may } => {
-                    EmailAnswer::Edited(self.edit_emails(mailbox, &edits, only_in, &may)?)
-                }
-                EmailChange::Create { new, only_in, gist } => EmailAnswer::Created(
-                    self.create_email(mailbox, &new, only_in, &gist, only(bodies)?)?,
-                ),
-                EmailChange::Upload(_) => {
-                    let body = only(bodies)?;
-                    self.upload(owner, body, self.at)?;
-                    EmailAnswer::Uploaded(body.hash)
-                }
-                EmailChange::Number(portions) => {
-                    self.number(mailbox, &portions)?;
-                    return Ok(Response::Done);
-                }
-            };
-        let EmailNumbers { state, folders_state, .. } = self.numbers(owner)?;
-        Ok(Response::Emails(Box::new(AsOf { value, state, folders_state, complete: true })))
+        let value = match change {
+            EmailChange::Edit { edits, if_in_state, rights } => {
+                EmailResponse::Edited(self.edit_emails(mailbox, &edits, if_in_state, &rights)?)
+            }
+            EmailChange::Create { new, if_in_state, summary } => EmailResponse::Created(
+                self.create_email(mailbox, &new, if_in_state, &summary, single_body(bodies)?)?,
+            ),
+            EmailChange::Upload(_) => {
+                let body = single_body(bodies)?;
+                self.upload(owner, body, self.at)?;
+                EmailResponse::Uploaded(body.hash)
+            }
+            EmailChange::AssignIds(batches) => {
+                self.assign_ids(mailbox, &batches)?;
+                return Ok(Response::Done);
+            }
+        };
+        let EmailCounters { state, folders_state, .. } = self.email_counters(owner)?;
+        Ok(Response::Emails(Box::new(WithState { value, state, folders_state, complete: true })))
     }
 
-    fn numbers(&self, mailbox: i64) -> Result<EmailNumbers, Stop> {
-        Ok(EmailNumbers::load(self.db, mailbox)?.unwrap_or_default())
+    fn email_counters(&self, mailbox: i64) -> Result<EmailCounters, OperationError> {
+        Ok(EmailCounters::load(self.db, mailbox)?.unwrap_or_default())
     }
 
     /// Updates the email after the flags of its item have changed.
-    pub(super) fn email_flagged(
+    pub(super) fn on_item_flags_changed(
         &self,
         mailbox: &MailboxRow,
         folder: &FolderRow,
         item: &ItemRow,
-    ) -> Result<(), Stop> {
-        let Some(old) = EmailRow::of_item(self.db, folder.folder.id, item.uid)? else {
+    ) -> Result<(), OperationError> {
+        let Some(old) = EmailRow::by_item(self.db, folder.folder.id, item.uid)? else {
             return Ok(());
         };
-        if folder.is_sack() {
+        if folder.is_recovery_folder() {
             return self.erase_email(&old);
         }
         let mut new = old.clone();
@@ -76,28 +76,28 @@ impl Step<'_> {
     }
 
     /// Updates the email before its item is removed and added to another folder.
-    pub(super) fn email_moves(
+    pub(super) fn on_item_moved(
         &self,
         mailbox: &MailboxRow,
         from: (FolderId, Uid),
         to: (FolderId, Uid),
-    ) -> Result<(), Stop> {
-        let Some(old) = EmailRow::of_item(self.db, from.0, from.1)? else { return Ok(()) };
+    ) -> Result<(), OperationError> {
+        let Some(old) = EmailRow::by_item(self.db, from.0, from.1)? else { return Ok(()) };
         let mut new = old.clone();
         (new.folder, new.item.uid, new.item.modseq) = (to.0, to.1, mailbox.modseq);
         self.replace_email(mailbox, &old, &new)
     }
 
     /// Removes the email of an item that is being removed.
-    pub(super) fn email_goes(
+    pub(super) fn on_item_removed(
         &self,
         mailbox: &MailboxRow,
         folder: &FolderRow,
         uid: Uid,
-    ) -> Result<(), Stop> {
-        match EmailRow::of_item(self.db, folder.folder.id, uid)? {
+    ) -> Result<(), OperationError> {
+        match EmailRow::by_item(self.db, folder.folder.id, uid)? {
             // The change was already logged when the folder was deleted.
-            Some(old) if folder.is_sack() => self.erase_email(&old),
+            Some(old) if folder.is_recovery_folder() => self.erase_email(&old),
             Some(old) => self.remove_email(mailbox, &old),
             None => Ok(()),
         }
@@ -105,12 +105,12 @@ impl Step<'_> {
 
     /// Updates the emails after all items of a folder have moved to a new folder under the same
     /// UIDs.
-    pub(super) fn emails_move(
+    pub(super) fn on_all_items_moved(
         &self,
         mailbox: &MailboxRow,
         from: &FolderRow,
         to: &FolderRow,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         if !self.log_folder(mailbox, from, Some(to.folder.id))? {
             return Ok(());
         }
@@ -131,7 +131,7 @@ impl Step<'_> {
     }
 
     /// Erases the emails of a deleted folder up to the UID `last`.
-    pub(super) fn erase_emails(&self, folder: &FolderRow, last: Uid) -> Result<(), Stop> {
+    pub(super) fn erase_emails(&self, folder: &FolderRow, last: Uid) -> Result<(), OperationError> {
         let by = "WHERE folder = ? AND uid <= ?";
         let emails = EmailRow::all(self.db, by, [row(folder), last.into()])?;
         emails.iter().try_for_each(|email| self.erase_email(email))
@@ -139,7 +139,7 @@ impl Step<'_> {
 
     /// Erases the email data and the audit log of a deleted mailbox, because a new mailbox may
     /// reuse its row id.
-    pub(super) fn forget_emails(&self, mailbox: i64) -> Result<(), Stop> {
+    pub(super) fn erase_mailbox_metadata(&self, mailbox: i64) -> Result<(), OperationError> {
         self.drop_uploads(mailbox)?;
         for table in [
             "emails",
@@ -155,7 +155,12 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn add_email(&self, mailbox: &MailboxRow, new: &EmailRow, gist: &Gist) -> Result<(), Stop> {
+    fn add_email(
+        &self,
+        mailbox: &MailboxRow,
+        new: &EmailRow,
+        summary: &EmailSummary,
+    ) -> Result<(), OperationError> {
         let (item, id, thread) = (&new.item, signed(new.id.0), signed(new.thread.0));
         let sql = format!(
             "INSERT INTO emails ({}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -177,8 +182,8 @@ impl Step<'_> {
             new.has_attachment
         ])?;
         cached(self.db, "INSERT INTO email_gists (mailbox, id, bytes) VALUES (?, ?, ?)")?
-            .execute(params![new.mailbox, id, postcard::to_stdvec(gist)?])?;
-        for link in &gist.links {
+            .execute(params![new.mailbox, id, postcard::to_stdvec(summary)?])?;
+        for link in &summary.links {
             cached(self.db, "INSERT OR IGNORE INTO email_links VALUES (?, ?, ?, ?)")?.execute([
                 new.mailbox,
                 *link,
@@ -187,7 +192,7 @@ impl Step<'_> {
             ])?;
         }
         self.count_email(mailbox, new, 1)?;
-        self.log_email(mailbox, new, None, new.shown_in())
+        self.log_email(mailbox, new, None, new.visible_folder())
     }
 
     fn replace_email(
@@ -195,7 +200,7 @@ impl Step<'_> {
         mailbox: &MailboxRow,
         old: &EmailRow,
         new: &EmailRow,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         let (item, id) = (&new.item, signed(new.id.0));
         let sql = "UPDATE emails SET flags = ?, keywords = ? WHERE mailbox = ? AND id = ?";
         if (&old.item.flags, &old.item.keywords) != (&item.flags, &item.keywords) {
@@ -207,23 +212,23 @@ impl Step<'_> {
             let (folder, modseq) = (signed(new.folder.0), signed(item.modseq));
             cached(self.db, sql)?.execute(params![folder, item.uid, modseq, new.mailbox, id])?;
         }
-        let counted = |email: &EmailRow| (email.folder, email.shown_in(), email.is_unread());
+        let counted = |email: &EmailRow| (email.folder, email.visible_folder(), email.is_unread());
         if counted(old) != counted(new) {
             self.count_email(mailbox, old, -1)?;
             self.count_email(mailbox, new, 1)?;
         }
-        self.log_email(mailbox, new, old.shown_in(), new.shown_in())
+        self.log_email(mailbox, new, old.visible_folder(), new.visible_folder())
     }
 
-    fn remove_email(&self, mailbox: &MailboxRow, old: &EmailRow) -> Result<(), Stop> {
+    fn remove_email(&self, mailbox: &MailboxRow, old: &EmailRow) -> Result<(), OperationError> {
         self.erase_email(old)?;
         self.count_email(mailbox, old, -1)?;
-        self.log_email(mailbox, old, old.shown_in(), None)
+        self.log_email(mailbox, old, old.visible_folder(), None)
     }
 
-    fn erase_email(&self, email: &EmailRow) -> Result<(), Stop> {
+    fn erase_email(&self, email: &EmailRow) -> Result<(), OperationError> {
         let (mailbox, id) = (email.mailbox, signed(email.id.0));
-        for link in email.gist(self.db)?.links {
+        for link in email.summary(self.db)?.links {
             cached(self.db, "DELETE FROM email_links WHERE mailbox = ? AND link = ? AND id = ?")?
                 .execute([mailbox, link, id])?;
         }
@@ -237,7 +242,12 @@ impl Step<'_> {
     }
 
     /// Adds an email to the folder counters (`by` is 1) or subtracts it (`by` is -1).
-    fn count_email(&self, mailbox: &MailboxRow, email: &EmailRow, by: i64) -> Result<(), Stop> {
+    fn count_email(
+        &self,
+        mailbox: &MailboxRow,
+        email: &EmailRow,
+        by: i64,
+    ) -> Result<(), OperationError> {
         let folder = signed(email.folder.0);
         let sql = "SELECT count(*), coalesce(sum(flags & 17 = 0), 0) FROM emails
                    INDEXED BY emails_by_thread
@@ -245,7 +255,7 @@ impl Step<'_> {
         let values = [email.mailbox, signed(email.thread.0), folder, signed(email.id.0)];
         let (others, unread_others): (i64, i64) =
             cached(self.db, sql)?.query_row(values, |row| Ok((row.get(0)?, row.get(1)?)))?;
-        let (is_shown, is_unread) = (email.shown_in().is_some(), email.is_unread());
+        let (is_shown, is_unread) = (email.visible_folder().is_some(), email.is_unread());
         let [emails, unread, threads, unread_threads] =
             [is_shown, is_unread, is_shown && others == 0, is_unread && unread_others == 0]
                 .map(|counts| i64::from(counts) * by);

@@ -3,8 +3,8 @@
 use rusqlite::params;
 
 use super::{
-    Outcome, Step, Stop,
-    names::{self, Bounds, INBOX},
+    ApplyContext, OperationError, OperationResult,
+    names::{self, INBOX, NameLimits},
     row,
 };
 use crate::{
@@ -16,22 +16,26 @@ use crate::{
 const MAX_FOLDERS: i64 = 10_000;
 /// The maximum number of deleted folders per mailbox whose subscription and special use are
 /// preserved.
-const MAX_REMEMBERED: i64 = 1_000;
+const MAX_PLACEHOLDERS: i64 = 1_000;
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Applies [`crate::Request::ChangeFolder`].
-    pub(super) fn change_folder(&mut self, mailbox: MailboxId, change: FolderChange) -> Outcome {
+    pub(super) fn change_folder(
+        &mut self,
+        mailbox: MailboxId,
+        change: FolderChange,
+    ) -> OperationResult {
         match change {
             FolderChange::Create { name, purpose } => {
-                self.create_folder(mailbox, &name, purpose, Bounds::NOW)
+                self.create_folder(mailbox, &name, purpose, NameLimits::CURRENT)
             }
             FolderChange::Rename { from, to } => {
-                self.rename_folder(mailbox, &from, &to, Bounds::NOW)
+                self.rename_folder(mailbox, &from, &to, NameLimits::CURRENT)
             }
             FolderChange::Discard { name } => {
                 self.remove_folder(mailbox, &name, |step, mailbox, folder| {
-                    step.throw_away(mailbox, folder)?;
-                    step.remember_folder(mailbox, folder)
+                    step.soft_delete_folder(mailbox, folder)?;
+                    step.add_placeholder(mailbox, folder)
                 })
             }
         }
@@ -42,14 +46,14 @@ impl Step<'_> {
         mailbox: MailboxId,
         name: &str,
         purpose: FolderUse,
-        bounds: Bounds,
-    ) -> Outcome {
+        limits: NameLimits,
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
-        let name = bounds.check(name)?;
+        let name = limits.validate(name)?;
         if FolderRow::by_name(self.db, &mailbox, &name)?.is_some() {
             return Err(Refusal::FolderExists.into());
         }
-        self.check_room(&mailbox)?;
+        self.check_folder_limit(&mailbox)?;
         mailbox.modseq += 1;
         self.add_parents(&mut mailbox, &name)?;
         // There is only one INBOX, and object folders are created by their own request.
@@ -61,7 +65,7 @@ impl Step<'_> {
         Ok(Response::Folder(self.folder_named(&mailbox, &name)?.folder))
     }
 
-    pub(super) fn check_room(&self, mailbox: &MailboxRow) -> Result<(), Stop> {
+    pub(super) fn check_folder_limit(&self, mailbox: &MailboxRow) -> Result<(), OperationError> {
         let sql =
             "SELECT count(*) FROM folders WHERE mailbox = ? AND uid_validity > 0 AND purpose <> 11";
         let folders: i64 = cached(self.db, sql)?.query_row([mailbox.row], |row| row.get(0))?;
@@ -71,7 +75,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn add_parents(&self, mailbox: &mut MailboxRow, name: &str) -> Result<(), Stop> {
+    fn add_parents(&self, mailbox: &mut MailboxRow, name: &str) -> Result<(), OperationError> {
         for parent in names::parents(name) {
             if FolderRow::by_name(self.db, mailbox, parent)?.is_none() {
                 self.add_folder(mailbox, parent, FolderUse::None, false)?;
@@ -87,9 +91,9 @@ impl Step<'_> {
         name: &str,
         purpose: FolderUse,
         subscribed: bool,
-    ) -> Result<FolderId, Stop> {
-        let (was_subscribed, was_for) = self.recall_folder(mailbox, name)?;
-        let purpose = if purpose == FolderUse::None { was_for } else { purpose };
+    ) -> Result<FolderId, OperationError> {
+        let (was_subscribed, previous_use) = self.take_placeholder(mailbox, name)?;
+        let purpose = if purpose == FolderUse::None { previous_use } else { purpose };
         let subscribed = subscribed || was_subscribed;
         let id = self.insert_folder(mailbox, name, purpose, subscribed, mailbox.next_validity)?;
         mailbox.next_validity += 1;
@@ -103,8 +107,8 @@ impl Step<'_> {
         purpose: FolderUse,
         subscribed: bool,
         uid_validity: u32,
-    ) -> Result<FolderId, Stop> {
-        let id = self.next("folder")?;
+    ) -> Result<FolderId, OperationError> {
+        let id = self.next_counter("folder")?;
         cached(
             self.db,
             "INSERT INTO folders (id, mailbox, name, purpose, subscribed, uid_validity, modseq)
@@ -124,7 +128,11 @@ impl Step<'_> {
 
     /// Preserves the subscription and special use of a deleted folder in a placeholder. Its
     /// UIDVALIDITY is 0, so it is never treated as a folder.
-    fn remember_folder(&self, mailbox: &MailboxRow, folder: &FolderRow) -> Result<(), Stop> {
+    fn add_placeholder(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &FolderRow,
+    ) -> Result<(), OperationError> {
         let folder = &folder.folder;
         if !folder.subscribed && folder.purpose == FolderUse::None {
             return Ok(());
@@ -133,22 +141,26 @@ impl Step<'_> {
         // Only the newest placeholders are kept.
         let sql = "DELETE FROM folders WHERE id IN (SELECT id FROM folders
             WHERE mailbox = ? AND uid_validity = 0 ORDER BY id DESC LIMIT -1 OFFSET ?)";
-        cached(self.db, sql)?.execute([mailbox.row, MAX_REMEMBERED])?;
+        cached(self.db, sql)?.execute([mailbox.row, MAX_PLACEHOLDERS])?;
         Ok(())
     }
 
     /// Removes the placeholder with this name and returns its subscription and special use for the
     /// new folder. The special use is dropped if another folder now has it.
-    fn recall_folder(&self, mailbox: &MailboxRow, name: &str) -> Result<(bool, FolderUse), Stop> {
-        let Some(left) = FolderRow::left_of(self.db, mailbox, name)? else {
+    fn take_placeholder(
+        &self,
+        mailbox: &MailboxRow,
+        name: &str,
+    ) -> Result<(bool, FolderUse), OperationError> {
+        let Some(placeholder) = FolderRow::placeholder(self.db, mailbox, name)? else {
             return Ok((false, FolderUse::None));
         };
-        cached(self.db, "DELETE FROM folders WHERE id = ?")?.execute([row(&left)])?;
-        let purpose = left.folder.purpose;
+        cached(self.db, "DELETE FROM folders WHERE id = ?")?.execute([row(&placeholder)])?;
+        let purpose = placeholder.folder.purpose;
         let sql = "SELECT 1 FROM folders WHERE mailbox = ? AND purpose = ? AND uid_validity > 0";
         let is_taken =
             cached(self.db, sql)?.exists(params![mailbox.row, purpose_number(purpose)])?;
-        Ok((left.folder.subscribed, if is_taken { FolderUse::None } else { purpose }))
+        Ok((placeholder.folder.subscribed, if is_taken { FolderUse::None } else { purpose }))
     }
 
     pub(super) fn rename_folder(
@@ -156,37 +168,37 @@ impl Step<'_> {
         mailbox: MailboxId,
         from: &str,
         to: &str,
-        bounds: Bounds,
-    ) -> Outcome {
+        limits: NameLimits,
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let source = self.folder_named(&mailbox, from)?;
-        let to = bounds.check(to)?;
+        let to = limits.validate(to)?;
         if FolderRow::by_name(self.db, &mailbox, &to)?.is_some() {
             return Err(Refusal::FolderExists.into());
         }
-        self.check_room(&mailbox)?;
+        self.check_folder_limit(&mailbox)?;
         if source.folder.name == INBOX {
             return self.rename_inbox(mailbox, source, &to);
         }
         let old = source.folder.name;
-        if below(&to, &old).is_some() {
+        if descendant_suffix(&to, &old).is_some() {
             return Err(Refusal::BadName.into());
         }
         let mut renamed = Vec::new();
         for folder in FolderRow::all(self.db, &mailbox)? {
             let name = &folder.folder.name;
-            let rest = if *name == old { Some("") } else { below(name, &old) };
-            if let Some(rest) = rest.filter(|_| folder.folder.is_there()) {
-                let name = bounds.check(&format!("{to}{rest}"))?;
+            let rest = if *name == old { Some("") } else { descendant_suffix(name, &old) };
+            if let Some(rest) = rest.filter(|_| folder.folder.is_present()) {
+                let name = limits.validate(&format!("{to}{rest}"))?;
                 renamed.push((folder.folder, name));
             }
         }
         mailbox.modseq += 1;
         self.add_parents(&mut mailbox, &to)?;
         for (folder, name) in renamed {
-            let (subscribed, was_for) = self.recall_folder(&mailbox, &name)?;
+            let (subscribed, previous_use) = self.take_placeholder(&mailbox, &name)?;
             let purpose = match folder.purpose {
-                FolderUse::None => was_for,
+                FolderUse::None => previous_use,
                 own => own,
             };
             cached(
@@ -207,21 +219,28 @@ impl Step<'_> {
 
     /// Renames INBOX: the folder stays and its items move (RFC 9051 §6.3.6). They keep their UIDs
     /// under a new UIDVALIDITY.
-    fn rename_inbox(&mut self, mut mailbox: MailboxRow, inbox: FolderRow, to: &str) -> Outcome {
-        if below(to, INBOX).is_some() && names::parents(to).any(|parent| parent != INBOX) {
+    fn rename_inbox(
+        &mut self,
+        mut mailbox: MailboxRow,
+        inbox: FolderRow,
+        to: &str,
+    ) -> OperationResult {
+        if descendant_suffix(to, INBOX).is_some()
+            && names::parents(to).any(|parent| parent != INBOX)
+        {
             return Err(Refusal::BadName.into());
         }
         mailbox.modseq += 1;
         self.add_parents(&mut mailbox, to)?;
         let id = self.add_folder(&mut mailbox, to, FolderUse::None, false)?;
         let mut target = self.folder(&mailbox, id)?;
-        let gone = self.uids(&inbox)?;
+        let moved_uids = self.uids(&inbox)?;
         cached(self.db, "UPDATE items SET folder = ?, modseq = ? WHERE folder = ?")?.execute([
             signed(id.0),
             signed(mailbox.modseq),
             row(&inbox),
         ])?;
-        self.emails_move(&mailbox, &inbox, &target)?;
+        self.on_all_items_moved(&mailbox, &inbox, &target)?;
         let mut emptied = inbox;
         let (from, into) = (&mut emptied.folder, &mut target.folder);
         into.uid_next = from.uid_next;
@@ -229,13 +248,13 @@ impl Step<'_> {
         std::mem::swap(&mut into.unseen, &mut from.unseen);
         std::mem::swap(&mut into.deleted, &mut from.deleted);
         std::mem::swap(&mut into.size, &mut from.size);
-        if !gone.is_empty() {
-            self.bury(&mailbox, &mut emptied, &gone)?;
+        if !moved_uids.is_empty() {
+            self.add_tombstones(&mailbox, &mut emptied, &moved_uids)?;
         }
         target.save(self.db)?;
         emptied.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &emptied);
+        self.notify_folder_changed(&mailbox, &emptied);
         self.events.push(Event::Folders { mailbox: mailbox.id });
         Ok(Response::Done)
     }
@@ -245,24 +264,25 @@ impl Step<'_> {
         &mut self,
         mailbox: MailboxId,
         name: &str,
-        erase: impl FnOnce(&Self, &MailboxRow, &FolderRow) -> Result<(), Stop>,
-    ) -> Outcome {
+        erase: impl FnOnce(&Self, &MailboxRow, &FolderRow) -> Result<(), OperationError>,
+    ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
         let folder = self.folder_named(&mailbox, name)?;
-        self.remove_found_folder(mailbox, &folder, erase)
+        self.remove_folder_row(mailbox, &folder, erase)
     }
 
-    pub(super) fn remove_found_folder(
+    pub(super) fn remove_folder_row(
         &mut self,
         mut mailbox: MailboxRow,
         folder: &FolderRow,
-        erase: impl FnOnce(&Self, &MailboxRow, &FolderRow) -> Result<(), Stop>,
-    ) -> Outcome {
+        erase: impl FnOnce(&Self, &MailboxRow, &FolderRow) -> Result<(), OperationError>,
+    ) -> OperationResult {
         let name = &folder.folder.name;
-        let has_children = || -> Result<bool, Stop> {
+        let has_children = || -> Result<bool, OperationError> {
             let all = FolderRow::all(self.db, &mailbox)?;
-            let mut there = all.iter().map(|other| &other.folder).filter(|other| other.is_there());
-            Ok(there.any(|other| below(&other.name, name).is_some()))
+            let mut present =
+                all.iter().map(|other| &other.folder).filter(|other| other.is_present());
+            Ok(present.any(|other| descendant_suffix(&other.name, name).is_some()))
         };
         if name == INBOX || has_children()? {
             return Err(Refusal::FolderInUse.into());
@@ -283,13 +303,13 @@ impl Step<'_> {
         &self,
         mailbox: &MailboxRow,
         folder: &FolderRow,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         self.erase_emails(folder, Uid::MAX)?;
         let mut statement = self.db.prepare_cached("SELECT body FROM items WHERE folder = ?")?;
         let bodies: Vec<i64> =
             statement.query_map([row(folder)], |row| row.get(0))?.collect::<Result<_, _>>()?;
         for body in bodies {
-            self.let_go(mailbox.row, body)?;
+            self.unlink_body(mailbox.row, body)?;
         }
         for sql in [
             "DELETE FROM items WHERE folder = ?",
@@ -308,18 +328,18 @@ impl Step<'_> {
         mailbox: MailboxId,
         name: &str,
         subscribed: bool,
-    ) -> Outcome {
+    ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
         let folder = match self.folder_named(&mailbox, name) {
-            Err(Stop::Refused(Refusal::NoSuchFolder)) => {
+            Err(OperationError::Refused(Refusal::NoSuchFolder)) => {
                 // A subscription can outlive its folder until the client unsubscribes.
-                let name = names::normal(name).unwrap_or_default();
-                FolderRow::left_of(self.db, &mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?
+                let name = names::normalise(name).unwrap_or_default();
+                FolderRow::placeholder(self.db, &mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?
             }
             found => found?,
         };
-        let left = &folder.folder;
-        if !subscribed && !left.is_there() && left.purpose == FolderUse::None {
+        let placeholder = &folder.folder;
+        if !subscribed && !placeholder.is_present() && placeholder.purpose == FolderUse::None {
             // The placeholder has nothing left to preserve.
             cached(self.db, "DELETE FROM folders WHERE id = ?")?.execute([row(&folder)])?;
         } else {
@@ -330,7 +350,7 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    fn uids(&self, folder: &FolderRow) -> Result<UidSet, Stop> {
+    fn uids(&self, folder: &FolderRow) -> Result<UidSet, OperationError> {
         let mut uids = UidSet::default();
         let mut statement = cached(self.db, "SELECT uid FROM items WHERE folder = ? ORDER BY uid")?;
         let mut rows = statement.query([row(folder)])?;
@@ -343,6 +363,6 @@ impl Step<'_> {
 
 /// Returns the rest of `name` after `above`, including the `/`, if `name` is a descendant of
 /// `above`.
-fn below<'a>(name: &'a str, above: &str) -> Option<&'a str> {
+fn descendant_suffix<'a>(name: &'a str, above: &str) -> Option<&'a str> {
     name.strip_prefix(above).filter(|rest| rest.starts_with('/'))
 }

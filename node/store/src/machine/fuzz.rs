@@ -7,12 +7,13 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 use uuid::Uuid;
 
-use super::{answer, bin, emails, moving};
+use super::{apply_command, emails, moves, recoverable_items};
 use crate::{
-    Call, DeliveryId, Envelope, Facts, FlagChange, Flags, FolderChange, FolderId, FolderUse,
-    LocalRecipient, MailboxId, Message, NewItem, ObjectChange, ObjectKind, Only, Placed, Property,
-    Quota, RelayRecipient, Report, Request, RequestId, SpoolId, SpoolOutcome, UidSet,
-    command::{Command, decode_answer},
+    Call, DeliveryId, DsnMessage, Envelope, FlagChange, Flags, FolderChange, FolderDelivery,
+    FolderId, FolderUse, LocalRecipient, MailboxId, Message, NewItem, ObjectChange, ObjectKind,
+    ObjectMetadata, Precondition, Property, Quota, RelayRecipient, Request, RequestId, SpoolId,
+    SpoolOutcome, UidSet,
+    command::{Command, decode_response},
     prepare::prepare,
     schema::MIGRATIONS,
 };
@@ -50,7 +51,7 @@ const INVARIANTS: &[&str] = &[
 ];
 
 thread_local! {
-    static STORE: RefCell<Connection> = RefCell::new(furnished().expect("an empty database in memory"));
+    static STORE: RefCell<Connection> = RefCell::new(fixture_database().expect("an empty database in memory"));
 }
 
 /// Applies the command, checks the invariants and rolls back.
@@ -63,11 +64,11 @@ pub(crate) fn command(data: &[u8]) {
     STORE.with_borrow_mut(|store| {
         let transaction = store.transaction().expect("a transaction");
         let mut events = Vec::new();
-        let first = answer(&transaction, &mut events, &mut Vec::new(), data)
+        let first = apply_command(&transaction, &mut events, &mut Vec::new(), data)
             .expect("a command never fails");
-        decode_answer(&first).expect("an answer can be read");
+        decode_response(&first).expect("an answer can be read");
         if Command::decode(data).is_ok() {
-            let again = answer(&transaction, &mut events, &mut Vec::new(), data)
+            let again = apply_command(&transaction, &mut events, &mut Vec::new(), data)
                 .expect("nor when it comes again");
             assert_eq!(first, again, "an answer is remembered");
         }
@@ -77,27 +78,29 @@ pub(crate) fn command(data: &[u8]) {
 
 /// Panics if an invariant is violated.
 pub(crate) fn check(store: &Connection, name: &str) {
-    for sql in INVARIANTS.iter().chain(emails::fuzz::INVARIANTS).chain(bin::fuzz::INVARIANTS) {
+    for sql in
+        INVARIANTS.iter().chain(emails::fuzz::INVARIANTS).chain(recoverable_items::fuzz::INVARIANTS)
+    {
         let mut statement = store.prepare_cached(sql).expect("a query");
         assert!(!statement.exists([]).expect("a result"), "{name}: {sql}");
     }
 }
 
 /// Returns a database populated by [`fixture`].
-fn furnished() -> Result<Connection, MachineError> {
+fn fixture_database() -> Result<Connection, MachineError> {
     let connection = Connection::open_in_memory()?;
     for step in MIGRATIONS {
         connection.execute_batch(step.sql())?;
     }
-    for data in furniture() {
-        answer(&connection, &mut Vec::new(), &mut Vec::new(), &data)?;
+    for data in fixture() {
+        apply_command(&connection, &mut Vec::new(), &mut Vec::new(), &data)?;
     }
     Ok(connection)
 }
 
 /// Returns the commands that create two mailboxes with folders and items, a spooled message, and
 /// moves in progress.
-fn furniture() -> Vec<Bytes> {
+fn fixture() -> Vec<Bytes> {
     let drafts = || "Drafts".to_owned();
     let mut requests = vec![
         Request::CreateMailbox { mailbox: ANNA, quota: Quota::default() },
@@ -111,13 +114,17 @@ fn furniture() -> Vec<Bytes> {
         append(BERT, "gone", &["two"]),
         Request::DiscardFolder { mailbox: BERT, name: "gone".into() },
     ];
-    requests.extend(moving::fuzz::furniture(BERT));
+    requests.extend(moves::fuzz::fixture(BERT));
     let (purpose, slug) = (FolderUse::Calendar, "work".into());
-    requests.push(objects(ObjectChange::Make { purpose, slug, properties: vec![property()] }));
+    requests.push(objects(ObjectChange::CreateFolder {
+        purpose,
+        slug,
+        properties: vec![property()],
+    }));
     requests.push(put("old"));
-    requests.extend(bin::fuzz::furniture(ANNA, CALENDAR));
+    requests.extend(recoverable_items::fuzz::fixture(ANNA, CALENDAR));
     requests.push(put("a"));
-    requests.extend(emails::fuzz::furniture(ANNA));
+    requests.extend(emails::fuzz::fixture(ANNA));
     encoded(requests)
 }
 
@@ -130,12 +137,13 @@ pub(crate) fn seeds() -> Vec<Bytes> {
     let folder = |change| Request::ChangeFolder { mailbox: ANNA, change };
     let deferred = SpoolOutcome::Deferred { error: "450 later".into(), delay_reported: true };
     let local = vec![LocalRecipient { mailbox: ANNA, address: "a@x.test".into() }];
-    let report = Report { local, relay: vec![relay("c@y.test")], message: message() };
-    let letter = crate::Outgoing::new(1, "a@x.test", &["b@y.test".into()], b"\r\nx\r\n".to_vec());
+    let report = DsnMessage { local, relay: vec![relay("c@y.test")], message: message() };
+    let outgoing =
+        crate::OutgoingMessage::new(1, "a@x.test", &["b@y.test".into()], b"\r\nx\r\n".to_vec());
     let mut requests = vec![
         append(ANNA, "INBOX", &["new", "newer"]),
         deliver(),
-        place(),
+        deliver_to_folder(),
         Request::SetFlags {
             mailbox: ANNA,
             folder: inbox,
@@ -160,20 +168,20 @@ pub(crate) fn seeds() -> Vec<Bytes> {
         Request::CopyWithin { mailbox: ANNA, folder: inbox, uids: uids(), to: "Trash".into() },
         Request::DiscardMailbox { mailbox: ANNA },
         Request::Sweep,
-        Request::HandOver { mailbox: BERT, to: ANNA, under: "Bert".into() },
-        objects(ObjectChange::Make {
+        Request::TransferMailbox { mailbox: BERT, to: ANNA, under: "Bert".into() },
+        objects(ObjectChange::CreateFolder {
             purpose: FolderUse::Contacts,
             slug: "b".into(),
             properties: vec![property()],
         }),
-        objects(ObjectChange::Describe { folder: CALENDAR, properties: vec![property()] }),
-        objects(ObjectChange::Discard { folder: CALENDAR }),
+        objects(ObjectChange::SetProperties { folder: CALENDAR, properties: vec![property()] }),
+        objects(ObjectChange::DiscardFolder { folder: CALENDAR }),
         put("new"),
         put("a"),
         objects(ObjectChange::Remove {
             folder: CALENDAR,
             name: "a".into(),
-            only: Only::Always,
+            precondition: Precondition::None,
             mail: Vec::new(),
         }),
         objects(ObjectChange::Move {
@@ -182,22 +190,22 @@ pub(crate) fn seeds() -> Vec<Bytes> {
             to: CALENDAR,
             new_name: "c".into(),
             replace: true,
-            only: Only::Folder(10),
+            precondition: Precondition::Folder(10),
         }),
         Request::ChangeSubmission(crate::SubmissionChange::Add {
             id: crate::DeliveryId(1),
-            holding: crate::Holding {
+            options: crate::SubmissionOptions {
                 owner: ANNA,
                 key: 1,
                 known: Vec::new(),
-                until: None,
+                hold_until: None,
                 note: "{}".into(),
             }
             .into(),
-            deed: String::new(),
-            envelope: letter.envelope,
-            recipients: letter.recipients,
-            message: letter.message,
+            audit_entry: String::new(),
+            envelope: outgoing.envelope,
+            recipients: outgoing.recipients,
+            message: outgoing.message,
         }),
         Request::SpoolRetry { id: None },
         Request::SpoolRemove { id: SpoolId(1) },
@@ -206,38 +214,38 @@ pub(crate) fn seeds() -> Vec<Bytes> {
         id: SpoolId(1),
         outcomes: vec![("b@y.test".into(), SpoolOutcome::Done), ("c@y.test".into(), deferred)],
         due: Timestamp(9),
-        report: Some(Box::new(report)),
+        dsn: Some(Box::new(report)),
     });
     requests.extend(archiving());
-    requests.extend(moving::fuzz::seeds());
+    requests.extend(moves::fuzz::seeds());
     requests.extend(emails::fuzz::seeds(ANNA));
-    requests.extend(bin::fuzz::seeds(ANNA, CALENDAR));
+    requests.extend(recoverable_items::fuzz::seeds(ANNA, CALENDAR));
     // Use request ids that the fixture does not use.
-    encoded(requests).into_iter().map(|bytes| renumbered(&bytes)).collect()
+    encoded(requests).into_iter().map(|bytes| with_new_request_id(&bytes)).collect()
 }
 
 fn archiving() -> [Request; 2] {
-    let entry = crate::Entry {
+    let envelope = crate::ArchiveEnvelope {
         delivery: crate::DeliveryId(9),
-        ways: vec![(None, crate::Direction::In)],
-        sender: crate::Party::default(),
+        matched_scopes: vec![(None, crate::Direction::In)],
+        sender: crate::ArchiveParty::default(),
         recipients: Vec::new(),
-        signed_on: Vec::new(),
+        authenticated: Vec::new(),
         client: None,
         author: "a@x.test".into(),
         subject: "one".into(),
     };
-    let filings = vec![crate::Filing { message: 0, entry }];
-    let take = crate::ArchiveChange::Take {
+    let captures = vec![crate::ArchiveCapture { message: 0, envelope }];
+    let import = crate::ArchiveChange::Import {
         volume: MailboxId::volume(crate::Month(1), &[1; 32]),
         modseq: 4,
         rows: vec![(1, Timestamp(2), true), (3, Timestamp(4), false)],
         bodies: ["record", "message", "seal"].map(|text| Message(text.into())).to_vec(),
     };
-    [Request::Archived { request: Box::new(deliver()), filings }, Request::ChangeArchive(take)]
+    [Request::Archived { request: Box::new(deliver()), captures }, Request::ChangeArchive(import)]
 }
 
-fn renumbered(data: &[u8]) -> Bytes {
+fn with_new_request_id(data: &[u8]) -> Bytes {
     let command = Command::decode(data).map(|mut command| {
         command.call.id.0 += 1_000;
         command.encode()
@@ -267,11 +275,21 @@ fn property() -> Property {
 
 fn put(name: &str) -> Request {
     let (first, last) = (i64::MIN, i64::MAX);
-    let facts = Facts { ident: name.into(), kind: ObjectKind::Event, first, last, flags: 1 };
+    let facts =
+        ObjectMetadata { ident: name.into(), kind: ObjectKind::Event, first, last, flags: 1 };
     let object = Message(Bytes::from_static(b"BEGIN:VCALENDAR"));
-    let (quiet, only, mail) = (true, Only::Always, Vec::new());
+    let (keep_schedule_tag, precondition, mail) = (true, Precondition::None, Vec::new());
     let (name, by) = (name.into(), Some(crate::DeviceId(7)));
-    objects(ObjectChange::Put { folder: CALENDAR, name, object, facts, quiet, by, only, mail })
+    objects(ObjectChange::Put {
+        folder: CALENDAR,
+        name,
+        object,
+        facts,
+        keep_schedule_tag,
+        by,
+        precondition,
+        mail,
+    })
 }
 
 fn append(mailbox: MailboxId, folder: &str, texts: &[&str]) -> Request {
@@ -287,10 +305,11 @@ fn relay(address: &str) -> RelayRecipient {
     RelayRecipient { address: address.into(), original: None, notify: 6 }
 }
 
-fn place() -> Request {
+fn deliver_to_folder() -> Request {
     let recipient = LocalRecipient { mailbox: ANNA, address: "a@x.test".into() };
     let Request::Deliver { envelope, relay, message, .. } = deliver() else { unreachable!() };
-    let (delivery, local) = (DeliveryId(1), vec![Placed::plain(recipient, FolderUse::Junk)]);
+    let (delivery, local) =
+        (DeliveryId(1), vec![FolderDelivery::without_flags(recipient, FolderUse::Junk)]);
     Request::DeliverTo { delivery, envelope, local, relay, message }
 }
 
@@ -317,7 +336,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mutated_commands_are_answered_and_leave_every_count_right() {
+    fn mutated_commands_preserve_invariants() {
         let seeds = seeds();
         assert_eq!(seeds.len(), 66);
         let mut random = StdRng::seed_from_u64(31);
@@ -340,13 +359,14 @@ mod tests {
     }
 
     #[test]
-    fn every_seed_is_a_command_that_is_not_refused() {
+    fn every_seed_command_succeeds() {
         for seed in seeds() {
-            let mut store = furnished().unwrap();
+            let mut store = fixture_database().unwrap();
             let transaction = store.transaction().unwrap();
-            let answered = answer(&transaction, &mut Vec::new(), &mut Vec::new(), &seed).unwrap();
-            let answered = decode_answer(&answered).unwrap();
-            assert!(!matches!(answered, crate::Response::Refused(_)), "{answered:?}");
+            let response =
+                apply_command(&transaction, &mut Vec::new(), &mut Vec::new(), &seed).unwrap();
+            let response = decode_response(&response).unwrap();
+            assert!(!matches!(response, crate::Response::Refused(_)), "{response:?}");
         }
     }
 }

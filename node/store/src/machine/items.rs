@@ -4,7 +4,7 @@ use std::collections::{HashMap, hash_map::Entry};
 
 use rusqlite::params;
 
-use super::{Outcome, Step, Stop, row};
+use super::{ApplyContext, OperationError, OperationResult, row};
 use crate::{
     FlagChange, Flags, FolderId, MailboxId, ModSeq, NewItem, Refusal, Request, Response, Uid,
     UidSet,
@@ -16,14 +16,14 @@ use crate::{
 /// The maximum number of tombstones per folder. Beyond it, the older half is pruned.
 const MAX_TOMBSTONES: u64 = 20_000;
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     pub(super) fn append(
         &mut self,
         mailbox: MailboxId,
         folder: &str,
         messages: Vec<NewItem>,
         bodies: &[NewBody],
-    ) -> Outcome {
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let mut folder = self.folder_named(&mailbox, folder)?;
         if messages.len() != bodies.len() || messages.is_empty() {
@@ -31,9 +31,11 @@ impl Step<'_> {
         }
         let size = bodies.iter().map(|body| u64::from(body.size)).sum();
         self.check_quota(&mailbox, size, bodies.len() as u64)?;
-        check_uids(&folder, bodies.len())?;
-        let flags =
-            messages.iter().map(|new| flags::check(&new.flags)).collect::<Result<Vec<_>, _>>()?;
+        check_uid_space(&folder, bodies.len())?;
+        let flags = messages
+            .iter()
+            .map(|new| flags::validate(&new.flags))
+            .collect::<Result<Vec<_>, _>>()?;
         mailbox.modseq += 1;
         let mut uids = Vec::with_capacity(bodies.len());
         for ((message, body), (system, keywords)) in messages.iter().zip(bodies).zip(flags) {
@@ -44,14 +46,14 @@ impl Step<'_> {
                 size: body.size,
                 received: message.received,
                 sent: body.sent,
-                body: self.take_body(body, 1)?,
+                body: self.insert_body(body, 1)?,
                 keywords,
             };
             uids.push(self.add_item(&mut mailbox, &mut folder, item)?);
         }
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
+        self.notify_folder_changed(&mailbox, &folder);
         Ok(Response::Appended {
             folder: folder.folder.id,
             uid_validity: folder.folder.uid_validity,
@@ -64,29 +66,37 @@ impl Step<'_> {
         mailbox: &MailboxRow,
         bytes: u64,
         items: u64,
-    ) -> Result<(), Stop> {
-        if mailbox.is_full(bytes, items) {
+    ) -> Result<(), OperationError> {
+        if mailbox.would_exceed_quota(bytes, items) {
             return Err(Refusal::OverQuota(vec![mailbox.id]).into());
         }
         Ok(())
     }
 
-    pub(super) fn check_size(&self, mailbox: &MailboxRow, items: &[ItemRow]) -> Result<(), Stop> {
+    pub(super) fn check_items_quota(
+        &self,
+        mailbox: &MailboxRow,
+        items: &[ItemRow],
+    ) -> Result<(), OperationError> {
         let size = items.iter().map(|item| u64::from(item.size)).sum();
         self.check_quota(mailbox, size, items.len() as u64)
     }
 
     /// Like [`Self::check_items_quota`], for messages that are already in the mailbox. Their bodies
     /// are stored once, so a mailbox that is over quota is limited by the number of copies instead.
-    pub(super) fn check_copies(&self, mailbox: &MailboxRow, items: &[ItemRow]) -> Result<(), Stop> {
-        if self.check_size(mailbox, items).is_ok() {
+    pub(super) fn check_copy_quota(
+        &self,
+        mailbox: &MailboxRow,
+        items: &[ItemRow],
+    ) -> Result<(), OperationError> {
+        if self.check_items_quota(mailbox, items).is_ok() {
             return Ok(());
         }
         let mut copies = HashMap::new();
         for item in items {
             let copies = match copies.entry(item.body) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert(self.held(mailbox.row, item.body)?),
+                Entry::Vacant(new) => new.insert(self.mailbox_references(mailbox.row, item.body)?),
             };
             *copies += 1;
             if *copies > i64::from(Request::MAX_COPIES) {
@@ -103,15 +113,15 @@ impl Step<'_> {
         mailbox: &mut MailboxRow,
         folder: &mut FolderRow,
         mut item: ItemRow,
-    ) -> Result<Uid, Stop> {
+    ) -> Result<Uid, OperationError> {
         item.uid = folder.folder.uid_next;
         item.modseq = mailbox.modseq;
         item.insert(self.db, folder.folder.id)?;
-        self.hold(mailbox.row, item.body)?;
+        self.link_body(mailbox.row, item.body)?;
         folder.folder.uid_next += 1;
         folder.folder.highest_modseq = mailbox.modseq;
-        folder.count(&item);
-        mailbox.count(folder, item.size.into(), 1);
+        folder.add_to_counters(&item);
+        mailbox.add_usage(folder, item.size.into(), 1);
         Ok(item.uid)
     }
 
@@ -123,10 +133,10 @@ impl Step<'_> {
         change: FlagChange,
         flags: &Flags,
         unchanged_since: Option<ModSeq>,
-    ) -> Outcome {
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let mut folder = self.folder(&mailbox, folder)?;
-        flags::check(flags)?;
+        flags::validate(flags)?;
         let mut conflicting = UidSet::default();
         let mut updates = Vec::new();
         for item in self.select(&folder, uids)? {
@@ -135,7 +145,7 @@ impl Step<'_> {
                 continue;
             }
             let before = item.flags();
-            let (system, keywords) = flags::check(&flags::change(&before, change, flags))?;
+            let (system, keywords) = flags::validate(&flags::change(&before, change, flags))?;
             if system != item.flags || keywords != item.keywords {
                 updates.push((item, system, keywords));
             }
@@ -146,35 +156,35 @@ impl Step<'_> {
         mailbox.modseq += 1;
         let mut changed = Vec::with_capacity(updates.len());
         for (mut item, system, keywords) in updates {
-            self.reflag(&mailbox, &mut folder, &mut item, (system, keywords))?;
+            self.update_flags(&mailbox, &mut folder, &mut item, (system, keywords))?;
             let hash = body_hash(self.db, item.body)?;
             changed.push(item.into_item(hash));
         }
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
+        self.notify_folder_changed(&mailbox, &folder);
         Ok(Response::Flagged { changed, conflicting })
     }
 
     /// Sets the flags of an item at the mailbox's current modseq. The caller must save the folder.
-    pub(super) fn reflag(
+    pub(super) fn update_flags(
         &self,
         mailbox: &MailboxRow,
         folder: &mut FolderRow,
         item: &mut ItemRow,
         flags: (u8, Option<String>),
-    ) -> Result<(), Stop> {
-        folder.discount(item);
+    ) -> Result<(), OperationError> {
+        folder.subtract_from_counters(item);
         item.modseq = mailbox.modseq;
         (item.flags, item.keywords) = flags;
-        folder.count(item);
+        folder.add_to_counters(item);
         folder.folder.highest_modseq = mailbox.modseq;
         cached(
             self.db,
             "UPDATE items SET modseq = ?3, flags = ?4, keywords = ?5 WHERE folder = ?1 AND uid = ?2",
         )?
         .execute(params![row(folder), item.uid, signed(item.modseq), item.flags, item.keywords])?;
-        self.email_flagged(mailbox, folder, item)
+        self.on_item_flags_changed(mailbox, folder, item)
     }
 
     pub(super) fn copy(
@@ -183,14 +193,14 @@ impl Step<'_> {
         folder: FolderId,
         uids: &UidSet,
         to: &str,
-        check: fn(&Self, &MailboxRow, &[ItemRow]) -> Result<(), Stop>,
-    ) -> Outcome {
+        check: fn(&Self, &MailboxRow, &[ItemRow]) -> Result<(), OperationError>,
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let source = self.folder(&mailbox, folder)?;
         let mut target = self.folder_named(&mailbox, to)?;
         let items = self.select(&source, uids)?;
         check(self, &mailbox, &items)?;
-        check_uids(&target, items.len())?;
+        check_uid_space(&target, items.len())?;
         let mut copied = Vec::with_capacity(items.len());
         if !items.is_empty() {
             mailbox.modseq += 1;
@@ -201,7 +211,7 @@ impl Step<'_> {
             }
             target.save(self.db)?;
             mailbox.save(self.db)?;
-            self.changed(&mailbox, &target);
+            self.notify_folder_changed(&mailbox, &target);
         }
         Ok(Response::Copied { uid_validity: target.folder.uid_validity, uids: copied })
     }
@@ -212,27 +222,27 @@ impl Step<'_> {
         folder: FolderId,
         uids: &UidSet,
         to: &str,
-    ) -> Outcome {
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let mut source = self.folder(&mailbox, folder)?;
         let target = self.folder_named(&mailbox, to)?;
         let items = self.select(&source, uids)?;
-        check_uids(&target, items.len())?;
+        check_uid_space(&target, items.len())?;
         let uid_validity = target.folder.uid_validity;
         let mut moved = Vec::with_capacity(items.len());
         if items.is_empty() {
             return Ok(Response::Copied { uid_validity, uids: moved });
         }
         mailbox.modseq += 1;
-        self.leaving(&source, &items, Some(&target))?;
+        self.record_removal(&source, &items, Some(&target))?;
         for (item, uid) in items.iter().zip(target.folder.uid_next..) {
-            self.email_moves(&mailbox, (folder, item.uid), (target.folder.id, uid))?;
+            self.on_item_moved(&mailbox, (folder, item.uid), (target.folder.id, uid))?;
             // Keep the body referenced during the move. `add_item` takes over this reference.
             self.add_references(item.body, 1)?;
             self.remove_item(&mut mailbox, &mut source, item)?;
         }
-        let gone = UidSet::from_uids(items.iter().map(|item| item.uid));
-        self.bury(&mailbox, &mut source, &gone)?;
+        let expunged = UidSet::from_uids(items.iter().map(|item| item.uid));
+        self.add_tombstones(&mailbox, &mut source, &expunged)?;
         source.save(self.db)?;
         // Reload the target, because it may be the same folder as the source.
         let mut target = self.folder(&mailbox, target.folder.id)?;
@@ -242,8 +252,8 @@ impl Step<'_> {
         }
         target.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &source);
-        self.changed(&mailbox, &target);
+        self.notify_folder_changed(&mailbox, &source);
+        self.notify_folder_changed(&mailbox, &target);
         Ok(Response::Copied { uid_validity, uids: moved })
     }
 
@@ -252,8 +262,8 @@ impl Step<'_> {
         &mut self,
         mailbox: MailboxId,
         folder: FolderId,
-        select: impl FnOnce(&Self, &FolderRow) -> Result<Vec<ItemRow>, Stop>,
-    ) -> Outcome {
+        select: impl FnOnce(&Self, &FolderRow) -> Result<Vec<ItemRow>, OperationError>,
+    ) -> OperationResult {
         let mut mailbox = self.mailbox(mailbox)?;
         let mut folder = self.folder(&mailbox, folder)?;
         let items = select(self, &folder)?;
@@ -262,16 +272,16 @@ impl Step<'_> {
             return Ok(Response::Expunged { uids: UidSet::default(), modseq });
         }
         mailbox.modseq += 1;
-        self.leaving(&folder, &items, None)?;
+        self.record_removal(&folder, &items, None)?;
         for item in &items {
             self.remove_item(&mut mailbox, &mut folder, item)?;
         }
-        let gone = UidSet::from_uids(items.iter().map(|item| item.uid));
-        self.bury(&mailbox, &mut folder, &gone)?;
+        let expunged = UidSet::from_uids(items.iter().map(|item| item.uid));
+        self.add_tombstones(&mailbox, &mut folder, &expunged)?;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
-        Ok(Response::Expunged { uids: gone, modseq: mailbox.modseq })
+        self.notify_folder_changed(&mailbox, &folder);
+        Ok(Response::Expunged { uids: expunged, modseq: mailbox.modseq })
     }
 
     /// Removes an item and releases its body reference. The caller must save the folder and the
@@ -281,61 +291,65 @@ impl Step<'_> {
         mailbox: &mut MailboxRow,
         folder: &mut FolderRow,
         item: &ItemRow,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?
             .execute(params![row(folder), item.uid])?;
-        self.email_goes(mailbox, folder, item.uid)?;
-        self.let_go(mailbox.row, item.body)?;
-        folder.discount(item);
-        mailbox.discount(folder, item.size.into(), 1);
+        self.on_item_removed(mailbox, folder, item.uid)?;
+        self.unlink_body(mailbox.row, item.body)?;
+        folder.subtract_from_counters(item);
+        mailbox.subtract_usage(folder, item.size.into(), 1);
         Ok(())
     }
 
     /// Records expunged UIDs at the mailbox's current modseq. The caller must save the folder.
-    pub(super) fn bury(
+    pub(super) fn add_tombstones(
         &self,
         mailbox: &MailboxRow,
         folder: &mut FolderRow,
-        gone: &UidSet,
-    ) -> Result<(), Stop> {
+        expunged: &UidSet,
+    ) -> Result<(), OperationError> {
         let modseq = mailbox.modseq;
         folder.folder.highest_modseq = modseq;
-        for (first, last) in &gone.0 {
+        for (first, last) in &expunged.0 {
             cached(
                 self.db,
                 "INSERT INTO tombstones (folder, modseq, first, last) VALUES (?, ?, ?, ?)",
             )?
             .execute(params![row(folder), signed(modseq), first, last])?;
         }
-        folder.tombstones += gone.0.len() as u64;
+        folder.tombstones += expunged.0.len() as u64;
         if folder.tombstones > MAX_TOMBSTONES {
-            self.forget_tombstones(folder)?;
+            self.prune_tombstones(folder)?;
         }
         Ok(())
     }
 
-    fn forget_tombstones(&self, folder: &mut FolderRow) -> Result<(), Stop> {
+    fn prune_tombstones(&self, folder: &mut FolderRow) -> Result<(), OperationError> {
         let horizon: i64 = cached(
             self.db,
             "SELECT modseq FROM tombstones WHERE folder = ? ORDER BY modseq, first LIMIT 1 OFFSET ?",
         )?
         .query_row([row(folder), signed(folder.tombstones / 2)], |row| row.get(0))?;
-        let forgotten = cached(self.db, "DELETE FROM tombstones WHERE folder = ? AND modseq <= ?")?
+        let pruned = cached(self.db, "DELETE FROM tombstones WHERE folder = ? AND modseq <= ?")?
             .execute([row(folder), horizon])?;
         cached(self.db, "DELETE FROM objects WHERE folder = ? AND modseq <= ? AND uid = 0")?
             .execute([row(folder), horizon])?;
-        folder.tombstones = folder.tombstones.saturating_sub(forgotten as u64);
+        folder.tombstones = folder.tombstones.saturating_sub(pruned as u64);
         folder.horizon = crate::rows::unsigned(horizon);
         Ok(())
     }
 
     /// Returns the existing items with the given UIDs in ascending order.
-    pub(super) fn select(&self, folder: &FolderRow, uids: &UidSet) -> Result<Vec<ItemRow>, Stop> {
+    pub(super) fn select(
+        &self,
+        folder: &FolderRow,
+        uids: &UidSet,
+    ) -> Result<Vec<ItemRow>, OperationError> {
         let sql = format!(
             "SELECT {} FROM items WHERE folder = ?1 AND uid BETWEEN ?2 AND ?3 ORDER BY uid",
             ItemRow::COLUMNS
         );
-        self.collect(folder, uids, &sql)
+        self.query_items(folder, uids, &sql)
     }
 
     /// Returns the items that have \Deleted, optionally restricted to the given UIDs.
@@ -343,24 +357,29 @@ impl Step<'_> {
         &self,
         folder: &FolderRow,
         uids: Option<&UidSet>,
-    ) -> Result<Vec<ItemRow>, Stop> {
+    ) -> Result<Vec<ItemRow>, OperationError> {
         let sql = format!(
             "SELECT {} FROM items INDEXED BY items_deleted
              WHERE folder = ?1 AND uid BETWEEN ?2 AND ?3 AND flags & 8 <> 0 ORDER BY uid",
             ItemRow::COLUMNS
         );
         let all = UidSet(vec![(1, Uid::MAX)]);
-        self.collect(folder, uids.unwrap_or(&all), &sql)
+        self.query_items(folder, uids.unwrap_or(&all), &sql)
     }
 
-    fn collect(&self, folder: &FolderRow, uids: &UidSet, sql: &str) -> Result<Vec<ItemRow>, Stop> {
+    fn query_items(
+        &self,
+        folder: &FolderRow,
+        uids: &UidSet,
+        sql: &str,
+    ) -> Result<Vec<ItemRow>, OperationError> {
         let mut found = Vec::new();
         let mut statement = cached(self.db, sql)?;
         for (first, last) in UidSet::from_ranges(uids.0.iter().copied()).0 {
             let mut rows = statement.query(params![row(folder), first, last])?;
             while let Some(row) = rows.next()? {
-                if found.len() == Request::MAX_CHANGED {
-                    let limit = Request::MAX_CHANGED;
+                if found.len() == Request::MAX_ITEMS_PER_WRITE {
+                    let limit = Request::MAX_ITEMS_PER_WRITE;
                     return Err(Refusal::Limit(format!("{limit} items in one change")).into());
                 }
                 found.push(ItemRow::read(row)?);
@@ -371,7 +390,7 @@ impl Step<'_> {
 }
 
 /// Checks that the folder has enough UIDs left for `items` new items.
-pub(super) fn check_uids(folder: &FolderRow, items: usize) -> Result<(), Stop> {
+pub(super) fn check_uid_space(folder: &FolderRow, items: usize) -> Result<(), OperationError> {
     if u64::from(folder.folder.uid_next) + items as u64 >= u64::from(Uid::MAX) {
         return Err(Refusal::Limit("uids of the folder".into()).into());
     }

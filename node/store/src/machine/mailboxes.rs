@@ -3,8 +3,8 @@
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    Outcome, Step, Stop,
-    moving::{absent, is_coming},
+    ApplyContext, OperationError, OperationResult,
+    moves::{has_inactive_copy, missing_mailbox_refusal},
     names::INBOX,
 };
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The folders of a new mailbox. INBOX, the only mandatory one, comes first.
-pub(super) const STANDARD: [(&str, FolderUse); 6] = [
+pub(super) const STANDARD_FOLDERS: [(&str, FolderUse); 6] = [
     (INBOX, FolderUse::Inbox),
     ("Drafts", FolderUse::Drafts),
     ("Sent", FolderUse::Sent),
@@ -24,27 +24,32 @@ pub(super) const STANDARD: [(&str, FolderUse); 6] = [
 
 /// The next UIDVALIDITY that is stored for a mailbox whose contents were transferred. It prevents
 /// the mailbox from being created again.
-pub(super) const NEVER: u32 = u32::MAX;
+pub(super) const TRANSFERRED_VALIDITY: u32 = u32::MAX;
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Applies [`crate::Request::BeginMailbox`].
-    pub(super) fn begin_mailbox(&mut self, id: MailboxId, quota: Quota) -> Outcome {
-        if is_coming(self.db, id)? {
+    pub(super) fn begin_mailbox(&mut self, id: MailboxId, quota: Quota) -> OperationResult {
+        if has_inactive_copy(self.db, id)? {
             // The partially imported copy may be the only one left.
             return Err(Refusal::Moving(id).into());
         }
-        self.create_mailbox(id, quota, self.present_validity())
+        self.create_mailbox(id, quota, self.validity_from_clock())
     }
 
     /// Returns a UIDVALIDITY that no earlier mailbox of the same owner has used in any store
     /// (RFC 9051 §2.3.1.1).
-    pub(super) fn present_validity(&self) -> u32 {
+    pub(super) fn validity_from_clock(&self) -> u32 {
         u32::try_from(self.at.0 / 1000).unwrap_or(u32::MAX / 2).max(1)
     }
 
     /// Creates a mailbox, or updates the quota of an existing one. The UIDVALIDITY values of a new
     /// mailbox start at `validity` or above.
-    pub(super) fn create_mailbox(&mut self, id: MailboxId, quota: Quota, validity: u32) -> Outcome {
+    pub(super) fn create_mailbox(
+        &mut self,
+        id: MailboxId,
+        quota: Quota,
+        validity: u32,
+    ) -> OperationResult {
         let (bytes, items) = (quota.bytes.map(signed), quota.items.map(signed));
         if let Some(mailbox) = MailboxRow::load(self.db, id)? {
             if mailbox.frozen {
@@ -54,14 +59,14 @@ impl Step<'_> {
                 .execute(params![bytes, items, mailbox.row])?;
             return Ok(Response::Done);
         }
-        match absent(self.db, id)? {
+        match missing_mailbox_refusal(self.db, id)? {
             Refusal::NoSuchMailbox(_) => {}
-            elsewhere => return Err(elsewhere.into()),
+            refusal => return Err(refusal.into()),
         }
-        if self.is_handed_over(id)? {
+        if self.is_transferred(id)? {
             return Err(Refusal::NoSuchMailbox(id).into());
         }
-        let (next_validity, modseq) = self.left_behind(id)?.unwrap_or((1, 0));
+        let (next_validity, modseq) = self.take_removed_counters(id)?.unwrap_or((1, 0));
         let next_validity = next_validity.max(validity);
         cached(
             self.db,
@@ -78,7 +83,7 @@ impl Step<'_> {
             next_validity,
             frozen: false,
         };
-        for (name, purpose) in STANDARD {
+        for (name, purpose) in STANDARD_FOLDERS {
             self.add_folder(&mut mailbox, name, purpose, true)?;
         }
         mailbox.save(self.db)?;
@@ -86,14 +91,17 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    fn is_handed_over(&self, id: MailboxId) -> Result<bool, Stop> {
+    fn is_transferred(&self, id: MailboxId) -> Result<bool, OperationError> {
         let sql = "SELECT 1 FROM removed_mailboxes WHERE uuid = ? AND next_validity = ?";
-        Ok(cached(self.db, sql)?.exists(params![id.0.as_bytes(), NEVER])?)
+        Ok(cached(self.db, sql)?.exists(params![id.0.as_bytes(), TRANSFERRED_VALIDITY])?)
     }
 
     /// Removes and returns the next UIDVALIDITY and the modseq of a deleted mailbox with this id,
     /// so that a UIDVALIDITY is never reused.
-    pub(super) fn left_behind(&self, id: MailboxId) -> Result<Option<(u32, u64)>, Stop> {
+    pub(super) fn take_removed_counters(
+        &self,
+        id: MailboxId,
+    ) -> Result<Option<(u32, u64)>, OperationError> {
         Ok(cached(
             self.db,
             "DELETE FROM removed_mailboxes WHERE uuid = ? RETURNING next_validity, modseq",
@@ -102,20 +110,20 @@ impl Step<'_> {
         .optional()?)
     }
 
-    pub(super) fn remove_mailbox(&mut self, id: MailboxId) -> Outcome {
+    pub(super) fn remove_mailbox(&mut self, id: MailboxId) -> OperationResult {
         let mailbox = self.mailbox(id)?;
         for folder in FolderRow::all(self.db, &mailbox)? {
             self.erase_folder(&mailbox, &folder)?;
         }
-        self.forget_emails(mailbox.row)?;
+        self.erase_mailbox_metadata(mailbox.row)?;
         cached(self.db, "DELETE FROM mailboxes WHERE id = ?")?.execute([mailbox.row])?;
-        self.mailbox_is_gone(&mailbox)
+        self.on_mailbox_removed(&mailbox)
     }
 
     /// Completes the deletion of a mailbox: aborts its move, saves its counters and emits an event.
-    pub(super) fn mailbox_is_gone(&mut self, mailbox: &MailboxRow) -> Outcome {
+    pub(super) fn on_mailbox_removed(&mut self, mailbox: &MailboxRow) -> OperationResult {
         let id = mailbox.id;
-        self.abandon_removed(id)?;
+        self.abort_move_of_removed(id)?;
         cached(
             self.db,
             "INSERT INTO removed_mailboxes (uuid, next_validity, modseq) VALUES (?, ?, ?)",

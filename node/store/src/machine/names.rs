@@ -5,28 +5,28 @@ use crate::Refusal;
 /// The name of the folder that always exists.
 pub(crate) const INBOX: &str = "INBOX";
 /// The maximum length of one hierarchy level.
-const MAX_LEVEL: usize = 255;
+const MAX_LEVEL_BYTES: usize = 255;
 
 /// The limits on the length and depth of a new folder name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Bounds {
+pub(crate) struct NameLimits {
     bytes: usize,
     levels: usize,
     /// Whether a refusal names the exceeded limit. Legacy requests return the same refusal in every
     /// case.
-    explains: bool,
+    detailed_errors: bool,
 }
 
-impl Bounds {
+impl NameLimits {
     /// The limits for requests that predate level 7.
-    pub(crate) const OLD: Self = Self { bytes: 1000, levels: 16, explains: false };
+    pub(crate) const LEGACY: Self = Self { bytes: 1000, levels: 16, detailed_errors: false };
     /// The limits for [`crate::Request::ChangeFolder`], which exceed any realistic folder
     /// hierarchy.
-    pub(crate) const NOW: Self = Self { bytes: 2000, levels: 64, explains: true };
+    pub(crate) const CURRENT: Self = Self { bytes: 2000, levels: 64, detailed_errors: true };
 
     /// Validates a new name and returns its stored form.
-    pub(crate) fn check(self, name: &str) -> Result<String, Refusal> {
-        let refuse = |text: String| match self.explains {
+    pub(crate) fn validate(self, name: &str) -> Result<String, Refusal> {
+        let refuse = |text: String| match self.detailed_errors {
             true => Err(Refusal::Limit(text)),
             false => Err(Refusal::BadName),
         };
@@ -36,20 +36,20 @@ impl Bounds {
         if name.len() > self.bytes {
             return refuse(format!("{} bytes in a folder name", self.bytes));
         }
-        if name.split('/').any(|level| level.len() > MAX_LEVEL) {
-            return refuse(format!("{MAX_LEVEL} bytes between two / of a folder name"));
+        if name.split('/').any(|level| level.len() > MAX_LEVEL_BYTES) {
+            return refuse(format!("{MAX_LEVEL_BYTES} bytes between two / of a folder name"));
         }
-        normal(name).ok_or(Refusal::BadName)
+        normalise(name).ok_or(Refusal::BadName)
     }
 }
 
 /// Returns the stored form of a name, with a leading INBOX in upper case, or `None` if the name is
 /// invalid.
-pub(crate) fn normal(name: &str) -> Option<String> {
+pub(crate) fn normalise(name: &str) -> Option<String> {
     let allowed = |level: &str| {
-        !level.is_empty() && level.len() <= MAX_LEVEL && !level.chars().any(char::is_control)
+        !level.is_empty() && level.len() <= MAX_LEVEL_BYTES && !level.chars().any(char::is_control)
     };
-    if name.len() > Bounds::NOW.bytes || !name.split('/').all(allowed) {
+    if name.len() > NameLimits::CURRENT.bytes || !name.split('/').all(allowed) {
         return None;
     }
     match name.split_once('/') {
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_allowed_or_not() {
+    fn folder_names_are_validated_and_normalised() {
         let long = "x".repeat(256);
         let deep = ["a"; 17].join("/");
         let wide = vec!["abcdefgh".repeat(30); 5].join("/");
@@ -89,13 +89,13 @@ mod tests {
             (&deep, None),
             (&wide, None),
         ] {
-            assert_eq!(Bounds::OLD.check(name).ok().as_deref(), expected, "{name:?}");
+            assert_eq!(NameLimits::LEGACY.validate(name).ok().as_deref(), expected, "{name:?}");
         }
         assert_eq!(parents("a/b/c").collect::<Vec<_>>(), ["a", "a/b"]);
     }
 
     #[test]
-    fn a_refusal_names_the_limit_that_was_met() {
+    fn refusal_names_the_exceeded_limit() {
         let levels = |count| vec!["a"; count].join("/");
         for (name, refusal) in [
             (levels(17), None),
@@ -108,7 +108,8 @@ mod tests {
             ),
             ("a//b".into(), Some("the folder name is not allowed")),
         ] {
-            let refused = Bounds::NOW.check(&name).err().map(|refusal| refusal.to_string());
+            let refused =
+                NameLimits::CURRENT.validate(&name).err().map(|refusal| refusal.to_string());
             assert_eq!(refused.as_deref(), refusal, "{name}");
         }
     }

@@ -2,10 +2,10 @@
 
 use rusqlite::{OptionalExtension, params};
 
-use super::{Outcome, Step, Stop, items::check_uids, row};
+use super::{ApplyContext, OperationError, OperationResult, items::check_uid_space, row};
 use crate::{
-    Event, Flags, FolderId, FolderUse, MailboxId, ObjectChange, ObjectId, ObjectRow, Only,
-    Outgoing, Property, Refusal, Response, UidSet,
+    Event, Flags, FolderId, FolderUse, MailboxId, ObjectChange, ObjectId, ObjectRow,
+    OutgoingMessage, Precondition, Property, Refusal, Response, UidSet,
     command::NewBody,
     read,
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, signed},
@@ -28,121 +28,137 @@ pub(super) fn folder_name(purpose: FolderUse, slug: &str) -> Result<String, Refu
     };
     match slug.contains('/') {
         true => Err(Refusal::BadName),
-        false => Ok(format!("/{root}/{}", checked(slug)?)),
+        false => Ok(format!("/{root}/{}", validate_name(slug)?)),
     }
 }
 
 /// Returns whether the name is valid for a folder of this kind.
 pub(super) fn is_folder_name(purpose: FolderUse, name: &str) -> bool {
-    if purpose == FolderUse::Bin {
-        return name.starts_with(crate::rows::sack::ROOT);
+    if purpose == FolderUse::Recovery {
+        return name.starts_with(crate::rows::recovery_folder::ROOT);
     }
     let slug = name.rsplit('/').next().unwrap_or_default();
     folder_name(purpose, slug).is_ok_and(|right| right == name)
 }
 
-fn checked(name: &str) -> Result<&str, Refusal> {
+fn validate_name(name: &str) -> Result<&str, Refusal> {
     let is_plain = !name.chars().any(char::is_control);
     let fits = is_plain && (1..=MAX_NAME).contains(&name.len());
     fits.then_some(name).ok_or(Refusal::BadName)
 }
 
 /// An object that has not been deleted, with its item.
-struct There {
+struct LiveObject {
     row: ObjectRow,
     item: ItemRow,
 }
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     pub(super) fn change_objects(
         &mut self,
         mailbox: MailboxId,
         change: ObjectChange,
         bodies: &[NewBody],
-    ) -> Outcome {
+    ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
         match change {
-            ObjectChange::Make { purpose, slug, properties } => {
-                self.make_objects(mailbox, purpose, &slug, &properties)
+            ObjectChange::CreateFolder { purpose, slug, properties } => {
+                self.create_object_folder(mailbox, purpose, &slug, &properties)
             }
-            ObjectChange::Describe { folder, properties } => {
-                self.describe_objects(mailbox, folder, &properties)
+            ObjectChange::SetProperties { folder, properties } => {
+                self.update_properties(mailbox, folder, &properties)
             }
-            ObjectChange::Discard { folder } => {
-                let folder = self.objects(&mailbox, folder)?;
-                self.remove_found_folder(mailbox, &folder, Self::throw_away)
+            ObjectChange::DiscardFolder { folder } => {
+                let folder = self.object_folder(&mailbox, folder)?;
+                self.remove_folder_row(mailbox, &folder, Self::soft_delete_folder)
             }
-            ObjectChange::Put { folder, name, object: _, facts, quiet, by, only, mail } => {
-                let folder = self.objects(&mailbox, folder)?;
+            ObjectChange::Put {
+                folder,
+                name,
+                object: _,
+                facts,
+                keep_schedule_tag,
+                by,
+                precondition,
+                mail,
+            } => {
+                let folder = self.object_folder(&mailbox, folder)?;
                 let (body, rest) = bodies
                     .split_first()
                     .ok_or_else(|| Refusal::Limit("an object is missing".into()))?;
                 let new = ObjectRow {
                     id: ObjectId(0),
-                    name: checked(&name)?.to_owned(),
+                    name: validate_name(&name)?.to_owned(),
                     uid: 0,
                     facts,
-                    born: 0,
+                    created: 0,
                     modseq: 0,
                     schedule: 0,
-                    made_by: by,
+                    created_by: by,
                     changed_by: by,
                 };
                 check_mail(&mail, rest)?;
-                let stored = self.put_object(mailbox, folder, new, (quiet, only), body)?;
-                self.send_along(mail, rest)?;
+                let stored =
+                    self.put_object(mailbox, folder, new, (keep_schedule_tag, precondition), body)?;
+                self.enqueue_outgoing(mail, rest)?;
                 Ok(stored)
             }
-            ObjectChange::Remove { folder, name, only, mail } => {
-                let folder = self.objects(&mailbox, folder)?;
+            ObjectChange::Remove { folder, name, precondition, mail } => {
+                let folder = self.object_folder(&mailbox, folder)?;
                 check_mail(&mail, bodies)?;
-                self.remove_object(mailbox, folder, &name, only)?;
-                self.send_along(mail, bodies)?;
+                self.remove_object(mailbox, folder, &name, precondition)?;
+                self.enqueue_outgoing(mail, bodies)?;
                 Ok(Response::Done)
             }
-            ObjectChange::Move { folder, name, to, new_name, replace, only } => {
-                let new_name = checked(&new_name)?;
-                self.move_object(mailbox, (folder, &name), (to, new_name, replace), only)
+            ObjectChange::Move { folder, name, to, new_name, replace, precondition } => {
+                let new_name = validate_name(&new_name)?;
+                self.move_object(mailbox, (folder, &name), (to, new_name, replace), precondition)
             }
         }
     }
 
     /// Loads an object folder.
-    fn objects(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
+    fn object_folder(
+        &self,
+        mailbox: &MailboxRow,
+        id: FolderId,
+    ) -> Result<FolderRow, OperationError> {
         let found = self.any_folder(mailbox, id)?;
-        let is_it = !found.folder.purpose.is_mail() && !found.is_sack() && found.folder.is_there();
+        let is_it = !found.folder.purpose.is_mail()
+            && !found.is_recovery_folder()
+            && found.folder.is_present();
         Ok(is_it.then_some(found).ok_or(Refusal::NoSuchFolder)?)
     }
 
-    fn make_objects(
+    fn create_object_folder(
         &mut self,
         mut mailbox: MailboxRow,
         purpose: FolderUse,
         slug: &str,
         properties: &[Property],
-    ) -> Outcome {
+    ) -> OperationResult {
         let name = folder_name(purpose, slug)?;
         if FolderRow::by_name(self.db, &mailbox, &name)?.is_some() {
             return Err(Refusal::FolderExists.into());
         }
         check_properties(properties)?;
-        self.check_room(&mailbox)?;
+        self.check_folder_limit(&mailbox)?;
         mailbox.modseq += 1;
         let id = self.add_folder(&mut mailbox, &name, purpose, false)?;
         self.set_properties(id, properties)?;
         mailbox.save(self.db)?;
         self.events.push(Event::Folders { mailbox: mailbox.id });
-        let made = self.any_folder(&mailbox, id)?;
-        Ok(Response::ObjectFolders(vec![read::object_folder(self.db, made, None)?]))
+        let created = self.any_folder(&mailbox, id)?;
+        Ok(Response::ObjectFolders(vec![read::object_folder(self.db, created, None)?]))
     }
 
-    fn describe_objects(
+    fn update_properties(
         &mut self,
         mut mailbox: MailboxRow,
         folder: FolderId,
         properties: &[Property],
-    ) -> Outcome {
-        let mut folder = self.objects(&mailbox, folder)?;
+    ) -> OperationResult {
+        let mut folder = self.object_folder(&mailbox, folder)?;
         check_properties(properties)?;
         let mut known = read::properties(self.db, folder.folder.id)?;
         known.retain(|old| properties.iter().any(|one| one.viewer == old.viewer));
@@ -159,7 +175,7 @@ impl Step<'_> {
         folder.folder.highest_modseq = mailbox.modseq;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
+        self.notify_folder_changed(&mailbox, &folder);
         Ok(Response::Done)
     }
 
@@ -167,7 +183,7 @@ impl Step<'_> {
         &self,
         folder: FolderId,
         properties: &[Property],
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         for Property { viewer, name, value } in properties {
             let viewer = viewer.map_or(uuid::Uuid::nil(), |viewer| viewer.0);
             let key = params![signed(folder.0), viewer.as_bytes(), name];
@@ -184,38 +200,56 @@ impl Step<'_> {
     }
 
     /// Loads the object or tombstone with this name.
-    fn named(&self, folder: &FolderRow, name: &str) -> Result<Option<ObjectRow>, Stop> {
+    fn object_by_name(
+        &self,
+        folder: &FolderRow,
+        name: &str,
+    ) -> Result<Option<ObjectRow>, OperationError> {
         let sql =
             format!("SELECT {} FROM objects o WHERE folder = ? AND name = ?", object::COLUMNS);
         Ok(cached(self.db, &sql)?.query_row(params![row(folder), name], object::read).optional()?)
     }
 
-    fn there(&self, folder: &FolderRow, row: ObjectRow) -> Result<Option<There>, Stop> {
+    fn live_object(
+        &self,
+        folder: &FolderRow,
+        row: ObjectRow,
+    ) -> Result<Option<LiveObject>, OperationError> {
         let item = if row.uid > 0 { self.item(folder, row.uid)? } else { None };
-        Ok(item.map(|item| There { row, item }))
+        Ok(item.map(|item| LiveObject { row, item }))
     }
 
-    fn check(&self, only: Only, folder: &FolderRow, there: Option<&There>) -> Result<(), Stop> {
-        let holds = match only {
-            Only::Always => true,
-            Only::New => there.is_none(),
-            Only::Folder(modseq) => folder.folder.highest_modseq == modseq,
-            Only::Body(body) => match there {
-                Some(there) => body_hash(self.db, there.item.body)? == body,
+    fn check_precondition(
+        &self,
+        precondition: Precondition,
+        folder: &FolderRow,
+        existing: Option<&LiveObject>,
+    ) -> Result<(), OperationError> {
+        let holds = match precondition {
+            Precondition::None => true,
+            Precondition::NotExists => existing.is_none(),
+            Precondition::Folder(modseq) => folder.folder.highest_modseq == modseq,
+            Precondition::Body(body) => match existing {
+                Some(existing) => body_hash(self.db, existing.item.body)? == body,
                 None => false,
             },
         };
-        if holds { Ok(()) } else { Err(Refusal::Changed.into()) }
+        if holds { Ok(()) } else { Err(Refusal::PreconditionFailed.into()) }
     }
 
     /// Checks that no other object in the folder has this UID.
-    fn check_ident(&self, folder: &FolderRow, ident: &str, name: &str) -> Result<(), Stop> {
+    fn check_uid_unique(
+        &self,
+        folder: &FolderRow,
+        ident: &str,
+        name: &str,
+    ) -> Result<(), OperationError> {
         let sql =
             "SELECT name FROM objects WHERE folder = ? AND ident = ? AND uid > 0 AND name <> ?";
         let other: Option<String> = cached(self.db, sql)?
             .query_row(params![row(folder), ident, name], |row| row.get(0))
             .optional()?;
-        other.map_or(Ok(()), |name| Err(Refusal::SameIdent(name).into()))
+        other.map_or(Ok(()), |name| Err(Refusal::UidConflict(name).into()))
     }
 
     fn put_object(
@@ -223,40 +257,40 @@ impl Step<'_> {
         mut mailbox: MailboxRow,
         mut folder: FolderRow,
         mut new: ObjectRow,
-        (quiet, only): (bool, Only),
+        (quiet, precondition): (bool, Precondition),
         body: &NewBody,
-    ) -> Outcome {
+    ) -> OperationResult {
         if new.facts.ident.is_empty() || new.facts.ident.len() > MAX_IDENT {
             return Err(Refusal::Limit(format!("{MAX_IDENT} bytes in a UID")).into());
         }
-        let known = self.named(&folder, &new.name)?;
+        let known = self.object_by_name(&folder, &new.name)?;
         let id = known.as_ref().map(|row| row.id);
-        let there = known.map(|row| self.there(&folder, row)).transpose()?.flatten();
-        self.check(only, &folder, there.as_ref())?;
-        self.check_ident(&folder, &new.facts.ident, &new.name)?;
-        if let Some(There { row, item }) = &there
+        let existing = known.map(|row| self.live_object(&folder, row)).transpose()?.flatten();
+        self.check_precondition(precondition, &folder, existing.as_ref())?;
+        self.check_uid_unique(&folder, &new.facts.ident, &new.name)?;
+        if let Some(LiveObject { row, item }) = &existing
             && row.facts == new.facts
             && body_hash(self.db, item.body)? == body.hash
         {
             return Ok(stored(row, false));
         }
-        let before = there.as_ref().map_or(0, |there| u64::from(there.item.size));
+        let before = existing.as_ref().map_or(0, |existing| u64::from(existing.item.size));
         let more = u64::from(body.size).saturating_sub(before);
-        self.check_quota(&mailbox, more, u64::from(there.is_none()))?;
-        check_uids(&folder, 1)?;
+        self.check_quota(&mailbox, more, u64::from(existing.is_none()))?;
+        check_uid_space(&folder, 1)?;
         mailbox.modseq += 1;
         new.id = match id {
             Some(id) => id,
-            None => ObjectId(self.next("object")?),
+            None => ObjectId(self.next_counter("object")?),
         };
-        (new.born, new.modseq, new.schedule) = (mailbox.modseq, mailbox.modseq, mailbox.modseq);
-        if let Some(There { row, item }) = &there {
-            (new.born, new.made_by) = (row.born, row.made_by);
+        (new.created, new.modseq, new.schedule) = (mailbox.modseq, mailbox.modseq, mailbox.modseq);
+        if let Some(LiveObject { row, item }) = &existing {
+            (new.created, new.created_by) = (row.created, row.created_by);
             if quiet {
                 new.schedule = row.schedule;
             }
             self.remove_item(&mut mailbox, &mut folder, item)?;
-            self.bury(&mailbox, &mut folder, &UidSet(vec![(item.uid, item.uid)]))?;
+            self.add_tombstones(&mailbox, &mut folder, &UidSet(vec![(item.uid, item.uid)]))?;
         }
         let item = ItemRow {
             uid: 0,
@@ -265,15 +299,15 @@ impl Step<'_> {
             size: body.size,
             received: self.at,
             sent: None,
-            body: self.take_body(body, 1)?,
+            body: self.insert_body(body, 1)?,
             keywords: None,
         };
         new.uid = self.add_item(&mut mailbox, &mut folder, item)?;
         object::put(self.db, folder.folder.id, &new)?;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
-        Ok(stored(&new, there.is_none()))
+        self.notify_folder_changed(&mailbox, &folder);
+        Ok(stored(&new, existing.is_none()))
     }
 
     fn remove_object(
@@ -281,32 +315,32 @@ impl Step<'_> {
         mut mailbox: MailboxRow,
         mut folder: FolderRow,
         name: &str,
-        only: Only,
-    ) -> Result<(), Stop> {
-        let row = self.named(&folder, name)?.ok_or(Refusal::NotFound)?;
-        let there = self.there(&folder, row)?.ok_or(Refusal::NotFound)?;
-        self.check(only, &folder, Some(&there))?;
+        precondition: Precondition,
+    ) -> Result<(), OperationError> {
+        let row = self.object_by_name(&folder, name)?.ok_or(Refusal::NotFound)?;
+        let existing = self.live_object(&folder, row)?.ok_or(Refusal::NotFound)?;
+        self.check_precondition(precondition, &folder, Some(&existing))?;
         mailbox.modseq += 1;
-        self.bury_object(&mut mailbox, &mut folder, there)?;
+        self.delete_object(&mut mailbox, &mut folder, existing)?;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
+        self.notify_folder_changed(&mailbox, &folder);
         Ok(())
     }
 
     /// Deletes an object at the mailbox's current modseq. The caller must save the folder and the
     /// mailbox.
-    fn bury_object(
+    fn delete_object(
         &mut self,
         mailbox: &mut MailboxRow,
         folder: &mut FolderRow,
-        There { row, item }: There,
-    ) -> Result<(), Stop> {
-        self.object_leaving(folder, &row, &item)?;
+        LiveObject { row, item }: LiveObject,
+    ) -> Result<(), OperationError> {
+        self.record_object_removal(folder, &row, &item)?;
         self.remove_item(mailbox, folder, &item)?;
-        self.bury(mailbox, folder, &UidSet(vec![(item.uid, item.uid)]))?;
-        let gone = ObjectRow { uid: 0, modseq: mailbox.modseq, changed_by: None, ..row };
-        Ok(object::put(self.db, folder.folder.id, &gone)?)
+        self.add_tombstones(mailbox, folder, &UidSet(vec![(item.uid, item.uid)]))?;
+        let tombstone = ObjectRow { uid: 0, modseq: mailbox.modseq, changed_by: None, ..row };
+        Ok(object::put(self.db, folder.folder.id, &tombstone)?)
     }
 
     fn move_object(
@@ -314,60 +348,64 @@ impl Step<'_> {
         mut mailbox: MailboxRow,
         (from, name): (FolderId, &str),
         (to, new_name, replace): (FolderId, &str, bool),
-        only: Only,
-    ) -> Outcome {
-        let mut source = self.objects(&mailbox, from)?;
-        let target = self.objects(&mailbox, to)?;
-        let row = self.named(&source, name)?.ok_or(Refusal::NotFound)?;
-        let mut moved = self.there(&source, row)?.ok_or(Refusal::NotFound)?;
+        precondition: Precondition,
+    ) -> OperationResult {
+        let mut source = self.object_folder(&mailbox, from)?;
+        let target = self.object_folder(&mailbox, to)?;
+        let row = self.object_by_name(&source, name)?.ok_or(Refusal::NotFound)?;
+        let mut moved = self.live_object(&source, row)?.ok_or(Refusal::NotFound)?;
         // No device has a copy of the object in the target folder.
-        (moved.row.made_by, moved.row.changed_by) = (None, None);
-        self.check(only, &source, Some(&moved))?;
+        (moved.row.created_by, moved.row.changed_by) = (None, None);
+        self.check_precondition(precondition, &source, Some(&moved))?;
         if (from, name) == (to, new_name) {
             return Ok(stored(&moved.row, false));
         }
-        let in_the_way = self.named(&target, new_name)?;
-        let replaced = in_the_way.map(|row| self.there(&target, row)).transpose()?.flatten();
+        let conflicting = self.object_by_name(&target, new_name)?;
+        let replaced = conflicting.map(|row| self.live_object(&target, row)).transpose()?.flatten();
         if replaced.is_some() && !replace {
-            return Err(Refusal::Changed.into());
+            return Err(Refusal::PreconditionFailed.into());
         }
         // Within the same folder, the object's old name is not a conflict.
         let own = if from == to { name } else { new_name };
         let same = replaced.as_ref().is_some_and(|r| r.row.facts.ident == moved.row.facts.ident);
         if !same {
-            self.check_ident(&target, &moved.row.facts.ident, own)?;
+            self.check_uid_unique(&target, &moved.row.facts.ident, own)?;
         }
-        check_uids(&target, 1)?;
+        check_uid_space(&target, 1)?;
         mailbox.modseq += 1;
         let is_new = replaced.is_none();
         if let Some(replaced) = replaced {
-            let mut folder = self.objects(&mailbox, to)?;
-            self.bury_object(&mut mailbox, &mut folder, replaced)?;
+            let mut folder = self.object_folder(&mailbox, to)?;
+            self.delete_object(&mut mailbox, &mut folder, replaced)?;
             folder.save(self.db)?;
-            source = self.objects(&mailbox, from)?;
+            source = self.object_folder(&mailbox, from)?;
         }
         // Keep the body referenced during the move. `add_item` takes over this reference.
         self.add_references(moved.item.body, 1)?;
         self.remove_item(&mut mailbox, &mut source, &moved.item)?;
-        self.bury(&mailbox, &mut source, &UidSet(vec![(moved.item.uid, moved.item.uid)]))?;
+        self.add_tombstones(
+            &mailbox,
+            &mut source,
+            &UidSet(vec![(moved.item.uid, moved.item.uid)]),
+        )?;
         source.save(self.db)?;
         // Clients that synchronise the source folder must see a deletion. The object keeps its id,
         // so the tombstone gets a new one.
-        let left = ObjectRow {
-            id: ObjectId(self.next("object")?),
+        let tombstone = ObjectRow {
+            id: ObjectId(self.next_counter("object")?),
             uid: 0,
             modseq: mailbox.modseq,
             ..moved.row.clone()
         };
-        let mut target = self.objects(&mailbox, to)?;
+        let mut target = self.object_folder(&mailbox, to)?;
         let mut new = ObjectRow { name: new_name.to_owned(), modseq: mailbox.modseq, ..moved.row };
         new.uid = self.add_item(&mut mailbox, &mut target, moved.item)?;
         object::put(self.db, to, &new)?;
-        object::put(self.db, from, &left)?;
+        object::put(self.db, from, &tombstone)?;
         target.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &source);
-        self.changed(&mailbox, &target);
+        self.notify_folder_changed(&mailbox, &source);
+        self.notify_folder_changed(&mailbox, &target);
         Ok(stored(&new, is_new))
     }
 }
@@ -376,7 +414,7 @@ fn stored(row: &ObjectRow, is_new: bool) -> Response {
     Response::Stored { id: row.id, modseq: row.modseq, schedule: row.schedule, is_new }
 }
 
-fn check_mail(mail: &[Outgoing], bodies: &[NewBody]) -> Result<(), Refusal> {
+fn check_mail(mail: &[OutgoingMessage], bodies: &[NewBody]) -> Result<(), Refusal> {
     if mail.len() > MAX_MAIL || mail.len() != bodies.len() {
         return Err(Refusal::Limit(format!("{MAX_MAIL} messages with a change")));
     }

@@ -6,10 +6,14 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use posthouse_cluster::{GroupId, Timestamp};
 
-use super::{Outcome, Step, Stop, deliveries::Whom, items::check_uids, names::INBOX, only};
+use super::{
+    ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget,
+    items::check_uid_space, names::INBOX, single_body,
+};
 use crate::{
-    DeliveryId, Envelope, Event, FolderUse, LocalRecipient, MailboxId, Outgoing, Place, Placed,
-    Refusal, RelayRecipient, Report, Response, SpoolId, SpoolOutcome, SpoolRecipient,
+    DeliveryFolder, DeliveryId, DsnMessage, Envelope, Event, FolderDelivery, FolderUse,
+    LocalRecipient, MailboxId, OutgoingMessage, Refusal, RelayRecipient, Response, SpoolId,
+    SpoolOutcome, SpoolRecipient,
     command::NewBody,
     flags,
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed},
@@ -17,112 +21,123 @@ use crate::{
 
 /// One copy of a message in a mailbox, with its flags in stored form.
 #[derive(Clone, Debug)]
-pub(super) struct Copy {
-    place: Place,
+pub(super) struct LocalCopy {
+    destination: DeliveryFolder,
     system: u8,
     keywords: Option<String>,
 }
 
-impl Copy {
-    const INBOX: Self = Self { place: Place::Use(FolderUse::Inbox), system: 0, keywords: None };
+impl LocalCopy {
+    const INBOX: Self = Self {
+        destination: DeliveryFolder::SpecialUse(FolderUse::Inbox),
+        system: 0,
+        keywords: None,
+    };
 }
 
 /// The copies that each mailbox receives.
-pub(super) type Copies = BTreeMap<MailboxId, Vec<Copy>>;
+pub(super) type LocalCopies = BTreeMap<MailboxId, Vec<LocalCopy>>;
 
 /// A mailbox with the distinct folders that receive a copy.
-struct Places {
+struct ResolvedMailbox {
     mailbox: MailboxRow,
-    copies: Vec<(FolderRow, Copy)>,
+    copies: Vec<(FolderRow, LocalCopy)>,
 }
 
 /// The validated recipients of a message.
 struct Recipients {
     delivery: Option<DeliveryId>,
-    local: Vec<Places>,
+    local: Vec<ResolvedMailbox>,
     relay: Vec<RelayRecipient>,
 }
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     pub(super) fn deliver(
         &mut self,
         delivery: Option<DeliveryId>,
         envelope: Envelope,
-        mut local: Copies,
+        mut local: LocalCopies,
         mut relay: Vec<RelayRecipient>,
         bodies: &[NewBody],
-    ) -> Outcome {
-        let body = only(bodies)?;
+    ) -> OperationResult {
+        let body = single_body(bodies)?;
         if local.is_empty() && relay.is_empty() {
             return Err(Refusal::Limit("no recipient".into()).into());
         }
         if let Some(delivery) = delivery {
             for mailbox in local.keys().copied().collect::<Vec<_>>() {
-                if self.is_delivered(Whom::Mailbox(mailbox), delivery)? {
+                if self.is_delivered(DeliveryTarget::Mailbox(mailbox), delivery)? {
                     local.remove(&mailbox);
                 }
             }
-            if !relay.is_empty() && self.is_delivered(Whom::Spool, delivery)? {
+            if !relay.is_empty() && self.is_delivered(DeliveryTarget::Spool, delivery)? {
                 relay.clear();
             }
         }
         let local = local
             .into_iter()
-            .map(|(id, copies)| self.places(id, copies))
+            .map(|(id, copies)| self.resolve_folders(id, copies))
             .collect::<Result<Vec<_>, _>>()?;
-        let is_full = |to: &&Places| {
+        let is_full = |to: &&ResolvedMailbox| {
             let count = to.copies.len() as u64;
-            to.mailbox.is_full(u64::from(body.size) * count, count)
+            to.mailbox.would_exceed_quota(u64::from(body.size) * count, count)
         };
         let full: Vec<_> = local.iter().filter(is_full).map(|to| to.mailbox.id).collect();
         if !full.is_empty() {
             return Err(Refusal::OverQuota(full).into());
         }
         for (folder, _) in local.iter().flat_map(|to| &to.copies) {
-            check_uids(folder, 1)?;
+            check_uid_space(folder, 1)?;
         }
-        let spool = self.hand_out(envelope, Recipients { delivery, local, relay }, body)?;
+        let spool = self.store_message(envelope, Recipients { delivery, local, relay }, body)?;
         Ok(Response::Accepted { spool })
     }
 
     /// Resolves the folders that receive a copy, and falls back to INBOX for those that do not
     /// exist.
-    fn places(&self, mailbox: MailboxId, copies: Vec<Copy>) -> Result<Places, Stop> {
+    fn resolve_folders(
+        &self,
+        mailbox: MailboxId,
+        copies: Vec<LocalCopy>,
+    ) -> Result<ResolvedMailbox, OperationError> {
         let mailbox = self.mailbox(mailbox)?;
-        let mut found: Vec<(FolderRow, Copy)> = Vec::with_capacity(copies.len());
+        let mut found: Vec<(FolderRow, LocalCopy)> = Vec::with_capacity(copies.len());
         for copy in copies {
-            let folder = match copy.place {
-                Place::Use(FolderUse::Inbox | FolderUse::None) => None,
-                Place::Use(special) => FolderRow::by_use(self.db, &mailbox, special)?,
-                Place::Folder(id) => FolderRow::by_id(self.db, &mailbox, id)?,
+            let folder = match copy.destination {
+                DeliveryFolder::SpecialUse(FolderUse::Inbox | FolderUse::None) => None,
+                DeliveryFolder::SpecialUse(special) => {
+                    FolderRow::by_use(self.db, &mailbox, special)?
+                }
+                DeliveryFolder::Folder(id) => FolderRow::by_id(self.db, &mailbox, id)?,
             };
-            let folder = folder.filter(|row| row.folder.is_there() && row.folder.purpose.is_mail());
+            let folder =
+                folder.filter(|row| row.folder.is_present() && row.folder.purpose.is_mail());
             let folder = folder.map_or_else(|| self.folder_named(&mailbox, INBOX), Ok)?;
             if !found.iter().any(|(known, _)| known.folder.id == folder.folder.id) {
                 found.push((folder, copy));
             }
         }
-        Ok(Places { mailbox, copies: found })
+        Ok(ResolvedMailbox { mailbox, copies: found })
     }
 
     /// Stores a message in its folders and in the spool. The caller has performed all checks.
-    fn hand_out(
+    fn store_message(
         &mut self,
         envelope: Envelope,
         recipients: Recipients,
         body: &NewBody,
-    ) -> Result<Option<SpoolId>, Stop> {
+    ) -> Result<Option<SpoolId>, OperationError> {
         let Recipients { delivery, local, relay } = recipients;
         let copies: usize = local.iter().map(|to| to.copies.len()).sum();
         let references = copies + usize::from(!relay.is_empty());
         if references == 0 {
             return Ok(None);
         }
-        let body_row = self.take_body(body, references)?;
+        let body_row = self.insert_body(body, references)?;
         if let Some(delivery) = delivery {
-            self.forget_deliveries(delivery)?;
+            self.prune_deliveries(delivery)?;
         }
-        for Places { mut mailbox, mut copies } in local {
+        for ResolvedMailbox { mut mailbox, mut copies } in local {
             mailbox.modseq += 1;
             for (folder, copy) in &mut copies {
                 let item = ItemRow {
@@ -139,10 +154,10 @@ impl Step<'_> {
                 folder.save(self.db)?;
             }
             if let Some(delivery) = delivery {
-                self.note_delivery(Whom::Mailbox(mailbox.id), delivery)?;
+                self.record_delivery(DeliveryTarget::Mailbox(mailbox.id), delivery)?;
             }
             mailbox.save(self.db)?;
-            copies.iter().for_each(|(folder, _)| self.changed(&mailbox, folder));
+            copies.iter().for_each(|(folder, _)| self.notify_folder_changed(&mailbox, folder));
         }
         if relay.is_empty() {
             return Ok(None);
@@ -157,9 +172,9 @@ impl Step<'_> {
         envelope: &Envelope,
         relay: Vec<RelayRecipient>,
         body_row: i64,
-    ) -> Result<SpoolId, Stop> {
+    ) -> Result<SpoolId, OperationError> {
         if let Some(delivery) = delivery {
-            self.note_delivery(Whom::Spool, delivery)?;
+            self.record_delivery(DeliveryTarget::Spool, delivery)?;
         }
         let recipients: Vec<_> = relay
             .into_iter()
@@ -170,7 +185,7 @@ impl Step<'_> {
                 delay_reported: false,
             })
             .collect();
-        let id = self.next("spool")?;
+        let id = self.next_counter("spool")?;
         cached(
             self.db,
             "INSERT INTO spool (id, accepted, due, body, envelope, recipients, delivery)
@@ -189,17 +204,18 @@ impl Step<'_> {
     }
 
     /// Spools the messages that are sent atomically with another change.
-    pub(super) fn send_along(
+    pub(super) fn enqueue_outgoing(
         &mut self,
-        mail: Vec<Outgoing>,
+        mail: Vec<OutgoingMessage>,
         bodies: &[NewBody],
-    ) -> Result<(), Stop> {
-        for (Outgoing { delivery, envelope, recipients, .. }, body) in mail.into_iter().zip(bodies)
+    ) -> Result<(), OperationError> {
+        for (OutgoingMessage { delivery, envelope, recipients, .. }, body) in
+            mail.into_iter().zip(bodies)
         {
-            if !recipients.is_empty() && !self.is_delivered(Whom::Spool, delivery)? {
+            if !recipients.is_empty() && !self.is_delivered(DeliveryTarget::Spool, delivery)? {
                 let (delivery, local) = (Some(delivery), Vec::new());
                 let recipients = Recipients { delivery, local, relay: recipients };
-                self.hand_out(envelope, recipients, body)?;
+                self.store_message(envelope, recipients, body)?;
             }
         }
         Ok(())
@@ -210,33 +226,35 @@ impl Step<'_> {
         id: SpoolId,
         outcomes: Vec<(String, SpoolOutcome)>,
         due: Timestamp,
-        report: Option<Report>,
+        dsn: Option<DsnMessage>,
         bodies: &[NewBody],
-    ) -> Outcome {
+    ) -> OperationResult {
         let (body, recipients) = self.spool_entry(id)?;
-        self.check_report(report.as_ref())?;
-        let report_body = report.as_ref().map(|_| only(bodies)).transpose()?;
-        let left = settle(postcard::from_bytes(&recipients)?, outcomes);
-        if left.is_empty() {
-            self.take_out(id, body)?;
+        self.check_dsn_recipients(dsn.as_ref())?;
+        let dsn_body = dsn.as_ref().map(|_| single_body(bodies)).transpose()?;
+        let remaining = apply_outcomes(postcard::from_bytes(&recipients)?, outcomes);
+        if remaining.is_empty() {
+            self.delete_spool_entry(id, body)?;
         } else {
             cached(self.db, "UPDATE spool SET due = ?, recipients = ? WHERE id = ?")?
-                .execute(params![signed(due.0), postcard::to_stdvec(&left)?, signed(id.0)])?;
+                .execute(params![signed(due.0), postcard::to_stdvec(&remaining)?, signed(id.0)])?;
         }
         self.events.push(Event::Spool);
-        if let (Some(report), Some(body)) = (report, report_body) {
-            self.send_report(report, body)?;
+        if let (Some(dsn), Some(body)) = (dsn, dsn_body) {
+            self.send_dsn(dsn, body)?;
         }
         Ok(Response::Done)
     }
 
     /// Refuses the whole update if a DSN recipient's mailbox is being moved or has moved, so that
     /// the DSN is delivered later or in the other store.
-    fn check_report(&self, report: Option<&Report>) -> Result<(), Stop> {
-        for mailbox in report.map(|report| distinct(&report.local)).unwrap_or_default() {
+    fn check_dsn_recipients(&self, dsn: Option<&DsnMessage>) -> Result<(), OperationError> {
+        for mailbox in dsn.map(|dsn| distinct(&dsn.local)).unwrap_or_default() {
             match self.mailbox(mailbox) {
-                Err(Stop::Refused(refusal)) if refusal.is_passing() => return Err(refusal.into()),
-                Err(failed @ Stop::Failed(_)) => return Err(failed),
+                Err(OperationError::Refused(refusal)) if refusal.is_transient() => {
+                    return Err(refusal.into());
+                }
+                Err(failed @ OperationError::Failed(_)) => return Err(failed),
                 _ => {}
             }
         }
@@ -245,12 +263,12 @@ impl Step<'_> {
 
     /// Delivers a DSN. It must not fail the update that carries it, so the quota is ignored and
     /// deleted mailboxes are skipped.
-    fn send_report(&mut self, report: Report, body: &NewBody) -> Result<(), Stop> {
+    fn send_dsn(&mut self, dsn: DsnMessage, body: &NewBody) -> Result<(), OperationError> {
         let mut local = Vec::new();
-        for mailbox in distinct(&report.local) {
-            match self.places(mailbox, vec![Copy::INBOX]) {
+        for mailbox in distinct(&dsn.local) {
+            match self.resolve_folders(mailbox, vec![LocalCopy::INBOX]) {
                 Ok(inbox) => local.push(inbox),
-                Err(Stop::Refused(_)) => {}
+                Err(OperationError::Refused(_)) => {}
                 Err(failed) => return Err(failed),
             }
         }
@@ -261,23 +279,23 @@ impl Step<'_> {
             eight_bit: true,
             utf8: false,
         };
-        self.hand_out(envelope, Recipients { delivery: None, local, relay: report.relay }, body)?;
+        self.store_message(envelope, Recipients { delivery: None, local, relay: dsn.relay }, body)?;
         Ok(())
     }
 
-    fn spool_entry(&self, id: SpoolId) -> Result<(i64, Vec<u8>), Stop> {
+    fn spool_entry(&self, id: SpoolId) -> Result<(i64, Vec<u8>), OperationError> {
         Ok(cached(self.db, "SELECT body, recipients FROM spool WHERE id = ?")?
             .query_row([signed(id.0)], |row| Ok((row.get(0)?, row.get(1)?)))
             .optional()?
             .ok_or(Refusal::NotFound)?)
     }
 
-    fn take_out(&self, id: SpoolId, body: i64) -> Result<(), Stop> {
+    fn delete_spool_entry(&self, id: SpoolId, body: i64) -> Result<(), OperationError> {
         cached(self.db, "DELETE FROM spool WHERE id = ?")?.execute([signed(id.0)])?;
         self.drop_reference(body)
     }
 
-    pub(super) fn spool_retry(&mut self, id: Option<SpoolId>) -> Outcome {
+    pub(super) fn spool_retry(&mut self, id: Option<SpoolId>) -> OperationResult {
         let now = signed(self.at.0);
         match id {
             Some(id) => {
@@ -293,9 +311,9 @@ impl Step<'_> {
         Ok(Response::Done)
     }
 
-    pub(super) fn spool_remove(&mut self, id: SpoolId) -> Outcome {
+    pub(super) fn spool_remove(&mut self, id: SpoolId) -> OperationResult {
         let (body, _) = self.spool_entry(id)?;
-        self.take_out(id, body)?;
+        self.delete_spool_entry(id, body)?;
         self.events.push(Event::Spool);
         Ok(Response::Done)
     }
@@ -303,24 +321,28 @@ impl Step<'_> {
 
 /// Initialises the spool id counter. Each store allocates from a different base
 /// ([`SpoolId::base`]).
-pub(super) fn number(db: &Connection, store: GroupId) -> rusqlite::Result<()> {
-    let begin = SpoolId::beginning(store);
-    if begin > SpoolId(0) {
+pub(super) fn init_spool_ids(db: &Connection, store: GroupId) -> rusqlite::Result<()> {
+    let base = SpoolId::base(store);
+    if base > SpoolId(0) {
         let sql = "INSERT OR IGNORE INTO counters (name, value) VALUES ('spool', ?)";
-        db.execute(sql, [signed(begin.0)])?;
+        db.execute(sql, [signed(base.0)])?;
     }
     Ok(())
 }
 
-pub(super) fn to_inboxes(local: &[LocalRecipient]) -> Copies {
-    distinct(local).into_iter().map(|mailbox| (mailbox, vec![Copy::INBOX])).collect()
+pub(super) fn to_inboxes(local: &[LocalRecipient]) -> LocalCopies {
+    distinct(local).into_iter().map(|mailbox| (mailbox, vec![LocalCopy::INBOX])).collect()
 }
 
-pub(super) fn placed(local: Vec<Placed>) -> Result<Copies, Refusal> {
-    let mut copies = Copies::new();
-    for Placed { recipient, place, flags } in local {
-        let (system, keywords) = flags::check(&flags)?;
-        copies.entry(recipient.mailbox).or_default().push(Copy { place, system, keywords });
+pub(super) fn to_folders(local: Vec<FolderDelivery>) -> Result<LocalCopies, Refusal> {
+    let mut copies = LocalCopies::new();
+    for FolderDelivery { recipient, destination, flags } in local {
+        let (system, keywords) = flags::validate(&flags)?;
+        copies.entry(recipient.mailbox).or_default().push(LocalCopy {
+            destination,
+            system,
+            keywords,
+        });
     }
     Ok(copies)
 }
@@ -330,7 +352,7 @@ fn distinct(local: &[LocalRecipient]) -> BTreeSet<MailboxId> {
 }
 
 /// Applies the outcomes of a delivery attempt and returns the recipients that remain.
-fn settle(
+fn apply_outcomes(
     mut recipients: Vec<SpoolRecipient>,
     outcomes: Vec<(String, SpoolOutcome)>,
 ) -> Vec<SpoolRecipient> {

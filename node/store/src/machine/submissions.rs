@@ -4,22 +4,22 @@ use posthouse_cluster::Timestamp;
 use rusqlite::{Connection, OptionalExtension, Params, Row, params};
 use uuid::Uuid;
 
-use super::{Outcome, Step, Stop, only};
+use super::{ApplyContext, OperationError, OperationResult, single_body};
 use crate::{
-    DeliveryId, Envelope, Event, Holding, MailboxId, Refusal, RelayRecipient, Response, Submission,
-    SubmissionChange, UndoStatus, WhichSubmissions,
+    DeliveryId, Envelope, Event, MailboxId, Refusal, RelayRecipient, Response, Submission,
+    SubmissionChange, SubmissionOptions, SubmissionQuery, UndoStatus,
     command::NewBody,
     rows::{cached, signed, unsigned},
 };
 
 /// The maximum number of due submissions in one response, and of expired submissions that one
 /// command removes.
-const PORTION: u32 = 100;
+const BATCH_SIZE: u32 = 100;
 
 /// The envelope and recipients of a held submission.
-type Parcel = (Envelope, Vec<RelayRecipient>);
+type HeldPayload = (Envelope, Vec<RelayRecipient>);
 
-const fn number(status: UndoStatus) -> u8 {
+const fn status_to_sql(status: UndoStatus) -> u8 {
     match status {
         UndoStatus::Pending => 0,
         UndoStatus::Final => 1,
@@ -38,11 +38,11 @@ fn read(row: &Row<'_>) -> rusqlite::Result<Submission> {
             _ => UndoStatus::Cancelled,
         },
         send_at: Timestamp(unsigned(row.get(4)?)),
-        made: unsigned(row.get(5)?),
+        created: unsigned(row.get(5)?),
         changed: unsigned(row.get(6)?),
-        forgotten: row.get(7)?,
+        hidden: row.get(7)?,
         note: row.get(8)?,
-        deed: row.get(9)?,
+        audit_entry: row.get(9)?,
     })
 }
 
@@ -51,7 +51,7 @@ fn select(
     notes: bool,
     condition: &str,
     values: impl Params,
-) -> Result<Vec<Submission>, Stop> {
+) -> Result<Vec<Submission>, OperationError> {
     let notes = if notes { "note, deed" } else { "'', ''" };
     let sql = format!(
         "SELECT id, owner, sender, status, send_at, made, changed, forgotten, {notes}
@@ -62,48 +62,58 @@ fn select(
 }
 
 /// Executes [`crate::Request::Submissions`].
-pub(crate) fn submissions(db: &Connection, which: &WhichSubmissions) -> Outcome {
-    let found = match which {
-        WhichSubmissions::Of { owner, key, notes } => {
+pub(crate) fn submissions(db: &Connection, query: &SubmissionQuery) -> OperationResult {
+    let found = match query {
+        SubmissionQuery::ByOwner { owner, key, notes } => {
             let values = params![owner.0.as_bytes(), key.map(u128::to_be_bytes)];
             select(db, *notes, "owner = ?1 AND (?2 IS NULL OR key = ?2) ORDER BY made", values)?
         }
-        WhichSubmissions::Due(now) => {
+        SubmissionQuery::Due(now) => {
             let condition = "status = 0 AND send_at <= ? ORDER BY send_at, made LIMIT ?";
-            select(db, true, condition, params![signed(now.0), PORTION])?
+            select(db, true, condition, params![signed(now.0), BATCH_SIZE])?
         }
     };
     Ok(Response::Submissions(found))
 }
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     pub(super) fn change_submission(
         &mut self,
         change: SubmissionChange,
         bodies: &[NewBody],
-    ) -> Outcome {
+    ) -> OperationResult {
         let id = match change {
-            SubmissionChange::Add { id, holding, deed, envelope, recipients, message: _ } => {
-                self.add_submission(id, (&holding, &deed), (envelope, recipients), only(bodies)?)?
-            }
+            SubmissionChange::Add {
+                id,
+                options,
+                audit_entry,
+                envelope,
+                recipients,
+                message: _,
+            } => self.add_submission(
+                id,
+                (&options, &audit_entry),
+                (envelope, recipients),
+                single_body(bodies)?,
+            )?,
             SubmissionChange::Release(id) => {
                 let held = self.submission(id)?;
                 if held.status != UndoStatus::Pending || held.send_at > self.at {
-                    return Err(Refusal::Changed.into());
+                    return Err(Refusal::PreconditionFailed.into());
                 }
-                self.end_holding(&held, UndoStatus::Final)?;
+                self.end_hold(&held, UndoStatus::Final)?;
                 id
             }
             SubmissionChange::Cancel(id) => {
                 let held = self.submission(id)?;
                 match held.status {
-                    UndoStatus::Pending => self.end_holding(&held, UndoStatus::Cancelled)?,
-                    UndoStatus::Final => return Err(Refusal::Changed.into()),
+                    UndoStatus::Pending => self.end_hold(&held, UndoStatus::Cancelled)?,
+                    UndoStatus::Final => return Err(Refusal::PreconditionFailed.into()),
                     UndoStatus::Cancelled => {}
                 }
                 id
             }
-            SubmissionChange::Forget(id) => {
+            SubmissionChange::Hide(id) => {
                 let changed = self.touch_submissions(self.submission(id)?.owner)?;
                 cached(self.db, "UPDATE submissions SET forgotten = 1, changed = ? WHERE id = ?")?
                     .execute(params![changed, id.0.to_be_bytes()])?;
@@ -113,15 +123,15 @@ impl Step<'_> {
         Ok(Response::Submissions(vec![self.submission(id)?]))
     }
 
-    fn submission(&self, id: DeliveryId) -> Result<Submission, Stop> {
+    fn submission(&self, id: DeliveryId) -> Result<Submission, OperationError> {
         let mut found = select(self.db, false, "id = ?", [id.0.to_be_bytes()])?;
         Ok(found.pop().ok_or(Refusal::NotFound)?)
     }
 
     /// Allocates the number of this change and notifies the watchers of the mailbox.
-    fn touch_submissions(&mut self, owner: MailboxId) -> Result<i64, Stop> {
+    fn touch_submissions(&mut self, owner: MailboxId) -> Result<i64, OperationError> {
         self.events.push(Event::Folders { mailbox: owner });
-        Ok(signed(self.next("submission")?))
+        Ok(signed(self.next_counter("submission")?))
     }
 
     /// Adds a submission and returns its id, or the id of the earlier submission that it
@@ -129,29 +139,31 @@ impl Step<'_> {
     fn add_submission(
         &mut self,
         id: DeliveryId,
-        (holding, deed): (&Holding, &str),
-        parcel: Parcel,
+        (options, audit_entry): (&SubmissionOptions, &str),
+        payload: HeldPayload,
         body: &NewBody,
-    ) -> Result<DeliveryId, Stop> {
-        let (owner, key) = (holding.owner.0.as_bytes(), holding.key.to_be_bytes());
+    ) -> Result<DeliveryId, OperationError> {
+        let (owner, key) = (options.owner.0.as_bytes(), options.key.to_be_bytes());
         let condition = "id = ? OR (owner = ? AND key = ?) ORDER BY made DESC";
         let same = select(self.db, false, condition, params![id.0.to_be_bytes(), owner, key])?;
         if let Some(first) =
-            same.iter().find(|one| one.id == id || !holding.known.contains(&one.id))
+            same.iter().find(|one| one.id == id || !options.known.contains(&one.id))
         {
             return Ok(first.id);
         }
-        if parcel.1.is_empty() {
+        if payload.1.is_empty() {
             return Err(Refusal::Limit("no recipient".into()).into());
         }
-        if holding.note.len() + deed.len() > Submission::MAX_NOTE {
-            return Err(Refusal::Limit(format!("{} bytes in a note", Submission::MAX_NOTE)).into());
+        if options.note.len() + audit_entry.len() > Submission::MAX_NOTE_BYTES {
+            return Err(
+                Refusal::Limit(format!("{} bytes in a note", Submission::MAX_NOTE_BYTES)).into()
+            );
         }
-        if holding.until.is_some() {
-            self.check_pending(holding.owner, body)?;
+        if options.hold_until.is_some() {
+            self.check_pending(options.owner, body)?;
         }
-        self.drop_old_submissions(holding.owner)?;
-        let made = self.touch_submissions(holding.owner)?;
+        self.prune_submissions(options.owner)?;
+        let created = self.touch_submissions(options.owner)?;
         cached(
             self.db,
             "INSERT INTO submissions
@@ -159,25 +171,25 @@ impl Step<'_> {
              VALUES (?1, ?1, ?2, ?3, ?4, ?5, 0, ?6, ?7, ?8, ?9, ?10)",
         )?
         .execute(params![
-            made,
+            created,
             id.0.to_be_bytes(),
             owner,
             key,
-            parcel.0.sender,
-            signed(holding.until.unwrap_or(self.at).0),
-            self.take_body(body, 1)?,
-            deed,
-            holding.note,
-            postcard::to_stdvec(&parcel)?
+            payload.0.sender,
+            signed(options.hold_until.unwrap_or(self.at).0),
+            self.insert_body(body, 1)?,
+            audit_entry,
+            options.note,
+            postcard::to_stdvec(&payload)?
         ])?;
-        if holding.until.is_none() {
-            self.end_holding(&self.submission(id)?, UndoStatus::Final)?;
+        if options.hold_until.is_none() {
+            self.end_hold(&self.submission(id)?, UndoStatus::Final)?;
         }
         Ok(id)
     }
 
     /// Checks the limits on held submissions, which are exempt from the mailbox quota.
-    fn check_pending(&self, owner: MailboxId, body: &NewBody) -> Result<(), Stop> {
+    fn check_pending(&self, owner: MailboxId, body: &NewBody) -> Result<(), OperationError> {
         let (count, bytes): (u32, i64) = cached(
             self.db,
             "SELECT count(*), coalesce(sum(b.size), 0) FROM submissions s
@@ -190,34 +202,35 @@ impl Step<'_> {
         if is_full { Err(Refusal::OverQuota(vec![owner]).into()) } else { Ok(()) }
     }
 
-    fn drop_old_submissions(&self, owner: MailboxId) -> Result<(), Stop> {
-        let before = self.at.0.saturating_sub(Submission::KEPT.as_millis() as u64);
+    fn prune_submissions(&self, owner: MailboxId) -> Result<(), OperationError> {
+        let before = self.at.0.saturating_sub(Submission::RETENTION.as_millis() as u64);
         cached(
             self.db,
             "DELETE FROM submissions WHERE made IN
              (SELECT made FROM submissions WHERE ended < ? ORDER BY ended, made LIMIT ?)",
         )?
-        .execute(params![signed(before), PORTION])?;
+        .execute(params![signed(before), BATCH_SIZE])?;
         cached(
             self.db,
             "DELETE FROM submissions WHERE made IN (SELECT made FROM submissions
              WHERE owner = ? AND status > 0 ORDER BY changed DESC LIMIT -1 OFFSET ?)",
         )?
-        .execute(params![owner.0.as_bytes(), Submission::MAX_KEPT - 1])?;
+        .execute(params![owner.0.as_bytes(), Submission::MAX_RETAINED - 1])?;
         Ok(())
     }
 
     /// Ends the hold on a submission by spooling or discarding its message.
-    fn end_holding(&mut self, held: &Submission, status: UndoStatus) -> Result<(), Stop> {
+    fn end_hold(&mut self, held: &Submission, status: UndoStatus) -> Result<(), OperationError> {
         let id = held.id.0.to_be_bytes();
-        let (body, parcel): (i64, Vec<u8>) =
+        let (body, payload): (i64, Vec<u8>) =
             cached(self.db, "SELECT body, parcel FROM submissions WHERE id = ? AND status = 0")?
                 .query_row([id], |row| Ok((row.get(0)?, row.get(1)?)))
                 .optional()?
                 .ok_or(Refusal::NotFound)?;
         if status == UndoStatus::Final {
-            let ((envelope, recipients), behind): (Parcel, _) = postcard::take_from_bytes(&parcel)?;
-            self.file_released(behind, body)?;
+            let ((envelope, recipients), trailer): (HeldPayload, _) =
+                postcard::take_from_bytes(&payload)?;
+            self.archive_released(trailer, body)?;
             self.enqueue(Some(held.id), &envelope, recipients, body)?;
         } else {
             self.drop_reference(body)?;
@@ -228,7 +241,7 @@ impl Step<'_> {
             "UPDATE submissions SET status = ?, changed = ?, ended = ?, body = NULL, parcel = NULL
              WHERE id = ?",
         )?
-        .execute(params![number(status), changed, signed(self.at.0), id])?;
+        .execute(params![status_to_sql(status), changed, signed(self.at.0), id])?;
         Ok(())
     }
 }

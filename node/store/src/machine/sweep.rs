@@ -6,22 +6,22 @@
 
 use rusqlite::{Connection, params};
 
-use super::{Outcome, Step, Stop, row};
+use super::{ApplyContext, OperationError, OperationResult, row};
 use crate::{
     MailboxId, Response,
     rows::{FolderRow, MailboxRow, cached},
 };
 
 /// The number of items that one command erases, which bounds the delay for other requests.
-pub(crate) const PORTION: usize = 500;
+pub(crate) const BATCH_SIZE: usize = 500;
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     /// Hides a folder, whose items are erased later. The caller must update the quota usage.
     pub(super) fn discard_folder(
         &self,
         mailbox: &MailboxRow,
         folder: &FolderRow,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), OperationError> {
         // The id replaces the name, because several discarded folders may have had the same name.
         cached(
             self.db,
@@ -32,7 +32,7 @@ impl Step<'_> {
     }
 
     /// Applies [`crate::Request::DiscardMailbox`].
-    pub(super) fn discard_mailbox(&mut self, id: MailboxId) -> Outcome {
+    pub(super) fn discard_mailbox(&mut self, id: MailboxId) -> OperationResult {
         let mailbox = self.mailbox(id)?;
         for folder in FolderRow::all(self.db, &mailbox)? {
             self.discard_folder(&mailbox, &folder)?;
@@ -42,38 +42,38 @@ impl Step<'_> {
             self.db,
             "UPDATE mailboxes SET uuid = ?, used_bytes = 0, used_items = 0 WHERE id = ?",
         )?
-        .execute(params![discarded(mailbox.row), mailbox.row])?;
-        self.mailbox_is_gone(&mailbox)
+        .execute(params![discarded_id(mailbox.row), mailbox.row])?;
+        self.on_mailbox_removed(&mailbox)
     }
 
     /// Applies [`crate::Request::Sweep`].
-    pub(super) fn sweep(&mut self) -> Outcome {
-        self.drop_old_uploads()?;
-        let mut room = PORTION;
-        while room > 0 {
-            let Some((owner, mut folder)) = FolderRow::discarded(self.db)? else {
+    pub(super) fn sweep(&mut self) -> OperationResult {
+        self.drop_expired_uploads()?;
+        let mut budget = BATCH_SIZE;
+        while budget > 0 {
+            let Some((owner, mut folder)) = FolderRow::next_discarded(self.db)? else {
                 return Ok(Response::More(false));
             };
-            let items = self.first_items(&folder, room)?;
+            let items = self.first_items(&folder, budget)?;
             self.erase_emails(&folder, items.last().map_or(0, |item| item.uid))?;
             for item in &items {
                 cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?
                     .execute(params![row(&folder), item.uid])?;
-                self.let_go(owner, item.body)?;
-                folder.discount(item);
+                self.unlink_body(owner, item.body)?;
+                folder.subtract_from_counters(item);
             }
-            if items.len() == room {
+            if items.len() == budget {
                 folder.save(self.db)?;
                 break;
             }
-            room -= items.len() + 1;
+            budget -= items.len() + 1;
             self.erase_discarded(owner, &folder)?;
         }
         Ok(Response::More(is_swept(self.db).map(|swept| !swept)?))
     }
 
     /// Erases an empty discarded folder, and its discarded mailbox if this was the last folder.
-    fn erase_discarded(&self, owner: i64, folder: &FolderRow) -> Result<(), Stop> {
+    fn erase_discarded(&self, owner: i64, folder: &FolderRow) -> Result<(), OperationError> {
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ?",
@@ -87,16 +87,16 @@ impl Step<'_> {
             "DELETE FROM mailboxes WHERE id = ?1 AND uuid = ?2
              AND NOT EXISTS (SELECT 1 FROM folders WHERE mailbox = -?1)",
         )?
-        .execute(params![owner, discarded(owner)])?;
+        .execute(params![owner, discarded_id(owner)])?;
         if erased > 0 {
-            self.forget_emails(owner)?;
+            self.erase_mailbox_metadata(owner)?;
         }
         Ok(())
     }
 }
 
 /// Returns the id of a discarded mailbox. No account has such an id.
-fn discarded(mailbox: i64) -> [u8; 16] {
+fn discarded_id(mailbox: i64) -> [u8; 16] {
     (u128::MAX << 64 | u128::from(mailbox.unsigned_abs())).to_be_bytes()
 }
 

@@ -5,35 +5,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use posthouse_cluster::Timestamp;
 
 use super::{
-    Export, Exported, Portion, Position,
-    link::Halt,
-    round::{Carrier, is_full},
+    ExportRequest, ExportResponse, MoveChunk, SyncPosition,
+    context::MoveInterruption,
+    copy::{MailboxCopier, is_full_chunk},
 };
-use crate::{BodyHash, Cursor, EmailsState, Folder, FolderId, Request};
+use crate::{BodyHash, ChangeCursor, EmailsState, Folder, FolderId, Request};
 
 /// The email data that the target has received.
 #[derive(Default)]
-pub(super) struct SentEmails {
-    folders: BTreeMap<FolderId, Position>,
-    events: Option<Cursor>,
+pub(super) struct EmailCopyState {
+    folders: BTreeMap<FolderId, SyncPosition>,
+    events: Option<ChangeCursor>,
     state: EmailsState,
     uploads: BTreeSet<(BodyHash, Timestamp)>,
 }
 
-impl Carrier<'_> {
+impl MailboxCopier<'_> {
     /// Returns whether the cluster level supports emails. If the level is raised before this node
     /// learns of it, the digests will differ.
-    fn has_emails(&self) -> bool {
-        self.link.ledger.level() >= Request::EMAILS_LEVEL
+    fn supports_emails(&self) -> bool {
+        self.context.registry.level() >= Request::EMAILS_LEVEL
     }
 
     /// Resumes after the emails that an earlier driver copied, because the mailbox may already be
     /// frozen.
-    pub(super) async fn resume_emails(&mut self) -> Result<(), Halt> {
-        if self.has_emails() {
+    pub(super) async fn resume_emails(&mut self) -> Result<(), MoveInterruption> {
+        if self.supports_emails() {
             let (store, mailbox) = self.side(true);
-            let last = self.link.export(store, Export::LastEmails { mailbox }).await?;
-            let Exported::LastEmails(last) = last else { return Err(Halt::Again) };
+            let last = self.context.export(store, ExportRequest::LastEmails { mailbox }).await?;
+            let ExportResponse::LastEmails(last) = last else {
+                return Err(MoveInterruption::StatusChanged);
+            };
             self.emails.folders = last.into_iter().collect();
         }
         Ok(())
@@ -41,16 +43,19 @@ impl Carrier<'_> {
 
     /// Copies the emails that the folder had at the start of the round, whose items have already
     /// been copied.
-    pub(super) async fn carry_emails(&mut self, folder: &Folder) -> Result<(), Halt> {
-        let (mailbox, upto, folder) = (self.link.source, folder.highest_modseq, folder.id);
-        while self.emails_are_begun {
+    pub(super) async fn copy_emails(&mut self, folder: &Folder) -> Result<(), MoveInterruption> {
+        let (mailbox, upto, folder) = (self.context.source, folder.highest_modseq, folder.id);
+        while self.has_emails {
             let after = self.emails.folders.get(&folder).copied().unwrap_or_default();
-            let what = Export::Emails { mailbox, folder, after, upto };
-            let Some(Exported::Emails(emails)) = self.source(what).await? else { break };
+            let request = ExportRequest::Emails { mailbox, folder, after, upto };
+            let Some(ExportResponse::Emails(emails)) = self.export_from_source(request).await?
+            else {
+                break;
+            };
             let Some(last) = emails.last() else { break };
             let (until, full) =
-                (Position { modseq: last.modseq, uid: last.uid }, is_full(emails.len()));
-            self.import(Portion::Emails { folder, emails }).await?;
+                (SyncPosition { modseq: last.modseq, uid: last.uid }, is_full_chunk(emails.len()));
+            self.import(MoveChunk::Emails { folder, emails }).await?;
             self.emails.folders.insert(folder, until);
             if !full {
                 break;
@@ -60,27 +65,30 @@ impl Carrier<'_> {
     }
 
     /// Reads the email state from the target or the source.
-    pub(super) async fn emails_state(&self, target: bool) -> Result<EmailsState, Halt> {
-        if !self.has_emails() {
+    pub(super) async fn emails_state(&self, target: bool) -> Result<EmailsState, MoveInterruption> {
+        if !self.supports_emails() {
             return Ok(EmailsState::default());
         }
         let (store, mailbox) = self.side(target);
-        match self.link.export(store, Export::EmailsState { mailbox }).await? {
-            Exported::EmailsState(state) => Ok(state),
-            _ => Err(Halt::Again),
+        match self.context.export(store, ExportRequest::EmailsState { mailbox }).await? {
+            ExportResponse::EmailsState(state) => Ok(state),
+            _ => Err(MoveInterruption::StatusChanged),
         }
     }
 
     /// Copies the change log, the counters and the uploads.
-    pub(super) async fn carry_emails_state(&mut self, mut state: EmailsState) -> Result<(), Halt> {
+    pub(super) async fn copy_emails_state(
+        &mut self,
+        mut state: EmailsState,
+    ) -> Result<(), MoveInterruption> {
         for upload in std::mem::take(&mut state.uploads) {
             if self.emails.uploads.contains(&upload) {
                 continue;
             }
             // An upload that has expired in the meantime is skipped.
-            for (_, message) in self.link.bodies(vec![upload.0]).await? {
+            for (_, message) in self.context.bodies(vec![upload.0]).await? {
                 let Some(message) = message else { continue };
-                self.import(Portion::Upload { body: upload.0, at: upload.1, message }).await?;
+                self.import(MoveChunk::Upload { body: upload.0, at: upload.1, message }).await?;
             }
             self.emails.uploads.insert(upload);
         }
@@ -88,30 +96,34 @@ impl Carrier<'_> {
             return Ok(());
         }
         loop {
-            let (mailbox, after) = (self.link.source, self.emails.events.unwrap_or(0.into()));
-            let what = Export::EmailEvents { mailbox, after };
-            let Some(Exported::EmailEvents(events)) = self.source(what).await? else { break };
+            let (mailbox, after) = (self.context.source, self.emails.events.unwrap_or(0.into()));
+            let request = ExportRequest::EmailEvents { mailbox, after };
+            let Some(ExportResponse::EmailEvents(events)) =
+                self.export_from_source(request).await?
+            else {
+                break;
+            };
             let Some(last) = events.last().copied() else { break };
-            let full = is_full(events.len());
-            self.import(Portion::EmailEvents(events)).await?;
-            self.emails.events = Some(Cursor { modseq: last.modseq, within: Some(last.id) });
+            let full = is_full_chunk(events.len());
+            self.import(MoveChunk::EmailEvents(events)).await?;
+            self.emails.events = Some(ChangeCursor { modseq: last.modseq, within: Some(last.id) });
             if !full {
                 break;
             }
         }
-        self.import(Portion::EmailsState(state.clone())).await?;
+        self.import(MoveChunk::EmailsState(state.clone())).await?;
         self.emails.state = state;
         Ok(())
     }
 
     /// Returns whether the source and the target report the same states.
-    pub(super) async fn emails_are_equal(&self) -> Result<bool, Halt> {
-        if !self.emails_are_begun {
+    pub(super) async fn emails_are_equal(&self) -> Result<bool, MoveInterruption> {
+        if !self.has_emails {
             return Ok(true);
         }
         let both =
             futures_util::future::try_join(self.emails_state(false), self.emails_state(true));
-        let (here, there) = both.await?;
-        Ok((here.numbers, here.folders) == (there.numbers, there.folders))
+        let (source, target) = both.await?;
+        Ok((source.counters, source.folders) == (target.counters, target.folders))
     }
 }

@@ -6,7 +6,7 @@ use super::MoveId;
 
 /// The current phase of a move.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Phase {
+pub enum MovePhase {
     /// The move has not started or is waiting for an unreachable store.
     #[default]
     Waiting,
@@ -17,32 +17,32 @@ pub enum Phase {
     /// The mailbox is read-only while the final changes are copied.
     Switching,
     /// The mailbox is active in the target, and the source's copy is being erased.
-    Clearing,
+    CleaningUp,
     /// The move was aborted, and the target's copy is being erased.
-    Undoing,
-    Over,
+    RollingBack,
+    Finished,
 }
 
-impl Phase {
+impl MovePhase {
     /// Returns the name of the phase as a single word.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Waiting => "waiting",
             Self::Copying => "copying",
             Self::CatchingUp => "catching-up",
             Self::Switching => "switching",
-            Self::Clearing => "clearing",
-            Self::Undoing => "undoing",
-            Self::Over => "over",
+            Self::CleaningUp => "clearing",
+            Self::RollingBack => "undoing",
+            Self::Finished => "over",
         }
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct MoveProgress {
     /// The id of the move, or `None` before it has started.
     pub id: Option<MoveId>,
-    pub phase: Phase,
+    pub phase: MovePhase,
     /// The number of items in the target store.
     pub items: u64,
     /// The number of items in the mailbox at the last check.
@@ -54,5 +54,5 @@ pub struct Progress {
     /// The time for which the mailbox was read-only, once it is known.
     pub frozen: Option<Duration>,
     /// The reason why the move is waiting or has failed.
-    pub problem: Option<String>,
+    pub error: Option<String>,
 }

@@ -5,61 +5,66 @@ use std::collections::BTreeSet;
 
 use posthouse_cluster::{Environment, GroupId};
 
-use super::{Export, Exported, Ledger, MoveStep, Places};
+use super::{ExportRequest, ExportResponse, MoveRegistry, MoveStep, StoreClient};
 use crate::{Call, MailboxId, Refusal, Request, RequestId, Response, StoreError};
 
 /// Queries stores about a mailbox that has moved away.
-pub struct Reclaim<'a> {
-    pub places: &'a dyn Places,
-    pub ledger: &'a dyn Ledger,
+pub struct MailboxReclaimer<'a> {
+    pub stores: &'a dyn StoreClient,
+    pub registry: &'a dyn MoveRegistry,
     /// The clock and the random number generator.
     pub env: &'a Environment,
 }
 
-impl Reclaim<'_> {
+impl MailboxReclaimer<'_> {
     /// Returns whether the mailbox may be created in `home`, the store that the directory assigns,
     /// after `home` has reported that the mailbox moved to `to`. The result is false while the
     /// mailbox is or may be in another store, and while the move runner has yet to process its
     /// remains. The caller should then retry later.
-    pub async fn may_begin(
+    pub async fn may_create(
         &self,
         mailbox: MailboxId,
         home: GroupId,
         to: GroupId,
     ) -> Result<bool, StoreError> {
-        if self.ledger.level() < MoveStep::INHERIT_LEVEL {
+        if self.registry.level() < MoveStep::SALVAGE_LEVEL {
             return Ok(false);
         }
-        let Some(lost) = self.lost(mailbox, home, to).await else { return Ok(false) };
-        let is_open = self.is_open(mailbox, home).await?;
+        let Some(lost) = self.find_lost_store(mailbox, home, to).await else { return Ok(false) };
+        let is_open = self.has_open_move(mailbox, home).await?;
         if is_open && lost == to {
             return Ok(false);
         }
-        let step = MoveStep::Inherit { mailbox, lost: to };
-        if let Response::Refused(refusal) = self.ask(home, Request::Moving(step)).await? {
+        let step = MoveStep::Salvage { mailbox, lost: to };
+        if let Response::Refused(refusal) = self.call(home, Request::Moving(step)).await? {
             tracing::warn!(target: "warning", ?mailbox, store = home.0, %refusal, "a mailbox cannot come back");
             return Ok(false);
         }
-        let left = match is_open {
+        let detail = match is_open {
             true => "which goes on with an old copy that it still had",
             false => "where it begins anew",
         };
         let text =
-            format!("store {} was lost; the mailbox is in store {} now, {left}", lost.0, home.0);
-        self.ledger.tell(mailbox, text).await;
+            format!("store {} was lost; the mailbox is in store {} now, {detail}", lost.0, home.0);
+        self.registry.notify_admins(mailbox, text).await;
         Ok(true)
     }
 
     /// Follows the mailbox's moves and returns the lost store at which they end. Returns `None` if
     /// another store has the mailbox or a store does not respond.
-    async fn lost(&self, mailbox: MailboxId, home: GroupId, to: GroupId) -> Option<GroupId> {
+    async fn find_lost_store(
+        &self,
+        mailbox: MailboxId,
+        home: GroupId,
+        to: GroupId,
+    ) -> Option<GroupId> {
         let (mut seen, mut at) = (BTreeSet::from([home]), to);
         // No store is queried twice.
         while seen.insert(at) {
-            if self.ledger.is_lost(at) {
+            if self.registry.is_lost(at) {
                 return Some(at);
             }
-            match self.ask(at, Request::Quota { mailbox }).await {
+            match self.call(at, Request::Quota { mailbox }).await {
                 Ok(Response::Refused(Refusal::Moved { to, .. })) => at = to,
                 _ => return None,
             }
@@ -68,18 +73,18 @@ impl Reclaim<'_> {
     }
 
     /// Returns whether an unfinished move has left data of the mailbox in this store.
-    async fn is_open(&self, mailbox: MailboxId, store: GroupId) -> Result<bool, StoreError> {
-        let departures = self.ask(store, Request::Export(Export::Departures)).await?;
-        let arrivals = self.ask(store, Request::Export(Export::Arrivals)).await?;
-        let leaves = matches!(departures, Response::Exported(Exported::Departures(all))
+    async fn has_open_move(&self, mailbox: MailboxId, store: GroupId) -> Result<bool, StoreError> {
+        let departures = self.call(store, Request::Export(ExportRequest::Departures)).await?;
+        let arrivals = self.call(store, Request::Export(ExportRequest::Arrivals)).await?;
+        let is_outgoing = matches!(departures, Response::Exported(ExportResponse::Departures(all))
             if all.iter().any(|one| one.mailbox == mailbox));
-        let comes = matches!(arrivals, Response::Exported(Exported::Arrivals(all))
-            if all.iter().any(|(_, whose, _)| *whose == mailbox));
-        Ok(leaves || comes)
+        let is_incoming = matches!(arrivals, Response::Exported(ExportResponse::Arrivals(all))
+            if all.iter().any(|(_, id, _)| *id == mailbox));
+        Ok(is_outgoing || is_incoming)
     }
 
-    async fn ask(&self, store: GroupId, request: Request) -> Result<Response, StoreError> {
+    async fn call(&self, store: GroupId, request: Request) -> Result<Response, StoreError> {
         let (id, at) = (RequestId(self.env.random.u128()), self.env.clock.now());
-        self.places.call(store, Call { id, at, request }).await
+        self.stores.call(store, Call { id, at, request }).await
     }
 }

@@ -13,39 +13,39 @@ use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId};
 
 use super::{
-    Driver, Export, Exported, Ledger, MoveError, MoveId, MoveStep, Pace, Places, Progress,
-    Standing, Wish, drive::Next,
+    ExportRequest, ExportResponse, MoveDriver, MoveError, MoveId, MoveProgress, MoveRateLimit,
+    MoveRegistry, MoveRequest, MoveStatus, MoveStep, StoreClient, driver::RateSchedule,
 };
 use crate::{Call, Request, RequestId, Response};
 
 /// The interval between checks for due moves.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which a driver continues after this node has lost the lease of its store.
-const LEASE_LOST: Duration = Duration::from_secs(3);
+const LEASE_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The delay before a stopped driver is first retried. It doubles with each further failure.
-const FIRST_WAIT: Duration = Duration::from_secs(1);
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 /// The number of additional moves that may run if they only need clean-up. The loss of a store can
 /// produce thousands.
-const TIDYING: usize = 16;
+const MAX_CLEANUP_MOVES: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RunnerOptions {
+pub struct MoveRunnerOptions {
     /// The number of mailboxes that this node copies concurrently, which is at least 1.
-    pub at_once: usize,
+    pub concurrency: usize,
     /// The combined rate limit of all moves.
-    pub pace: Pace,
+    pub rate_limit: MoveRateLimit,
 }
 
-impl Default for RunnerOptions {
+impl Default for MoveRunnerOptions {
     fn default() -> Self {
-        Self { at_once: 2, pace: Pace { bytes_per_second: Some(32 << 20) } }
+        Self { concurrency: 2, rate_limit: MoveRateLimit { bytes_per_second: Some(32 << 20) } }
     }
 }
 
 /// Returns the stores that this node currently leads. It must not block.
-pub type Led = Arc<dyn Fn() -> Vec<GroupId> + Send + Sync>;
+pub type LedStores = Arc<dyn Fn() -> Vec<GroupId> + Send + Sync>;
 
 /// Runs the moves of the stores that this node leads. Cheap to clone.
 #[derive(Clone)]
@@ -55,52 +55,52 @@ pub struct MoveRunner {
 
 struct Inner {
     env: Environment,
-    places: Arc<dyn Places>,
-    ledger: Arc<dyn Ledger>,
-    led: Led,
-    options: Mutex<RunnerOptions>,
-    running: Mutex<BTreeMap<MoveId, Arc<Mutex<Progress>>>>,
-    waiting: Mutex<HashMap<MoveId, Wait>>,
+    stores: Arc<dyn StoreClient>,
+    registry: Arc<dyn MoveRegistry>,
+    led_stores: LedStores,
+    options: Mutex<MoveRunnerOptions>,
+    running: Mutex<BTreeMap<MoveId, Arc<Mutex<MoveProgress>>>>,
+    waiting: Mutex<HashMap<MoveId, Backoff>>,
     stopped: AtomicBool,
-    next: Next,
+    schedule: RateSchedule,
 }
 
 /// A move that this node is responsible for.
-struct Due {
-    wish: Wish,
+struct DueMove {
+    request: MoveRequest,
     /// The store whose leadership makes this node responsible.
-    by: GroupId,
-    over: bool,
+    leading_store: GroupId,
+    cleanup_only: bool,
 }
 
 /// The backoff state of a move that cannot continue at the moment.
-struct Wait {
+struct Backoff {
     until: Duration,
-    last: Duration,
+    delay: Duration,
     /// One of the move's stores was already lost when the attempt started.
-    bereft: bool,
-    progress: Progress,
+    store_lost: bool,
+    progress: MoveProgress,
 }
 
 impl MoveRunner {
     /// Starts polling for moves until [`MoveRunner::stop`] is called.
     pub fn start(
         env: Environment,
-        places: Arc<dyn Places>,
-        ledger: Arc<dyn Ledger>,
-        led: Led,
-        options: RunnerOptions,
+        stores: Arc<dyn StoreClient>,
+        registry: Arc<dyn MoveRegistry>,
+        led_stores: LedStores,
+        options: MoveRunnerOptions,
     ) -> Self {
         let inner = Inner {
             env: env.clone(),
-            places,
-            ledger,
-            led,
+            stores,
+            registry,
+            led_stores,
             options: Mutex::new(options),
             running: Mutex::default(),
             waiting: Mutex::default(),
             stopped: AtomicBool::new(false),
-            next: Next::default(),
+            schedule: RateSchedule::default(),
         };
         let runner = Self { inner: Arc::new(inner) };
         let task = runner.clone();
@@ -109,7 +109,7 @@ impl MoveRunner {
     }
 
     /// Replaces the options. Running moves keep their old options.
-    pub fn set_options(&self, options: RunnerOptions) {
+    pub fn set_options(&self, options: MoveRunnerOptions) {
         *self.inner.options.lock() = options;
     }
 
@@ -119,10 +119,10 @@ impl MoveRunner {
     }
 
     /// Returns the moves that are running or waiting on this node, sorted by id.
-    pub fn progress(&self) -> Vec<Progress> {
-        let mut all: BTreeMap<MoveId, Progress> = BTreeMap::new();
-        for (id, wait) in self.inner.waiting.lock().iter() {
-            all.insert(*id, wait.progress.clone());
+    pub fn progress(&self) -> Vec<MoveProgress> {
+        let mut all: BTreeMap<MoveId, MoveProgress> = BTreeMap::new();
+        for (id, backoff) in self.inner.waiting.lock().iter() {
+            all.insert(*id, backoff.progress.clone());
         }
         for (id, progress) in self.inner.running.lock().iter() {
             all.insert(*id, progress.lock().clone());
@@ -132,10 +132,10 @@ impl MoveRunner {
 
     async fn run(&self) {
         while !self.is_stopped() {
-            for due in self.due().await {
-                self.begin(due);
+            for due in self.due_moves().await {
+                self.spawn_driver(due);
             }
-            self.inner.env.clock.sleep(LOOK).await;
+            self.inner.env.clock.sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -145,135 +145,161 @@ impl MoveRunner {
 
     /// Returns the moves of the stores that this node leads. Moves that a store has started come
     /// first, regardless of the directory, followed by the requested ones.
-    async fn due(&self) -> Vec<Due> {
-        let (led, ledger) = ((self.inner.led)(), &self.inner.ledger);
-        let is_bereft = |wish: &Wish| self.is_bereft(wish);
+    async fn due_moves(&self) -> Vec<DueMove> {
+        let (led_stores, registry) = ((self.inner.led_stores)(), &self.inner.registry);
+        let is_bereft = |request: &MoveRequest| self.has_lost_store(request);
         let mut seen = HashSet::new();
         let mut due = Vec::new();
-        for store in &led {
-            for wish in self.begun(*store).await {
-                let standing = ledger.standing(wish.id);
-                let over =
-                    is_bereft(&wish) || !matches!(standing, Standing::Wanted | Standing::Unknown);
-                if seen.insert(wish.id) {
-                    due.push(Due { wish, by: *store, over });
+        for store in &led_stores {
+            for request in self.started_moves(*store).await {
+                let status = registry.status(request.id);
+                let cleanup_only = is_bereft(&request)
+                    || !matches!(status, MoveStatus::Pending | MoveStatus::Unknown);
+                if seen.insert(request.id) {
+                    due.push(DueMove { request, leading_store: *store, cleanup_only });
                 }
             }
         }
-        for wish in ledger.wishes() {
-            let over = is_bereft(&wish);
+        for request in registry.open_moves() {
+            let cleanup_only = is_bereft(&request);
             // If a store is lost, the leader of the mailbox's current store finishes the move.
-            let by = if over { ledger.home(wish.mailbox) } else { Some(wish.from) };
-            let Some(by) = by.filter(|by| led.contains(by)) else { continue };
-            if seen.insert(wish.id) {
-                let over = over || ledger.standing(wish.id) == Standing::Ending;
-                due.push(Due { wish, by, over });
+            let leading_store =
+                if cleanup_only { registry.home(request.mailbox) } else { Some(request.from) };
+            let Some(leading_store) =
+                leading_store.filter(|leading_store| led_stores.contains(leading_store))
+            else {
+                continue;
+            };
+            if seen.insert(request.id) {
+                let cleanup_only =
+                    cleanup_only || registry.status(request.id) == MoveStatus::Aborting;
+                due.push(DueMove { request, leading_store, cleanup_only });
             }
         }
         due
     }
 
-    fn is_bereft(&self, wish: &Wish) -> bool {
-        let ledger = &self.inner.ledger;
-        ledger.is_lost(wish.from) || ledger.is_lost(wish.to)
+    fn has_lost_store(&self, request: &MoveRequest) -> bool {
+        let registry = &self.inner.registry;
+        registry.is_lost(request.from) || registry.is_lost(request.to)
     }
 
     /// Returns the outgoing moves that a store has started, and the incoming moves that their
     /// source may have lost or finished.
-    async fn begun(&self, store: GroupId) -> Vec<Wish> {
-        let ledger = &self.inner.ledger;
-        let mut begun = match self.ask(store, Export::Departures).await {
-            Some(Exported::Departures(departures)) => departures
+    async fn started_moves(&self, store: GroupId) -> Vec<MoveRequest> {
+        let registry = &self.inner.registry;
+        let mut started = match self.export(store, ExportRequest::Departures).await {
+            Some(ExportResponse::Departures(departures)) => departures
                 .into_iter()
-                .map(|one| Wish { id: one.id, mailbox: one.mailbox, from: store, to: one.to })
+                .map(|one| MoveRequest {
+                    id: one.id,
+                    mailbox: one.mailbox,
+                    from: store,
+                    to: one.to,
+                })
                 .collect(),
             _ => Vec::new(),
         };
-        if ledger.level() >= MoveStep::INHERIT_LEVEL
-            && let Some(Exported::Arrivals(arrivals)) = self.ask(store, Export::Arrivals).await
+        if registry.level() >= MoveStep::SALVAGE_LEVEL
+            && let Some(ExportResponse::Arrivals(arrivals)) =
+                self.export(store, ExportRequest::Arrivals).await
         {
-            let wish = |(id, mailbox, from)| Wish { id, mailbox, from, to: store };
-            let is_left = |wish: &Wish| {
-                let standing = ledger.standing(wish.id);
-                ledger.is_lost(wish.from) || matches!(standing, Standing::Moved | Standing::Ended)
+            let request = |(id, mailbox, from)| MoveRequest { id, mailbox, from, to: store };
+            let is_orphaned = |request: &MoveRequest| {
+                let status = registry.status(request.id);
+                registry.is_lost(request.from)
+                    || matches!(status, MoveStatus::Moved | MoveStatus::Aborted)
             };
-            begun.extend(arrivals.into_iter().map(wish).filter(is_left));
+            started.extend(arrivals.into_iter().map(request).filter(is_orphaned));
         }
-        begun
+        started
     }
 
     /// Reads from a store. Returns `None` on failure, and the next poll retries.
-    async fn ask(&self, store: GroupId, what: Export) -> Option<Exported> {
+    async fn export(&self, store: GroupId, export: ExportRequest) -> Option<ExportResponse> {
         let (id, at) = (RequestId(self.inner.env.random.u128()), self.inner.env.clock.now());
-        let call = Call { id, at, request: Request::Export(what) };
-        match self.inner.places.call(store, call).await {
+        let call = Call { id, at, request: Request::Export(export) };
+        match self.inner.stores.call(store, call).await {
             Ok(Response::Exported(exported)) => Some(exported),
             _ => None,
         }
     }
 
-    fn begin(&self, Due { wish, by, over }: Due) {
+    fn spawn_driver(&self, DueMove { request, leading_store, cleanup_only }: DueMove) {
         let inner = &self.inner;
         let now = inner.env.clock.monotonic();
         let options = *inner.options.lock();
         let mut running = inner.running.lock();
         // The loss of a store cancels the backoff, because the awaited store will never respond.
-        let bereft = self.is_bereft(&wish);
-        let waits = |wait: &Wait| wait.until > now && wait.bereft == bereft;
-        let waits = inner.waiting.lock().get(&wish.id).is_some_and(waits);
-        let room = options.at_once.max(1) + if over { TIDYING } else { 0 };
-        let full = running.len() >= room;
-        if waits || full || running.contains_key(&wish.id) {
+        let store_lost = self.has_lost_store(&request);
+        let is_backing_off =
+            |backoff: &Backoff| backoff.until > now && backoff.store_lost == store_lost;
+        let is_backing_off = inner.waiting.lock().get(&request.id).is_some_and(is_backing_off);
+        let limit = options.concurrency.max(1) + if cleanup_only { MAX_CLEANUP_MOVES } else { 0 };
+        let full = running.len() >= limit;
+        if is_backing_off || full || running.contains_key(&request.id) {
             return;
         }
-        let (led, runner) = (inner.led.clone(), self.clone());
+        let (led_stores, runner) = (inner.led_stores.clone(), self.clone());
         // A busy leader occasionally loses its lease for a moment. Each step checks leadership
         // anyway.
         let (clock, last) = (inner.env.clock.clone(), Mutex::new(now));
-        let mine = Arc::new(move || {
+        let is_owner = Arc::new(move || {
             let (now, mut last) = (clock.monotonic(), last.lock());
-            if led().contains(&by) {
+            if led_stores().contains(&leading_store) {
                 *last = now;
             }
-            !runner.is_stopped() && now.saturating_sub(*last) <= LEASE_LOST
+            !runner.is_stopped() && now.saturating_sub(*last) <= LEASE_GRACE_PERIOD
         });
-        let driver = Driver::new(
+        let driver = MoveDriver::new(
             inner.env.clone(),
-            inner.places.clone(),
-            inner.ledger.clone(),
-            wish,
-            options.pace,
-            mine,
+            inner.stores.clone(),
+            inner.registry.clone(),
+            request,
+            options.rate_limit,
+            is_owner,
         )
-        .sharing(inner.next.clone());
-        running.insert(wish.id, driver.progress());
+        .with_schedule(inner.schedule.clone());
+        running.insert(request.id, driver.progress());
         drop(running);
         let runner = self.clone();
         let task = async move {
             let outcome = driver.drive().await;
-            runner.ended(wish, bereft, outcome.err(), driver.progress().lock().clone());
+            runner.on_driver_exit(
+                request,
+                store_lost,
+                outcome.err(),
+                driver.progress().lock().clone(),
+            );
         };
         inner.env.spawner.spawn("move", Box::pin(task));
     }
 
-    fn ended(&self, wish: Wish, bereft: bool, error: Option<MoveError>, progress: Progress) {
+    fn on_driver_exit(
+        &self,
+        request: MoveRequest,
+        store_lost: bool,
+        error: Option<MoveError>,
+        progress: MoveProgress,
+    ) {
         let now = self.inner.env.clock.monotonic();
         let mut waiting = self.inner.waiting.lock();
         match error {
-            None => drop(waiting.remove(&wish.id)),
-            Some(MoveError::Later(why)) => {
+            None => drop(waiting.remove(&request.id)),
+            Some(MoveError::Transient(reason)) => {
                 // Progress resets the backoff, because a busy leader occasionally loses its lease.
-                let before =
-                    waiting.get(&wish.id).filter(|wait| wait.progress.items >= progress.items);
-                let last = before.map(|wait| wait.last * 2);
-                let last = last.unwrap_or(FIRST_WAIT).min(LONGEST_WAIT);
-                tracing::warn!(target: "warning", mailbox = ?wish.mailbox, from = wish.from.0,
-                    to = wish.to.0, reason = ?why, "the move of a mailbox waits");
-                let until = now + last;
-                waiting.insert(wish.id, Wait { until, last, bereft, progress });
+                let before = waiting
+                    .get(&request.id)
+                    .filter(|backoff| backoff.progress.items >= progress.items);
+                let delay = before.map(|backoff| backoff.delay * 2);
+                let delay = delay.unwrap_or(INITIAL_BACKOFF).min(MAX_BACKOFF);
+                tracing::warn!(target: "warning", mailbox = ?request.mailbox, from = request.from.0,
+                    to = request.to.0, reason = ?reason, "the move of a mailbox waits");
+                let until = now + delay;
+                waiting.insert(request.id, Backoff { until, delay, store_lost, progress });
             }
         }
         drop(waiting);
-        self.inner.running.lock().remove(&wish.id);
+        self.inner.running.lock().remove(&request.id);
     }
 }

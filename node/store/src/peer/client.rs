@@ -9,43 +9,44 @@ use posthouse_cluster::{
 };
 
 use super::{
-    BulkAnswer, BulkQuestion, EventsAnswer, EventsQuestion, FRAME, Parcel, StoreAnswer,
-    StoreQuestion, decode, encode,
-    parcel::{MAX_PARCEL, PART},
+    BulkRequest, BulkResponse, EventsRequest, EventsResponse, MAX_FRAME_BYTES, StoreRequest,
+    StoreResponse, TransferHandle,
+    chunked_transfer::{CHUNK_SIZE, MAX_TRANSFER_BYTES},
+    decode, encode,
 };
 use crate::{BodyHash, Call};
 
 /// The timeout for one chunk of a transfer.
-const PART_PATIENCE: Duration = Duration::from_secs(20);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout for another node to make a body durable.
-const STAGE_PATIENCE: Duration = Duration::from_secs(15);
+const STAGE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum number of attempts for a chunk whose response is lost.
-const TRIES: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 
 /// A client for the other nodes. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Peers {
+pub(crate) struct PeerClient {
     network: Arc<dyn Network>,
     env: Environment,
 }
 
 /// Returns the error for an invalid response, which indicates an incompatible or faulty peer.
-fn senseless(node: NodeId, what: impl Into<String>) -> LinkError {
-    LinkError::Refused(node, what.into())
+fn protocol_error(node: NodeId, reason: impl Into<String>) -> LinkError {
+    LinkError::Refused(node, reason.into())
 }
 
-impl Peers {
+impl PeerClient {
     pub(crate) fn new(network: Arc<dyn Network>, env: Environment) -> Self {
         Self { network, env }
     }
 
     /// Returns whether a node is known to be unreachable.
-    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
-        self.are_lost(&[node])
+    pub(crate) fn is_unreachable(&self, node: NodeId) -> bool {
+        self.all_unreachable(&[node])
     }
 
     /// Returns whether the list is not empty and all of its nodes are known to be unreachable.
-    pub(crate) fn are_lost(&self, nodes: &[NodeId]) -> bool {
+    pub(crate) fn all_unreachable(&self, nodes: &[NodeId]) -> bool {
         let peers = self.network.peers();
         let is_lost =
             |node: &NodeId| peers.iter().any(|peer| peer.node == *node && !peer.reachable);
@@ -58,16 +59,16 @@ impl Peers {
         to: NodeId,
         store: GroupId,
         call: Call,
-        patience: Duration,
-    ) -> Result<StoreAnswer, LinkError> {
-        let question = encode(&StoreQuestion::Call { store, call: Box::new(call) });
-        let mut question = question.map_err(|text| senseless(to, text))?;
-        if question.len() > FRAME {
-            let parcel = self.send(to, question).await?;
-            question = encode(&StoreQuestion::Sent { parcel: parcel.id })
-                .map_err(|text| senseless(to, text))?;
+        timeout: Duration,
+    ) -> Result<StoreResponse, LinkError> {
+        let request = encode(&StoreRequest::Call { store, call: Box::new(call) });
+        let mut request = request.map_err(|text| protocol_error(to, text))?;
+        if request.len() > MAX_FRAME_BYTES {
+            let transfer = self.send_chunked(to, request).await?;
+            request = encode(&StoreRequest::Chunked { transfer: transfer.id })
+                .map_err(|text| protocol_error(to, text))?;
         }
-        self.ask_store(to, question, patience).await
+        self.store_request(to, request, timeout).await
     }
 
     /// Requests the state of a node's replica of a store.
@@ -75,26 +76,28 @@ impl Peers {
         &self,
         to: NodeId,
         store: GroupId,
-        patience: Duration,
-    ) -> Result<StoreAnswer, LinkError> {
-        let question = encode(&StoreQuestion::State { store });
-        self.ask_store(to, question.map_err(|text| senseless(to, text))?, patience).await
+        timeout: Duration,
+    ) -> Result<StoreResponse, LinkError> {
+        let request = encode(&StoreRequest::State { store });
+        self.store_request(to, request.map_err(|text| protocol_error(to, text))?, timeout).await
     }
 
-    async fn ask_store(
+    async fn store_request(
         &self,
         to: NodeId,
-        question: Bytes,
-        patience: Duration,
-    ) -> Result<StoreAnswer, LinkError> {
-        let answer = self.network.ask(to, Service::STORE, question, patience).await?;
-        let answer = match decode(&answer) {
-            Ok(StoreAnswer::Long(parcel)) => decode(&self.fetch_parcel(to, parcel).await?),
-            answer => answer,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<StoreResponse, LinkError> {
+        let response = self.network.request(to, Service::STORE, request, timeout).await?;
+        let response = match decode(&response) {
+            Ok(StoreResponse::Chunked(transfer)) => {
+                decode(&self.fetch_chunked(to, transfer).await?)
+            }
+            response => response,
         };
-        match answer {
-            Ok(StoreAnswer::Long(_)) => Err(senseless(to, "a parcel in a parcel")),
-            Ok(answer) => Ok(answer),
+        match response {
+            Ok(StoreResponse::Chunked(_)) => Err(protocol_error(to, "a parcel in a parcel")),
+            Ok(response) => Ok(response),
             // The peer processed the request, so an undecodable response is treated as a lost one.
             Err(text) => Err(LinkError::Lost(to, text)),
         }
@@ -104,12 +107,12 @@ impl Peers {
     pub(crate) async fn events(
         &self,
         to: NodeId,
-        question: &EventsQuestion,
-        patience: Duration,
-    ) -> Result<EventsAnswer, LinkError> {
-        let question = encode(question).map_err(|text| senseless(to, text))?;
-        let answer = self.network.ask(to, Service::STORE_EVENTS, question, patience).await?;
-        decode(&answer).map_err(|text| senseless(to, text))
+        request: &EventsRequest,
+        timeout: Duration,
+    ) -> Result<EventsResponse, LinkError> {
+        let request = encode(request).map_err(|text| protocol_error(to, text))?;
+        let response = self.network.request(to, Service::STORE_EVENTS, request, timeout).await?;
+        decode(&response).map_err(|text| protocol_error(to, text))
     }
 
     /// Sends a body and returns when it is durable on the other node.
@@ -120,18 +123,20 @@ impl Peers {
         (hash, body): (BodyHash, Bytes),
         at: Timestamp,
     ) -> Result<(), LinkError> {
-        let question = if body.len() <= PART {
-            BulkQuestion::Stage { store, hash, at, bytes: body }
+        let request = if body.len() <= CHUNK_SIZE {
+            BulkRequest::Stage { store, hash, at, bytes: body }
         } else {
-            if let BulkAnswer::Stored = self.bulk(to, &BulkQuestion::Has { store, hash }).await? {
+            if let BulkResponse::Stored =
+                self.bulk_request(to, &BulkRequest::Has { store, hash }).await?
+            {
                 return Ok(());
             }
-            let parcel = self.send(to, body).await?.id;
-            BulkQuestion::StageSent { store, hash, at, parcel }
+            let transfer = self.send_chunked(to, body).await?.id;
+            BulkRequest::StageChunked { store, hash, at, transfer }
         };
-        match self.bulk_in(to, &question, STAGE_PATIENCE).await? {
-            BulkAnswer::Stored => Ok(()),
-            _ => Err(senseless(to, "the body was not stored")),
+        match self.bulk_request_with_timeout(to, &request, STAGE_TIMEOUT).await? {
+            BulkResponse::Stored => Ok(()),
+            _ => Err(protocol_error(to, "the body was not stored")),
         }
     }
 
@@ -143,76 +148,86 @@ impl Peers {
         store: GroupId,
         hash: BodyHash,
     ) -> Result<Option<Bytes>, LinkError> {
-        match self.bulk(from, &BulkQuestion::Fetch { store, hash }).await? {
-            BulkAnswer::Bytes(bytes) => Ok(Some(bytes)),
-            BulkAnswer::Long(parcel) => self.fetch_parcel(from, parcel).await.map(Some),
-            BulkAnswer::Missing => Ok(None),
-            _ => Err(senseless(from, "no body in the answer")),
+        match self.bulk_request(from, &BulkRequest::Fetch { store, hash }).await? {
+            BulkResponse::Bytes(bytes) => Ok(Some(bytes)),
+            BulkResponse::Chunked(transfer) => self.fetch_chunked(from, transfer).await.map(Some),
+            BulkResponse::Missing => Ok(None),
+            _ => Err(protocol_error(from, "no body in the answer")),
         }
     }
 
     /// Sends bytes as a chunked transfer.
-    async fn send(&self, to: NodeId, bytes: Bytes) -> Result<Parcel, LinkError> {
-        let parcel = Parcel { id: self.env.random.u128(), total: bytes.len() as u64 };
+    async fn send_chunked(&self, to: NodeId, bytes: Bytes) -> Result<TransferHandle, LinkError> {
+        let transfer = TransferHandle { id: self.env.random.u128(), total: bytes.len() as u64 };
         let mut offset = 0;
-        let mut stuck = 0;
+        let mut stalled_attempts = 0;
         while offset < bytes.len() {
-            let part = bytes.slice(offset..offset.saturating_add(PART).min(bytes.len()));
-            let question = BulkQuestion::Part { parcel, offset: offset as u64, bytes: part };
-            let there = match self.bulk(to, &question).await? {
-                BulkAnswer::Have(there) => usize::try_from(there).unwrap_or(usize::MAX),
-                _ => return Err(senseless(to, "no number in the answer")),
+            let chunk = bytes.slice(offset..offset.saturating_add(CHUNK_SIZE).min(bytes.len()));
+            let request = BulkRequest::PutChunk { transfer, offset: offset as u64, bytes: chunk };
+            let received = match self.bulk_request(to, &request).await? {
+                BulkResponse::Received(received) => usize::try_from(received).unwrap_or(usize::MAX),
+                _ => return Err(protocol_error(to, "no number in the answer")),
             };
-            stuck = if there > offset { 0 } else { stuck + 1 };
-            if there > bytes.len() || stuck >= TRIES {
-                return Err(senseless(to, "a part was not taken"));
+            stalled_attempts = if received > offset { 0 } else { stalled_attempts + 1 };
+            if received > bytes.len() || stalled_attempts >= MAX_ATTEMPTS {
+                return Err(protocol_error(to, "a part was not taken"));
             }
-            offset = there;
+            offset = received;
         }
-        Ok(parcel)
+        Ok(transfer)
     }
 
-    async fn fetch_parcel(&self, from: NodeId, parcel: Parcel) -> Result<Bytes, LinkError> {
-        if parcel.total > MAX_PARCEL {
-            return Err(senseless(from, "a long answer is too long"));
+    async fn fetch_chunked(
+        &self,
+        from: NodeId,
+        transfer: TransferHandle,
+    ) -> Result<Bytes, LinkError> {
+        if transfer.total > MAX_TRANSFER_BYTES {
+            return Err(protocol_error(from, "a long answer is too long"));
         }
         let mut bytes: Vec<u8> = Vec::new();
         loop {
             let offset = bytes.len() as u64;
-            let question = BulkQuestion::Take { parcel: parcel.id, offset };
-            match self.bulk(from, &question).await? {
-                BulkAnswer::Bytes(part) if part.is_empty() => break,
-                BulkAnswer::Bytes(part) => bytes.extend_from_slice(&part),
+            let request = BulkRequest::GetChunk { transfer: transfer.id, offset };
+            match self.bulk_request(from, &request).await? {
+                BulkResponse::Bytes(chunk) if chunk.is_empty() => break,
+                BulkResponse::Bytes(chunk) => bytes.extend_from_slice(&chunk),
                 _ => return Err(LinkError::Lost(from, "a long answer was given up".into())),
             }
-            if bytes.len() as u64 > parcel.total {
-                return Err(senseless(from, "a long answer is longer than announced"));
+            if bytes.len() as u64 > transfer.total {
+                return Err(protocol_error(from, "a long answer is longer than announced"));
             }
         }
-        if (bytes.len() as u64) < parcel.total {
-            return Err(senseless(from, "a long answer is shorter than announced"));
+        if (bytes.len() as u64) < transfer.total {
+            return Err(protocol_error(from, "a long answer is shorter than announced"));
         }
         Ok(bytes.into())
     }
 
     /// Sends a bulk request and retries if the response is lost. All bulk requests are idempotent.
-    async fn bulk(&self, to: NodeId, question: &BulkQuestion) -> Result<BulkAnswer, LinkError> {
-        self.bulk_in(to, question, PART_PATIENCE).await
-    }
-
-    async fn bulk_in(
+    async fn bulk_request(
         &self,
         to: NodeId,
-        question: &BulkQuestion,
-        patience: Duration,
-    ) -> Result<BulkAnswer, LinkError> {
-        let question = encode(question).map_err(|text| senseless(to, text))?;
-        let mut tries = 1;
+        request: &BulkRequest,
+    ) -> Result<BulkResponse, LinkError> {
+        self.bulk_request_with_timeout(to, request, CHUNK_TIMEOUT).await
+    }
+
+    async fn bulk_request_with_timeout(
+        &self,
+        to: NodeId,
+        request: &BulkRequest,
+        timeout: Duration,
+    ) -> Result<BulkResponse, LinkError> {
+        let request = encode(request).map_err(|text| protocol_error(to, text))?;
+        let mut attempts = 1;
         loop {
-            let asked = self.network.ask(to, Service::BODIES, question.clone(), patience).await;
-            match asked {
-                Ok(answer) => return decode(&answer).map_err(|text| senseless(to, text)),
-                Err(LinkError::Lost(..)) if tries < TRIES && !self.is_lost(to) => tries += 1,
+            let result = self.network.request(to, Service::BODIES, request.clone(), timeout).await;
+            match result {
+                Ok(response) => return decode(&response).map_err(|text| protocol_error(to, text)),
+                Err(LinkError::Lost(..)) if attempts < MAX_ATTEMPTS && !self.is_unreachable(to) => {
+                    attempts += 1
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -9,11 +9,11 @@ use crate::{BodyHash, Call, Event, ReplicaState, Response, StoreError};
 /// The first byte of every request and response.
 const VERSION: u8 = 1;
 /// The size above which an encoded request or response is sent as a chunked transfer.
-pub(crate) const FRAME: usize = 256 << 10;
+pub(crate) const MAX_FRAME_BYTES: usize = 256 << 10;
 
 /// Identifies a chunked transfer that is buffered on the responding node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Parcel {
+pub(crate) struct TransferHandle {
     /// A random id.
     pub id: u128,
     /// The total length in bytes.
@@ -22,18 +22,18 @@ pub(crate) struct Parcel {
 
 /// A request to [`Service::STORE`](posthouse_cluster::network::Service::STORE).
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum StoreQuestion {
+pub(crate) enum StoreRequest {
     /// A call for the leader to execute.
     Call { store: GroupId, call: Box<Call> },
     /// A request that was sent earlier as a chunked transfer.
-    Sent { parcel: u128 },
+    Chunked { transfer: u128 },
     /// A request for the state of the node's replica.
     State { store: GroupId },
 }
 
 /// The response to a [`StoreRequest`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum StoreAnswer {
+pub(crate) enum StoreResponse {
     /// The response of the store.
     Done(Response),
     /// The node is not the leader. The value is the leader, if known.
@@ -41,7 +41,7 @@ pub(crate) enum StoreAnswer {
     /// The store returned an error.
     Failed(WireError),
     /// The response must be fetched as a chunked transfer.
-    Long(Parcel),
+    Chunked(TransferHandle),
     State(ReplicaState),
 }
 
@@ -49,22 +49,22 @@ pub(crate) enum StoreAnswer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum WireError {
     Unavailable(String),
-    OutOfReach(String),
+    Unreachable(String),
     Storage(String),
     Damaged(String),
 }
 
 /// A request to [`Service::BODIES`](posthouse_cluster::network::Service::BODIES).
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum BulkQuestion {
+pub(crate) enum BulkRequest {
     /// Sends the chunk of a transfer at `offset`. Returns [`BulkResponse::Received`].
-    Part { parcel: Parcel, offset: u64, bytes: Bytes },
+    PutChunk { transfer: TransferHandle, offset: u64, bytes: Bytes },
     /// Fetches the chunk of a large response at `offset`. Returns [`BulkResponse::Bytes`].
-    Take { parcel: u128, offset: u64 },
+    GetChunk { transfer: u128, offset: u64 },
     /// Makes a body durable. Returns [`BulkResponse::Stored`].
     Stage { store: GroupId, hash: BodyHash, at: Timestamp, bytes: Bytes },
     /// Makes a body durable that was sent as a chunked transfer. Returns [`BulkResponse::Stored`].
-    StageSent { store: GroupId, hash: BodyHash, at: Timestamp, parcel: u128 },
+    StageChunked { store: GroupId, hash: BodyHash, at: Timestamp, transfer: u128 },
     /// Checks for an intact copy of a body. Returns [`BulkResponse::Stored`] or
     /// [`BulkResponse::Missing`].
     Has { store: GroupId, hash: BodyHash },
@@ -75,12 +75,12 @@ pub(crate) enum BulkQuestion {
 
 /// The response to a [`BulkRequest`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum BulkAnswer {
+pub(crate) enum BulkResponse {
     /// The number of bytes of the transfer that have been received.
-    Have(u64),
+    Received(u64),
     Bytes(Bytes),
     /// The body must be fetched as a chunked transfer.
-    Long(Parcel),
+    Chunked(TransferHandle),
     /// The body is on disk.
     Stored,
     /// The body or transfer does not exist.
@@ -91,19 +91,19 @@ pub(crate) enum BulkAnswer {
 /// [`Service::STORE_EVENTS`](posthouse_cluster::network::Service::STORE_EVENTS). It returns when
 /// there are events, or empty after a timeout.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct EventsQuestion {
+pub(crate) struct EventsRequest {
     pub store: GroupId,
     /// The epoch of the event buffer that assigned the sequence numbers, or 0 in the first request.
-    pub run: u64,
+    pub epoch: u64,
     /// The sequence number of the next event to return.
     pub next: u64,
 }
 
 /// The response to an [`EventsRequest`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct EventsAnswer {
+pub(crate) struct EventsResponse {
     /// The epoch of the responding event buffer, which changes on restart.
-    pub run: u64,
+    pub epoch: u64,
     /// The sequence number of the event that follows these.
     pub next: u64,
     /// Events were missed, because they have been evicted or the epoch has changed.
@@ -132,7 +132,7 @@ impl From<StoreError> for WireError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Unavailable(text) => Self::Unavailable(text),
-            StoreError::OutOfReach(text) => Self::OutOfReach(text),
+            StoreError::Unreachable(text) => Self::Unreachable(text),
             StoreError::Storage(text) => Self::Storage(text),
             StoreError::Damaged(text) => Self::Damaged(text),
         }
@@ -143,7 +143,7 @@ impl From<WireError> for StoreError {
     fn from(error: WireError) -> Self {
         match error {
             WireError::Unavailable(text) => Self::Unavailable(text),
-            WireError::OutOfReach(text) => Self::OutOfReach(text),
+            WireError::Unreachable(text) => Self::Unreachable(text),
             WireError::Storage(text) => Self::Storage(text),
             WireError::Damaged(text) => Self::Damaged(text),
         }
@@ -155,8 +155,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_message_is_refused_with_the_reason() {
-        let state = encode(&StoreQuestion::State { store: GroupId(1) }).unwrap();
+    fn decode_rejects_malformed_messages_with_reason() {
+        let state = encode(&StoreRequest::State { store: GroupId(1) }).unwrap();
         let with = |extra: &[u8]| [&state[..], extra].concat();
         for (bytes, reason) in [
             (Vec::new(), "an empty message"),
@@ -167,9 +167,9 @@ mod tests {
             // This call has a string whose declared length exceeds the message.
             (vec![VERSION, 0, 1, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0x7f], "cannot be read"),
         ] {
-            let error = decode::<StoreQuestion>(&bytes).unwrap_err();
+            let error = decode::<StoreRequest>(&bytes).unwrap_err();
             assert!(error.contains(reason), "{bytes:?}: {error}");
         }
-        assert!(matches!(decode(&state), Ok(StoreQuestion::State { store: GroupId(1) })));
+        assert!(matches!(decode(&state), Ok(StoreRequest::State { store: GroupId(1) })));
     }
 }

@@ -11,25 +11,25 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use posthouse_mime::fields::Fields;
 
-use crate::{Part, Structure};
+use crate::{BodyPart, MessageStructure};
 
 /// The number of bytes that encode to a line of 76 characters (RFC 2045 §6.8).
-const LINE: usize = 57;
+const BASE64_LINE_BYTES: usize = 57;
 
 /// The text that replaces a range of the message.
-struct Edit {
+struct Replacement {
     at: Range<usize>,
     text: Vec<u8>,
 }
 
 /// Returns the message with all parts that contain NUL bytes in base64, except for parts that are
 /// already encoded.
-pub(super) fn encoded(message: Bytes) -> Bytes {
+pub(super) fn encode_nul_parts(message: Bytes) -> Bytes {
     if !message.contains(&0) {
         return message;
     }
     let mut edits = Vec::new();
-    walk(&message, &Structure::parse(&message).root, true, &mut edits);
+    walk(&message, &MessageStructure::parse(&message).root, true, &mut edits);
     let mut out = Vec::with_capacity(message.len() / 2 * 3);
     let mut from = 0;
     for edit in edits {
@@ -42,7 +42,7 @@ pub(super) fn encoded(message: Bytes) -> Bytes {
 }
 
 /// Collects the replacements for a part and its descendants, in message order.
-fn walk(message: &[u8], part: &Part, is_message: bool, edits: &mut Vec<Edit>) {
+fn walk(message: &[u8], part: &BodyPart, is_message: bool, edits: &mut Vec<Replacement>) {
     if let Some(inner) = &part.message {
         return walk(message, &inner.root, true, edits);
     }
@@ -55,21 +55,22 @@ fn walk(message: &[u8], part: &Part, is_message: bool, edits: &mut Vec<Edit>) {
         return;
     }
     let fields = message.get(header..body).unwrap_or_default();
-    edits.extend(describe(fields, header, is_message));
-    let lines: Vec<String> = bytes.chunks(LINE).map(|line| STANDARD.encode(line)).collect();
-    edits.push(Edit { at: body..end, text: lines.join("\r\n").into_bytes() });
+    edits.extend(base64_header_edits(fields, header, is_message));
+    let lines: Vec<String> =
+        bytes.chunks(BASE64_LINE_BYTES).map(|line| STANDARD.encode(line)).collect();
+    edits.push(Replacement { at: body..end, text: lines.join("\r\n").into_bytes() });
 }
 
 /// Returns the replacements that declare base64 in the header of a part.
-fn describe(header: &[u8], at: usize, is_message: bool) -> Vec<Edit> {
-    let find = |name| Fields::of(header).find(|field| field.is(name));
+fn base64_header_edits(header: &[u8], at: usize, is_message: bool) -> Vec<Replacement> {
+    let find = |name| Fields::new(header).find(|field| field.is(name));
     let mut new = String::new();
     if is_message && find("MIME-Version").is_none() {
         new.push_str("MIME-Version: 1.0\r\n");
     }
     let known = find("Content-Transfer-Encoding").map(|field| {
         let from = at + (field.value.as_ptr().addr() - header.as_ptr().addr());
-        Edit { at: from..from + field.value.len(), text: b" base64\r\n".to_vec() }
+        Replacement { at: from..from + field.value.len(), text: b" base64\r\n".to_vec() }
     });
     if known.is_none() {
         new.push_str("Content-Transfer-Encoding: base64\r\n");
@@ -77,7 +78,7 @@ fn describe(header: &[u8], at: usize, is_message: bool) -> Vec<Edit> {
     if header.is_empty() {
         new.push_str("\r\n");
     }
-    std::iter::once(Edit { at: at..at, text: new.into_bytes() }).chain(known).collect()
+    std::iter::once(Replacement { at: at..at, text: new.into_bytes() }).chain(known).collect()
 }
 
 #[cfg(test)]
@@ -89,8 +90,8 @@ mod tests {
     }
 
     #[test]
-    fn parts_with_a_nul_are_encoded_and_nothing_else_changes() {
-        for (came, stored) in [
+    fn only_parts_with_nul_are_encoded() {
+        for (input, stored) in [
             ("Subject: x\n\nno NUL\n", "Subject: x\n\nno NUL\n"),
             (
                 "Subject: x\n\na\0b",
@@ -113,16 +114,16 @@ mod tests {
                 "Content-Transfer-Encoding: base64\n\nYQ\0Bi\n",
             ),
         ] {
-            let out = encoded(lines(came));
+            let out = encode_nul_parts(lines(input));
             assert_eq!(out, lines(stored), "{}", String::from_utf8_lossy(&out));
         }
     }
 
     #[test]
-    fn any_bytes_come_out_whole() {
+    fn arbitrary_bytes_survive_encoding() {
         let bytes: Vec<u8> = (0..1000u32).map(|n| (n * 7 % 256) as u8).collect();
         let message = [b"Content-Type: x/y\r\n\r\n", &bytes[..]].concat();
-        let out = encoded(message.into());
+        let out = encode_nul_parts(message.into());
         assert!(!out.contains(&0) && out.split(|byte| *byte == b'\n').all(|line| line.len() < 78));
         let body = out.windows(4).position(|end| end == b"\r\n\r\n").unwrap() + 4;
         let text: Vec<u8> =

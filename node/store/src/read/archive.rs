@@ -6,18 +6,18 @@ use rusqlite::{Connection, OptionalExtension, params};
 use uuid::Uuid;
 
 use crate::{
-    ArchiveAnswer, ArchiveQuestion, ArchiveRow, BodyHash, MailboxId, Month, Record, Refusal,
-    Request, Response, Sought, Uid, UidSet, Volume,
-    archive::{MESSAGES, RECORDS},
-    outcome::{Outcome, Stop},
+    ArchiveFilter, ArchiveQuery, ArchiveRecord, ArchiveResponse, ArchiveRow, BodyHash, MailboxId,
+    Month, Refusal, Request, Response, Uid, UidSet, Volume,
+    archive::{MESSAGES_FOLDER, RECORDS_FOLDER},
+    error::{OperationError, OperationResult},
     rows::{FolderRow, MailboxRow, cached, signed, unsigned},
 };
 
 /// The name of the counter that holds the row id of the open volume.
-pub(crate) const OPEN: &str = "open-volume";
+pub(crate) const OPEN_VOLUME_COUNTER: &str = "open-volume";
 /// The maximum size of the records that one request scans, because other requests share the reader
 /// threads.
-const LOOKED_AT: usize = 2 << 20;
+const MAX_SCANNED_BYTES: usize = 2 << 20;
 
 /// The database rows of a volume.
 pub(crate) struct VolumeRow {
@@ -31,8 +31,8 @@ impl VolumeRow {
         let Some(mailbox) = MailboxRow::load(db, id)?.filter(|_| id.is_archive()) else {
             return Ok(None);
         };
-        let messages = FolderRow::by_name(db, &mailbox, MESSAGES)?;
-        let both = messages.zip(FolderRow::by_name(db, &mailbox, RECORDS)?);
+        let messages = FolderRow::by_name(db, &mailbox, MESSAGES_FOLDER)?;
+        let both = messages.zip(FolderRow::by_name(db, &mailbox, RECORDS_FOLDER)?);
         Ok(both.map(|(messages, records)| Self { mailbox, messages, records }))
     }
 
@@ -53,29 +53,29 @@ impl VolumeRow {
 pub(crate) fn open_volume(db: &Connection) -> rusqlite::Result<Option<MailboxId>> {
     let sql = "SELECT m.uuid FROM counters c JOIN mailboxes m ON m.id = c.value WHERE c.name = ?";
     cached(db, sql)?
-        .query_row([OPEN], |row| Ok(MailboxId(Uuid::from_bytes(row.get(0)?))))
+        .query_row([OPEN_VOLUME_COUNTER], |row| Ok(MailboxId(Uuid::from_bytes(row.get(0)?))))
         .optional()
 }
 
 /// Executes [`Request::Archive`].
-pub(crate) fn answer(db: &Connection, question: ArchiveQuestion) -> Outcome {
-    Ok(Response::Archive(match question {
-        ArchiveQuestion::Volumes => ArchiveAnswer::Volumes(volumes(db)?),
-        ArchiveQuestion::Rows { volume, numbers, ascending, sought, limit } => {
+pub(crate) fn execute(db: &Connection, query: ArchiveQuery) -> OperationResult {
+    Ok(Response::Archive(match query {
+        ArchiveQuery::Volumes => ArchiveResponse::Volumes(volumes(db)?),
+        ArchiveQuery::Rows { volume, numbers, ascending, filter, limit } => {
             let volume = VolumeRow::load(db, volume)?.ok_or(Refusal::NotFound)?;
             let limit = (limit as usize).clamp(1, Request::MAX_ITEMS);
             rows(
                 db,
                 &volume,
                 (UidSet::from_ranges(numbers.0), ascending),
-                sought.as_deref(),
+                filter.as_deref(),
                 limit,
             )?
         }
     }))
 }
 
-fn volumes(db: &Connection) -> Result<Vec<Volume>, Stop> {
+fn volumes(db: &Connection) -> Result<Vec<Volume>, OperationError> {
     let first = MailboxId::volume(Month(0), &[0; 32]).0.into_bytes();
     let last = MailboxId::volume(Month(u16::MAX), &[0xff; 32]).0.into_bytes();
     let sql = "SELECT uuid FROM mailboxes WHERE uuid BETWEEN ? AND ? ORDER BY uuid";
@@ -103,9 +103,9 @@ fn rows(
     db: &Connection,
     volume: &VolumeRow,
     (numbers, ascending): (UidSet, bool),
-    sought: Option<&Sought>,
+    filter: Option<&ArchiveFilter>,
     limit: usize,
-) -> Result<ArchiveAnswer, Stop> {
+) -> Result<ArchiveResponse, OperationError> {
     let mut statement = cached(
         db,
         &format!(
@@ -124,23 +124,26 @@ fn rows(
     if !ascending {
         ranges.reverse();
     }
-    let (mut rows, mut looked_at) = (Vec::new(), 0);
+    let (mut rows, mut scanned_bytes) = (Vec::new(), 0);
     for (first, last) in ranges {
         let mut found = statement.query(params![signed(records), first, last])?;
         while let Some(row) = found.next()? {
             let number: Uid = row.get(0)?;
-            if rows.len() >= limit || looked_at >= LOOKED_AT {
+            if rows.len() >= limit || scanned_bytes >= MAX_SCANNED_BYTES {
                 let done = if ascending { (0, number - 1) } else { (number + 1, Uid::MAX) };
-                return Ok(ArchiveAnswer::Rows { rows, rest: numbers.minus(&UidSet(vec![done])) });
+                return Ok(ArchiveResponse::Rows {
+                    rows,
+                    rest: numbers.minus(&UidSet(vec![done])),
+                });
             }
             let link = BodyHash(row.get(2)?);
             let bytes = row.get_ref(3)?.as_blob_or_null()?;
-            looked_at += bytes.map_or(0, <[u8]>::len);
+            scanned_bytes += bytes.map_or(0, <[u8]>::len);
             // A record that cannot be decoded is returned, so that the caller learns of it.
-            let other = |sought: &Sought| {
-                bytes.and_then(Record::decode).is_some_and(|record| !sought.matches(&record))
+            let is_mismatch = |filter: &ArchiveFilter| {
+                bytes.and_then(ArchiveRecord::decode).is_some_and(|record| !filter.matches(&record))
             };
-            if sought.is_some_and(other) {
+            if filter.is_some_and(is_mismatch) {
                 continue;
             }
             let hash = message.query_row(params![signed(messages), number], |row| row.get(0));
@@ -153,5 +156,5 @@ fn rows(
             });
         }
     }
-    Ok(ArchiveAnswer::Rows { rows, rest: UidSet::default() })
+    Ok(ArchiveResponse::Rows { rows, rest: UidSet::default() })
 }

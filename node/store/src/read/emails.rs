@@ -1,150 +1,163 @@
 //! Reads emails. Each request runs on one snapshot of the database.
 
 mod changes;
+pub(crate) mod export;
 mod filter;
-pub(crate) mod gist;
-mod lists;
-pub(crate) mod moved;
-mod unnumbered;
+mod query_cache;
+pub(crate) mod summary;
+mod unassigned;
 
-pub(crate) use filter::{Found, scope, texts_in};
-pub(crate) use lists::Lists;
-pub(crate) use unnumbered::{Unnumbered, unnumbered};
+pub(crate) use filter::{TextMatches, narrow_folders, text_conditions};
+pub(crate) use query_cache::QueryCache;
+pub(crate) use unassigned::{UnassignedItems, next_unassigned};
 
 use std::collections::BTreeSet;
 
 use rusqlite::{Connection, OptionalExtension};
 
 use crate::{
-    Among, AsOf, Email, EmailAnswer, EmailCounts, EmailFolder, EmailNumbers, EmailQuestion,
-    EmailThread, Folder, FolderId, MailboxId, NotedFolder, Refusal, ThreadId,
-    outcome::Stop,
+    Email, EmailCounters, EmailCounts, EmailFolder, EmailRequest, EmailResponse, EmailThread,
+    Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId, TrackedFolder, WithState,
+    error::OperationError,
     rows::{
         MailboxRow, body_hash, cached,
-        email::{EmailRow, NotedRow},
+        email::{EmailRow, TrackedFolderRow},
     },
     structures,
 };
 
 /// A mailbox as one user sees it.
-pub(crate) struct View<'a> {
+pub(crate) struct MailboxView<'a> {
     db: &'a Connection,
     mailbox: MailboxRow,
-    among: &'a Among,
+    folder_scope: &'a FolderScope,
     /// The counters, or `None` if emails have never been requested.
-    numbers: Option<EmailNumbers>,
+    counters: Option<EmailCounters>,
     /// All mail folders.
     folders: Vec<Folder>,
-    noted: Vec<NotedRow>,
+    tracked: Vec<TrackedFolderRow>,
     /// The folders that the user may see.
-    pub(crate) seen: BTreeSet<FolderId>,
+    pub(crate) visible: BTreeSet<FolderId>,
 }
 
-impl<'a> View<'a> {
-    pub(crate) fn of(db: &'a Connection, id: MailboxId, among: &'a Among) -> Result<Self, Stop> {
+impl<'a> MailboxView<'a> {
+    pub(crate) fn load(
+        db: &'a Connection,
+        id: MailboxId,
+        folder_scope: &'a FolderScope,
+    ) -> Result<Self, OperationError> {
         let mailbox = super::mailbox(db, id)?;
         let folders = super::mail_folders(db, &mailbox)?;
-        let mut seen: BTreeSet<_> = folders.iter().map(|folder| folder.id).collect();
-        if let Among::Only(only) = among {
-            seen = only.iter().copied().filter(|id| seen.contains(id)).collect();
+        let mut visible: BTreeSet<_> = folders.iter().map(|folder| folder.id).collect();
+        if let FolderScope::Only(only) = folder_scope {
+            visible = only.iter().copied().filter(|id| visible.contains(id)).collect();
         }
-        let (numbers, noted) =
-            (EmailNumbers::load(db, mailbox.row)?, NotedRow::all(db, mailbox.row)?);
-        Ok(Self { db, mailbox, among, numbers, folders, noted, seen })
+        let (counters, tracked) =
+            (EmailCounters::load(db, mailbox.row)?, TrackedFolderRow::all(db, mailbox.row)?);
+        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible })
     }
 
     /// Returns whether the mailbox has an email state to report.
-    pub(crate) fn is_begun(&self) -> bool {
-        self.numbers.is_some()
+    pub(crate) fn is_initialised(&self) -> bool {
+        self.counters.is_some()
     }
 
     /// Returns whether all folder changes are recorded and all items have email ids.
     pub(crate) fn is_current(&self) -> bool {
-        self.is_noted() && self.folders.iter().all(|folder| self.lacking(folder) == 0)
+        self.folders_are_tracked()
+            && self.folders.iter().all(|folder| self.unassigned_count(folder) == 0)
     }
 
-    fn is_noted(&self) -> bool {
-        self.is_begun() && NotedFolder::news(&self.folders, &self.noted, 1).is_empty()
+    fn folders_are_tracked(&self) -> bool {
+        self.is_initialised() && TrackedFolder::changes(&self.folders, &self.tracked, 1).is_empty()
     }
 
     /// Returns the number of items in a folder that have no email id.
-    fn lacking(&self, folder: &Folder) -> u32 {
-        let numbered = NotedRow::of(&self.noted, folder.id).map_or(0, |row| row.numbered);
-        folder.exists.saturating_sub(numbered)
+    fn unassigned_count(&self, folder: &Folder) -> u32 {
+        let assigned =
+            TrackedFolderRow::find(&self.tracked, folder.id).map_or(0, |row| row.assigned);
+        folder.exists.saturating_sub(assigned)
     }
 
     fn counts(&self, folder: FolderId) -> EmailCounts {
-        NotedRow::of(&self.noted, folder).map(|row| row.counts).unwrap_or_default()
+        TrackedFolderRow::find(&self.tracked, folder).map(|row| row.counts).unwrap_or_default()
     }
 
-    fn numbers(&self) -> EmailNumbers {
-        self.numbers.unwrap_or_default()
+    fn counters(&self) -> EmailCounters {
+        self.counters.unwrap_or_default()
     }
 
-    fn shows(&self, email: &EmailRow) -> bool {
-        email.shown_in().is_some_and(|folder| self.seen.contains(&folder))
+    fn is_visible(&self, email: &EmailRow) -> bool {
+        email.visible_folder().is_some_and(|folder| self.visible.contains(&folder))
     }
 
     /// Returns the visible emails of a thread.
-    fn members(&self, thread: ThreadId) -> Result<Vec<EmailRow>, Stop> {
-        let mut members = EmailRow::of_thread(self.db, self.mailbox.row, thread)?;
-        members.retain(|email| self.shows(email));
+    fn thread_emails(&self, thread: ThreadId) -> Result<Vec<EmailRow>, OperationError> {
+        let mut members = EmailRow::by_thread(self.db, self.mailbox.row, thread)?;
+        members.retain(|email| self.is_visible(email));
         Ok(members)
     }
 
     /// Executes a read request. A structure that an older parser version produced is omitted.
-    pub(crate) fn answer(
+    pub(crate) fn execute(
         &self,
-        question: &EmailQuestion,
-        lists: &Lists,
-        found: &Found,
-    ) -> Result<AsOf<EmailAnswer>, Stop> {
-        let value = match question {
-            EmailQuestion::State => EmailAnswer::State,
-            EmailQuestion::Folders => {
-                let seen = self.folders.iter().filter(|folder| self.seen.contains(&folder.id));
+        request: &EmailRequest,
+        cache: &QueryCache,
+        text_matches: &TextMatches,
+    ) -> Result<WithState<EmailResponse>, OperationError> {
+        let value = match request {
+            EmailRequest::State => EmailResponse::State,
+            EmailRequest::Folders => {
+                let visible =
+                    self.folders.iter().filter(|folder| self.visible.contains(&folder.id));
                 let counted = |folder: &Folder| EmailFolder {
                     folder: folder.clone(),
                     counts: self.counts(folder.id),
                 };
-                EmailAnswer::Folders(seen.map(counted).collect())
+                EmailResponse::Folders(visible.map(counted).collect())
             }
-            EmailQuestion::Get { ids, structure } => {
-                let rows =
-                    few(ids)?.iter().map(|id| EmailRow::by_id(self.db, self.mailbox.row, *id));
+            EmailRequest::Get { ids, structure } => {
+                let rows = check_id_limit(ids)?
+                    .iter()
+                    .map(|id| EmailRow::by_id(self.db, self.mailbox.row, *id));
                 self.emails(rows, *structure)?
             }
-            EmailQuestion::Items { folder, uids } => {
-                let rows = few(uids)?.iter().map(|uid| EmailRow::of_item(self.db, *folder, *uid));
+            EmailRequest::Items { folder, uids } => {
+                let rows = check_id_limit(uids)?
+                    .iter()
+                    .map(|uid| EmailRow::by_item(self.db, *folder, *uid));
                 self.emails(rows, false)?
             }
-            EmailQuestion::Threads(ids) => self.threads(few(ids)?)?,
-            EmailQuestion::Query(query) => EmailAnswer::Listed(lists.part(self, query, found)?),
-            EmailQuestion::Changes { since, limit } => {
-                EmailAnswer::Changes(self.changes(*since, *limit)?)
+            EmailRequest::Threads(ids) => self.threads(check_id_limit(ids)?)?,
+            EmailRequest::Query(query) => {
+                EmailResponse::Query(cache.page(self, query, text_matches)?)
             }
-            EmailQuestion::ThreadChanges { since, limit } => {
-                EmailAnswer::ThreadChanges(self.thread_changes(*since, *limit)?)
+            EmailRequest::Changes { since, limit } => {
+                EmailResponse::Changes(self.changes(*since, *limit)?)
             }
-            EmailQuestion::FolderChanges { since } => {
-                EmailAnswer::FolderChanges(self.folder_changes(*since)?)
+            EmailRequest::ThreadChanges { since, limit } => {
+                EmailResponse::ThreadChanges(self.thread_changes(*since, *limit)?)
+            }
+            EmailRequest::FolderChanges { since } => {
+                EmailResponse::FolderChanges(self.folder_changes(*since)?)
             }
         };
-        let is_whole =
-            |folder: &Folder| !self.seen.contains(&folder.id) || self.lacking(folder) == 0;
-        let complete = !found.is_partial && self.folders.iter().all(is_whole);
-        let EmailNumbers { state, folders_state, .. } = self.numbers();
-        Ok(AsOf { value, state, folders_state, complete })
+        let is_complete = |folder: &Folder| {
+            !self.visible.contains(&folder.id) || self.unassigned_count(folder) == 0
+        };
+        let complete = !text_matches.is_partial && self.folders.iter().all(is_complete);
+        let EmailCounters { state, folders_state, .. } = self.counters();
+        Ok(WithState { value, state, folders_state, complete })
     }
 
     fn emails(
         &self,
         rows: impl Iterator<Item = rusqlite::Result<Option<EmailRow>>>,
         with_structure: bool,
-    ) -> Result<EmailAnswer, Stop> {
+    ) -> Result<EmailResponse, OperationError> {
         let mut emails = Vec::new();
         for row in rows {
-            let Some(row) = row?.filter(|row| self.shows(row)) else { continue };
+            let Some(row) = row?.filter(|row| self.is_visible(row)) else { continue };
             let stored = if with_structure { self.structure(row.item.body)? } else { Vec::new() };
             emails.push(Email {
                 id: row.id,
@@ -155,38 +168,38 @@ impl<'a> View<'a> {
                 size: row.item.size,
                 received: row.item.received,
                 body: body_hash(self.db, row.item.body)?,
-                preview: row.gist(self.db)?.preview,
+                preview: row.summary(self.db)?.preview,
                 has_attachment: row.has_attachment,
                 structure: structures::is_current(&stored)
                     .then(|| postcard::from_bytes(&stored).ok())
                     .flatten(),
             });
         }
-        Ok(EmailAnswer::Emails(emails))
+        Ok(EmailResponse::Emails(emails))
     }
 
-    fn structure(&self, body: i64) -> Result<Vec<u8>, Stop> {
+    fn structure(&self, body: i64) -> Result<Vec<u8>, OperationError> {
         let mut statement = cached(self.db, "SELECT bytes FROM structures WHERE body = ?")?;
         Ok(statement.query_row([body], |row| row.get(0)).optional()?.unwrap_or_default())
     }
 
-    fn threads(&self, ids: &[ThreadId]) -> Result<EmailAnswer, Stop> {
+    fn threads(&self, ids: &[ThreadId]) -> Result<EmailResponse, OperationError> {
         let mut threads = Vec::new();
         for id in ids {
-            let mut members = self.members(*id)?;
+            let mut members = self.thread_emails(*id)?;
             members.sort_by_key(|email| (email.item.received, email.id));
             if !members.is_empty() {
                 let emails = members.iter().map(|email| email.id).collect();
                 threads.push(EmailThread { id: *id, emails });
             }
         }
-        Ok(EmailAnswer::Threads(threads))
+        Ok(EmailResponse::Threads(threads))
     }
 }
 
-fn few<T>(ids: &[T]) -> Result<&[T], Refusal> {
-    match ids.len() <= Email::MAX {
+fn check_id_limit<T>(ids: &[T]) -> Result<&[T], Refusal> {
+    match ids.len() <= Email::MAX_PER_REQUEST {
         true => Ok(ids),
-        false => Err(Refusal::Limit(format!("{} ids at once", Email::MAX))),
+        false => Err(Refusal::Limit(format!("{} ids at once", Email::MAX_PER_REQUEST))),
     }
 }

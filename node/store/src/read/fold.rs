@@ -16,9 +16,9 @@ pub(crate) fn fold(text: &str) -> String {
 pub(crate) fn fold_into(text: &str, folded: &mut Vec<u8>) {
     let mut space = false;
     let mut rest = text.as_bytes();
-    while let Some((&byte, behind)) = rest.split_first() {
+    while let Some((&byte, tail)) = rest.split_first() {
         if byte.is_ascii() {
-            rest = behind;
+            rest = tail;
             if byte <= b' ' || byte == 0x7f {
                 space = true;
                 continue;
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_people_take_for_the_same_is_the_same() {
+    fn equivalent_texts_fold_to_the_same_string() {
         for (one, other) in [
             ("GRÜSSE aus Köln", "Grüße  aus\r\n\tKo\u{308}ln"),
             ("ΟΔΟΣ", "οδος"),

@@ -6,7 +6,7 @@ use rusqlite::{Connection, params};
 
 use crate::{
     FolderId, Response,
-    outcome::Stop,
+    error::OperationError,
     rows::{FolderRow, cached, signed},
 };
 
@@ -17,7 +17,7 @@ const MAX_SETS: usize = 2_000;
 
 /// Returns the keywords of a folder with one index lookup per distinct keyword set, regardless of
 /// the number of items.
-pub(crate) fn keywords(db: &Connection, folder: &FolderRow) -> Result<Response, Stop> {
+pub(crate) fn keywords(db: &Connection, folder: &FolderRow) -> Result<Response, OperationError> {
     let FolderId(id) = folder.folder.id;
     let mut next = cached(
         db,

@@ -2,11 +2,11 @@
 
 use rusqlite::{Connection, Row, ToSql, params};
 
-use super::{StoredBody, folder, mailbox, stored};
+use super::{StoredBody, folder, mailbox, stored_body};
 use crate::{
-    BodyHash, FolderId, MailboxId, ModSeq, Object, ObjectFolder, Property, Refusal, Request,
-    Response, Which,
-    outcome::Stop,
+    BodyHash, FolderId, MailboxId, ModSeq, Object, ObjectFolder, ObjectSelector, Property, Refusal,
+    Request, Response,
+    error::OperationError,
     rows::{FolderRow, cached, object, signed, unsigned},
 };
 
@@ -15,10 +15,11 @@ pub(crate) fn object_folders(
     db: &Connection,
     id: MailboxId,
     viewer: Option<MailboxId>,
-) -> Result<Response, Stop> {
+) -> Result<Response, OperationError> {
     let rows = FolderRow::all(db, &mailbox(db, id)?)?.into_iter();
-    let rows =
-        rows.filter(|row| !row.folder.purpose.is_mail() && !row.is_sack() && row.folder.is_there());
+    let rows = rows.filter(|row| {
+        !row.folder.purpose.is_mail() && !row.is_recovery_folder() && row.folder.is_present()
+    });
     let folders = rows.map(|row| object_folder(db, row, viewer)).collect::<Result<_, _>>()?;
     Ok(Response::ObjectFolders(folders))
 }
@@ -28,7 +29,7 @@ pub(crate) fn object_folder(
     db: &Connection,
     row: FolderRow,
     viewer: Option<MailboxId>,
-) -> Result<ObjectFolder, Stop> {
+) -> Result<ObjectFolder, OperationError> {
     let FolderRow { folder, horizon, .. } = row;
     let mut properties = properties(db, folder.id)?;
     properties.retain(|one| one.viewer.is_none() || one.viewer == viewer);
@@ -46,10 +47,13 @@ pub(crate) fn object_folder(
 }
 
 /// Returns all properties of a folder.
-pub(crate) fn properties(db: &Connection, folder: FolderId) -> Result<Vec<Property>, Stop> {
+pub(crate) fn properties(
+    db: &Connection,
+    folder: FolderId,
+) -> Result<Vec<Property>, OperationError> {
     let sql = "SELECT viewer, name, value FROM properties WHERE folder = ? ORDER BY viewer, name";
     let mut statement = cached(db, sql)?;
-    let found = statement.query_map([signed(folder.0)], |row| {
+    let rows = statement.query_map([signed(folder.0)], |row| {
         let viewer = uuid::Uuid::from_bytes(row.get(0)?);
         Ok(Property {
             viewer: (!viewer.is_nil()).then_some(MailboxId(viewer)),
@@ -57,14 +61,14 @@ pub(crate) fn properties(db: &Connection, folder: FolderId) -> Result<Vec<Proper
             value: Some(row.get(2)?),
         })
     })?;
-    Ok(found.collect::<Result<_, _>>()?)
+    Ok(rows.collect::<Result<_, _>>()?)
 }
 
 /// An object and, if its content was requested, its stored body.
-pub(crate) type WithBody = (Object, Option<StoredBody>);
+pub(crate) type ObjectWithBody = (Object, Option<StoredBody>);
 
 /// An object and the row id of its body.
-type Found = (Object, i64);
+type ObjectWithBodyRow = (Object, i64);
 
 fn select(condition: &str) -> String {
     format!(
@@ -75,21 +79,25 @@ fn select(condition: &str) -> String {
     )
 }
 
-fn read(row: &Row<'_>) -> rusqlite::Result<Found> {
+fn read(row: &Row<'_>) -> rusqlite::Result<ObjectWithBodyRow> {
     let object = Object {
         row: object::read(row)?,
-        body: BodyHash(row.get(object::WIDTH)?),
-        size: row.get(object::WIDTH + 1)?,
-        changed: posthouse_cluster::Timestamp(unsigned(row.get(object::WIDTH + 2)?)),
+        body: BodyHash(row.get(object::COLUMN_COUNT)?),
+        size: row.get(object::COLUMN_COUNT + 1)?,
+        changed: posthouse_cluster::Timestamp(unsigned(row.get(object::COLUMN_COUNT + 2)?)),
         content: None,
     };
-    Ok((object, row.get(object::WIDTH + 3)?))
+    Ok((object, row.get(object::COLUMN_COUNT + 3)?))
 }
 
-fn found(db: &Connection, sql: &str, values: &[&dyn ToSql]) -> Result<Vec<Found>, Stop> {
+fn query_objects(
+    db: &Connection,
+    sql: &str,
+    values: &[&dyn ToSql],
+) -> Result<Vec<ObjectWithBodyRow>, OperationError> {
     let mut statement = cached(db, sql)?;
-    let found = statement.query_map(values, read)?.collect::<Result<_, _>>()?;
-    Ok(found)
+    let rows = statement.query_map(values, read)?.collect::<Result<_, _>>()?;
+    Ok(rows)
 }
 
 /// Returns the objects whose names sort after `after`, and whether more follow. If `content` is
@@ -97,57 +105,63 @@ fn found(db: &Connection, sql: &str, values: &[&dyn ToSql]) -> Result<Vec<Found>
 pub(crate) fn objects(
     db: &Connection,
     (id, folder_id): (MailboxId, FolderId),
-    which: &Which,
+    selector: &ObjectSelector,
     after: &str,
     content: bool,
-) -> Result<(Vec<WithBody>, bool), Stop> {
+) -> Result<(Vec<ObjectWithBody>, bool), OperationError> {
     let folder = folder(db, id, folder_id)?;
     let (row, limit) = (signed(folder.folder.id.0), Request::MAX_OBJECTS as i64 + 1);
-    let mut all = match which {
-        Which::All => {
+    let mut all = match selector {
+        ObjectSelector::All => {
             let sql = select("o.name > ?2 ORDER BY o.name LIMIT ?3");
-            found(db, &sql, params![row, after, limit])?
+            query_objects(db, &sql, params![row, after, limit])?
         }
-        Which::Span { from, to } => {
+        ObjectSelector::TimeRange { from, to } => {
             let sql =
                 select("o.last >= ?2 AND o.first < ?3 AND o.name > ?4 ORDER BY o.name LIMIT ?5")
                     .replace("FROM objects o", "FROM objects o INDEXED BY objects_by_time");
-            found(db, &sql, params![row, from, to, after, limit])?
+            query_objects(db, &sql, params![row, from, to, after, limit])?
         }
-        Which::Ident(ident) => found(db, &select("o.ident = ?2"), params![row, ident])?,
-        Which::Ids(ids) => {
-            if ids.len() > Which::MAX {
-                return Err(Refusal::Limit(format!("{} ids at once", Which::MAX)).into());
+        ObjectSelector::Uid(ident) => {
+            query_objects(db, &select("o.ident = ?2"), params![row, ident])?
+        }
+        ObjectSelector::Ids(ids) => {
+            if ids.len() > ObjectSelector::MAX_KEYS {
+                return Err(
+                    Refusal::Limit(format!("{} ids at once", ObjectSelector::MAX_KEYS)).into()
+                );
             }
             let (sql, mut all) = (select("o.id = ?2"), Vec::new());
             for id in ids {
-                all.extend(found(db, &sql, params![row, signed(id.0)])?);
+                all.extend(query_objects(db, &sql, params![row, signed(id.0)])?);
             }
             all.retain(|(object, _)| object.row.name.as_str() > after);
             all.sort_by(|one, other| one.0.row.name.cmp(&other.0.row.name));
             all
         }
-        Which::Gone(since) if content || *since < folder.horizon => {
-            return Err(Refusal::Forgotten.into());
+        ObjectSelector::DeletedSince(since) if content || *since < folder.horizon => {
+            return Err(Refusal::StateTooOld.into());
         }
-        Which::Gone(since) => {
+        ObjectSelector::DeletedSince(since) => {
             let sql = format!(
                 "SELECT {}, zeroblob(32), 0, 0, 0 FROM objects o INDEXED BY objects_by_modseq
                  WHERE o.folder = ?1 AND o.modseq > ?2 AND o.uid = 0 AND o.name > ?3 ORDER BY o.name LIMIT ?4",
                 object::COLUMNS
             );
-            found(db, &sql, params![row, signed(*since), after, limit])?
+            query_objects(db, &sql, params![row, signed(*since), after, limit])?
         }
-        Which::Names(names) => {
-            if names.len() > Which::MAX {
-                return Err(Refusal::Limit(format!("{} names at once", Which::MAX)).into());
+        ObjectSelector::Names(names) => {
+            if names.len() > ObjectSelector::MAX_KEYS {
+                return Err(
+                    Refusal::Limit(format!("{} names at once", ObjectSelector::MAX_KEYS)).into()
+                );
             }
             let mut names: Vec<&String> =
                 names.iter().filter(|name| name.as_str() > after).collect();
             names.sort_unstable();
             names.dedup();
             let sql = select("o.name = ?2");
-            let each = names.into_iter().map(|name| found(db, &sql, params![row, name]));
+            let each = names.into_iter().map(|name| query_objects(db, &sql, params![row, name]));
             each.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect()
         }
     };
@@ -155,20 +169,20 @@ pub(crate) fn objects(
     all.truncate(Request::MAX_OBJECTS);
     if content {
         let mut bytes = 0;
-        let fits = |(object, _): &&Found| {
+        let fits = |(object, _): &&ObjectWithBodyRow| {
             let before = bytes;
             bytes += object.size as usize;
-            before == 0 || bytes <= Request::MAX_CONTENT
+            before == 0 || bytes <= Request::MAX_CONTENT_BYTES
         };
         let count = all.iter().take_while(fits).count();
         more |= count < all.len();
         all.truncate(count);
     }
-    let with_body = |(object, body): Found| {
-        let body = if content { Some(stored(db, body)?) } else { None };
+    let with_body = |(object, body): ObjectWithBodyRow| {
+        let body = if content { Some(stored_body(db, body)?) } else { None };
         Ok((object, body))
     };
-    Ok((all.into_iter().map(with_body).collect::<Result<_, Stop>>()?, more))
+    Ok((all.into_iter().map(with_body).collect::<Result<_, OperationError>>()?, more))
 }
 
 /// Returns the objects that were changed or deleted in a folder after a modseq.
@@ -177,11 +191,11 @@ pub(crate) fn object_changes(
     (id, folder_id): (MailboxId, FolderId),
     since: ModSeq,
     limit: u32,
-) -> Result<Response, Stop> {
+) -> Result<Response, OperationError> {
     let folder = folder(db, id, folder_id)?;
     let highest = folder.folder.highest_modseq;
     if since > 0 && since < folder.horizon || since > highest {
-        return Err(Refusal::Forgotten.into());
+        return Err(Refusal::StateTooOld.into());
     }
     let limit = (limit.max(1) as usize).min(Request::MAX_OBJECTS);
     let sql = "SELECT modseq FROM objects WHERE folder = ? AND modseq > ? ORDER BY modseq LIMIT 1 OFFSET ?";
@@ -195,7 +209,7 @@ pub(crate) fn object_changes(
         Some(row) => unsigned(row.get(0)?).saturating_sub(1).max(since + 1).max(folder.horizon),
         None => highest,
     };
-    let changed = found(
+    let changed = query_objects(
         db,
         &select("o.modseq > ?2 AND o.modseq <= ?3 ORDER BY o.modseq"),
         params![row, signed(since), signed(until)],

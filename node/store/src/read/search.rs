@@ -6,21 +6,22 @@ use posthouse_mime::Date;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    Memory, StoredBody,
+    ReadCaches, StoredBody, envelope_search,
     fold::fold,
-    one_text, stored,
+    header_cache::{CachedField, EnvelopeRef, LockedHeaders},
+    stored_body,
     text::MessageText,
-    texts::{Envelope, Open, Text},
 };
 use crate::{
-    Flags, ModSeq, Query, Refusal, Uid, UidSet, flags,
-    outcome::Stop,
+    Flags, ModSeq, Query, Refusal, Uid, UidSet,
+    error::OperationError,
+    flags,
+    full_text::SubstringMatches,
     rows::{FolderRow, ItemRow, cached, signed},
-    words::InBodies,
 };
 
 /// The largest time zone offset from UTC, with a margin for inaccurate clocks.
-const ZONE: i64 = 15 * 3600;
+const MAX_ZONE_OFFSET_SECS: i64 = 15 * 3600;
 
 /// The result of evaluating a query without reading messages.
 #[derive(Default)]
@@ -28,65 +29,67 @@ pub(crate) struct Candidates {
     /// The items that match.
     pub found: Vec<(Uid, ModSeq)>,
     /// The items whose messages must be read to decide.
-    pub open: Vec<Uid>,
+    pub undecided: Vec<Uid>,
 }
 
 /// Checks a query against the limits and returns it with all search strings folded.
-pub(crate) fn prepared(query: &Query) -> Result<Query, Refusal> {
-    check(query)?;
-    Ok(folded(query))
+pub(crate) fn prepare_query(query: &Query) -> Result<Query, Refusal> {
+    check_limits(query)?;
+    Ok(fold_query(query))
 }
 
 /// Folds all search strings. The recursion is bounded, because the depth has been checked.
-fn folded(query: &Query) -> Query {
-    let all = |parts: &[Query]| parts.iter().map(folded).collect();
+fn fold_query(query: &Query) -> Query {
+    let all = |parts: &[Query]| parts.iter().map(fold_query).collect();
     match query {
         Query::And(parts) => Query::And(all(parts)),
         Query::Or(parts) => Query::Or(all(parts)),
-        Query::Not(inner) => Query::Not(Box::new(folded(inner))),
-        Query::Header(name, words) => Query::Header(name.to_ascii_lowercase(), fold(words)),
-        Query::Body(words) => Query::Body(fold(words)),
-        Query::Text(words) => Query::Text(fold(words)),
+        Query::Not(inner) => Query::Not(Box::new(fold_query(inner))),
+        Query::Header(name, needle) => Query::Header(name.to_ascii_lowercase(), fold(needle)),
+        Query::Body(needle) => Query::Body(fold(needle)),
+        Query::Text(needle) => Query::Text(fold(needle)),
         other => other.clone(),
     }
 }
 
 /// Returns the header fields that a prepared query needs.
-pub(crate) fn texts_of(query: &Query) -> Vec<Text> {
+pub(crate) fn fields_for_query(query: &Query) -> Vec<CachedField> {
     match query {
-        Query::And(parts) | Query::Or(parts) => parts.iter().flat_map(texts_of).collect(),
-        Query::Not(inner) => texts_of(inner),
-        Query::Header(name, _) => text_of(name).into_iter().collect(),
+        Query::And(parts) | Query::Or(parts) => parts.iter().flat_map(fields_for_query).collect(),
+        Query::Not(inner) => fields_for_query(inner),
+        Query::Header(name, _) => field_for_header(name).into_iter().collect(),
         _ => Vec::new(),
     }
 }
 
 /// Returns the body substrings of a prepared query that are looked up in the full-text index.
-pub(crate) fn pieces_of(query: &Query) -> Vec<String> {
-    let (mut pieces, mut pending) = (Vec::new(), vec![query]);
-    while let Some(query) = pending.pop().filter(|_| pieces.len() < InBodies::MAX_PIECES) {
+pub(crate) fn body_substrings(query: &Query) -> Vec<String> {
+    let (mut substrings, mut pending) = (Vec::new(), vec![query]);
+    while let Some(query) =
+        pending.pop().filter(|_| substrings.len() < SubstringMatches::MAX_SUBSTRINGS)
+    {
         match query {
             Query::And(parts) | Query::Or(parts) => pending.extend(parts),
             Query::Not(inner) => pending.push(inner),
-            Query::Body(piece) | Query::Text(piece) if !pieces.contains(piece) => {
-                pieces.push(piece.clone());
+            Query::Body(substring) | Query::Text(substring) if !substrings.contains(substring) => {
+                substrings.push(substring.clone());
             }
             _ => {}
         }
     }
-    pieces
+    substrings
 }
 
 /// Returns the envelope field that a header search uses, if there is one (RFC 9051 §6.4.4).
-pub(super) fn text_of(header: &str) -> Option<Text> {
+pub(super) fn field_for_header(header: &str) -> Option<CachedField> {
     match header {
-        "subject" => Some(Text::Subject),
-        "from" => Some(Text::From),
-        "to" => Some(Text::To),
-        "cc" => Some(Text::Cc),
-        "bcc" => Some(Text::Bcc),
-        "message-id" => Some(Text::MessageId),
-        "in-reply-to" => Some(Text::InReplyTo),
+        "subject" => Some(CachedField::Subject),
+        "from" => Some(CachedField::From),
+        "to" => Some(CachedField::To),
+        "cc" => Some(CachedField::Cc),
+        "bcc" => Some(CachedField::Bcc),
+        "message-id" => Some(CachedField::MessageId),
+        "in-reply-to" => Some(CachedField::InReplyTo),
         _ => None,
     }
 }
@@ -96,30 +99,32 @@ pub(crate) fn candidates(
     db: &Connection,
     folder: &FolderRow,
     query: &Query,
-    texts: &mut Open<'_>,
-    (memory, in_bodies): (&Memory, &InBodies),
-) -> Result<Candidates, Stop> {
-    if let Some(result) = one_text::candidates(db, folder, query, texts, &memory.uids)? {
+    headers: &mut LockedHeaders<'_>,
+    (caches, body_matches): (&ReadCaches, &SubstringMatches),
+) -> Result<Candidates, OperationError> {
+    if let Some(result) = envelope_search::candidates(db, folder, query, headers, &caches.uids)? {
         return Ok(result);
     }
     let mut result = Candidates::default();
-    let possible = possible(query, texts);
-    let mut ask = |leaf: &Query, item: &ItemRow| match leaf {
-        Query::Header(name, words) => known(texts, text_of(name)?, item.uid, words),
-        Query::Body(words) => in_bodies.has(words, item.uid),
+    let narrowed = narrow_by_headers(query, headers);
+    let mut evaluate_leaf = |leaf: &Query, item: &ItemRow| match leaf {
+        Query::Header(name, needle) => {
+            cached_field_contains(headers, field_for_header(name)?, item.uid, needle)
+        }
+        Query::Body(needle) => body_matches.contains(needle, item.uid),
         // The full-text index does not cover the whole header, so only a positive result is
         // conclusive.
-        Query::Text(words) => in_bodies.has(words, item.uid).filter(|has| *has),
+        Query::Text(needle) => body_matches.contains(needle, item.uid).filter(|has| *has),
         Query::SentSince(_) | Query::SentBefore(_) => {
             let date = date_field(db, item.body).ok().flatten();
-            Some(by_sender(leaf, item, date.as_deref()))
+            Some(matches_sent_date(leaf, item, date.as_deref()))
         }
         _ => None,
     };
-    let mut add = |item: &ItemRow| match matches(query, item, &mut ask) {
+    let mut add = |item: &ItemRow| match matches(query, item, &mut evaluate_leaf) {
         Some(true) => result.found.push((item.uid, item.modseq)),
         Some(false) => {}
-        None => result.open.push(item.uid),
+        None => result.undecided.push(item.uid),
     };
     let all = UidSet(vec![(1, Uid::MAX)]);
     let plan = plan(query);
@@ -132,7 +137,7 @@ pub(crate) fn candidates(
             plan.condition
         ),
     )?;
-    let uids = possible.as_ref().or(plan.uids).unwrap_or(&all);
+    let uids = narrowed.as_ref().or(plan.uids).unwrap_or(&all);
     for (first, last) in UidSet::from_ranges(uids.0.iter().copied()).0 {
         let mut rows = statement.query(params![signed(folder.folder.id.0), first, last])?;
         while let Some(row) = rows.next()? {
@@ -144,35 +149,46 @@ pub(crate) fn candidates(
 
 /// Returns the UIDs that the header cache does not rule out, if they are few enough to be looked up
 /// individually.
-fn possible(query: &Query, texts: &mut Open<'_>) -> Option<UidSet> {
-    let uids = texts.uids();
-    let mut left = UidSet::default();
+fn narrow_by_headers(query: &Query, headers: &mut LockedHeaders<'_>) -> Option<UidSet> {
+    let uids = headers.uids();
+    let mut remaining = UidSet::default();
     for uid in &uids {
-        if by_texts(query, *uid, texts) != Some(false) {
-            left.push(*uid);
+        if evaluate_by_headers(query, *uid, headers) != Some(false) {
+            remaining.push(*uid);
         }
     }
-    (left.0.len() < uids.len() / 8).then_some(left)
+    (remaining.0.len() < uids.len() / 8).then_some(remaining)
 }
 
 /// Evaluates a query using only the header cache.
-fn by_texts(query: &Query, uid: Uid, texts: &mut Open<'_>) -> Option<bool> {
+fn evaluate_by_headers(query: &Query, uid: Uid, headers: &mut LockedHeaders<'_>) -> Option<bool> {
     match query {
         Query::All => Some(true),
         Query::Uids(uids) => Some(uids.contains(uid)),
-        Query::And(parts) => every(parts.iter().map(|part| by_texts(part, uid, texts)), true),
-        Query::Or(parts) => every(parts.iter().map(|part| by_texts(part, uid, texts)), false),
-        Query::Not(inner) => by_texts(inner, uid, texts).map(|value| !value),
-        Query::Header(name, words) => known(texts, text_of(name)?, uid, words),
+        Query::And(parts) => {
+            combine(parts.iter().map(|part| evaluate_by_headers(part, uid, headers)), true)
+        }
+        Query::Or(parts) => {
+            combine(parts.iter().map(|part| evaluate_by_headers(part, uid, headers)), false)
+        }
+        Query::Not(inner) => evaluate_by_headers(inner, uid, headers).map(|value| !value),
+        Query::Header(name, needle) => {
+            cached_field_contains(headers, field_for_header(name)?, uid, needle)
+        }
         _ => None,
     }
 }
 
 /// Returns whether a cached field contains the string, or `None` if the message must be read to
 /// decide.
-fn known(texts: &mut Open<'_>, text: Text, uid: Uid, words: &str) -> Option<bool> {
-    let (text, whole) = texts.get(text, uid)?;
-    match memmem::find(text, words.as_bytes()) {
+fn cached_field_contains(
+    headers: &mut LockedHeaders<'_>,
+    text: CachedField,
+    uid: Uid,
+    needle: &str,
+) -> Option<bool> {
+    let (text, whole) = headers.get(text, uid)?;
+    match memmem::find(text, needle.as_bytes()) {
         // The cache cannot distinguish an empty field from a missing one.
         Some(_) if text.is_empty() => None,
         Some(_) => Some(true),
@@ -184,7 +200,7 @@ fn known(texts: &mut Open<'_>, text: Text, uid: Uid, words: &str) -> Option<bool
 fn date_field(db: &Connection, body: i64) -> rusqlite::Result<Option<String>> {
     let found = cached(db, "SELECT bytes FROM structures WHERE body = ?")?
         .query_row([body], |row| {
-            Ok(Envelope::beginning(row.get_ref(0)?.as_blob()?).date.map(ToOwned::to_owned))
+            Ok(EnvelopeRef::decode_prefix(row.get_ref(0)?.as_blob()?).date.map(ToOwned::to_owned))
         })
         .optional()?;
     Ok(found.flatten())
@@ -192,9 +208,9 @@ fn date_field(db: &Connection, body: i64) -> rusqlite::Result<Option<String>> {
 
 /// Evaluates SENTSINCE or SENTBEFORE, which use the date as written and disregard the time zone
 /// (RFC 9051 §6.4.4).
-fn by_sender(query: &Query, item: &ItemRow, date: Option<&str>) -> bool {
-    let there = date.and_then(Date::parse).map(Date::seconds_there);
-    let sent = there.or(item.sent).unwrap_or_else(|| seconds(item.received));
+fn matches_sent_date(query: &Query, item: &ItemRow, date: Option<&str>) -> bool {
+    let local_seconds = date.and_then(Date::parse).map(Date::local_seconds);
+    let sent = local_seconds.or(item.sent).unwrap_or_else(|| seconds(item.received));
     match query {
         Query::SentSince(at) => sent >= seconds(*at),
         Query::SentBefore(at) => sent < seconds(*at),
@@ -208,15 +224,15 @@ fn seconds(at: posthouse_cluster::Timestamp) -> i64 {
 
 /// The criteria that every match must meet, which narrow the scan.
 #[derive(Default)]
-struct Plan<'a> {
+struct ScanPlan<'a> {
     uids: Option<&'a UidSet>,
     /// A partial index, and its condition exactly as declared.
     index: &'static str,
     condition: &'static str,
 }
 
-fn plan(query: &Query) -> Plan<'_> {
-    let mut plan = Plan::default();
+fn plan(query: &Query) -> ScanPlan<'_> {
+    let mut plan = ScanPlan::default();
     let parts = match query {
         Query::And(parts) => parts.as_slice(),
         single => std::slice::from_ref(single),
@@ -239,51 +255,61 @@ fn plan(query: &Query) -> Plan<'_> {
 }
 
 /// Loads the item and the body of an undecided UID for [`matches_message`].
-pub(crate) fn open_item(
+pub(crate) fn load_undecided(
     db: &Connection,
     folder: &FolderRow,
     uid: Uid,
-) -> Result<Option<(ItemRow, StoredBody)>, Stop> {
+) -> Result<Option<(ItemRow, StoredBody)>, OperationError> {
     let sql = format!("SELECT {} FROM items WHERE folder = ? AND uid = ?", ItemRow::COLUMNS);
     let item = cached(db, &sql)?
         .query_row(params![signed(folder.folder.id.0), uid], ItemRow::read)
         .optional()?;
-    item.map(|item| stored(db, item.body).map(|body| (item, body))).transpose()
+    item.map(|item| stored_body(db, item.body).map(|body| (item, body))).transpose()
 }
 
 /// Returns whether an item with this message matches a prepared query.
-pub(crate) fn examine(query: &Query, item: &ItemRow, message: &[u8], in_bodies: &InBodies) -> bool {
+pub(crate) fn matches_message(
+    query: &Query,
+    item: &ItemRow,
+    message: &[u8],
+    body_matches: &SubstringMatches,
+) -> bool {
     let text = MessageText::new(message);
-    let in_body =
-        |words: &str| in_bodies.has(words, item.uid).unwrap_or_else(|| text.body_contains(words));
-    let mut ask = |leaf: &Query, item: &ItemRow| match leaf {
-        Query::Header(name, words) => Some(text.header_contains(name, words)),
-        Query::Body(words) => Some(in_body(words)),
-        Query::Text(words) => Some(text.any_header_contains(words) || in_body(words)),
+    let in_body = |needle: &str| {
+        body_matches.contains(needle, item.uid).unwrap_or_else(|| text.body_contains(needle))
+    };
+    let mut evaluate_leaf = |leaf: &Query, item: &ItemRow| match leaf {
+        Query::Header(name, needle) => Some(text.header_contains(name, needle)),
+        Query::Body(needle) => Some(in_body(needle)),
+        Query::Text(needle) => Some(text.any_header_contains(needle) || in_body(needle)),
         Query::SentSince(_) | Query::SentBefore(_) => {
-            Some(by_sender(leaf, item, text.field("Date").as_deref()))
+            Some(matches_sent_date(leaf, item, text.field("Date").as_deref()))
         }
         _ => None,
     };
-    matches(query, item, &mut ask).unwrap_or(false)
+    matches(query, item, &mut evaluate_leaf).unwrap_or(false)
 }
 
 /// Evaluates a criterion that depends on the message. It returns `None` if it cannot decide.
-type Ask<'a> = dyn FnMut(&Query, &ItemRow) -> Option<bool> + 'a;
+type LeafEvaluator<'a> = dyn FnMut(&Query, &ItemRow) -> Option<bool> + 'a;
 
 /// Evaluates a query. Returns `None` if the result depends on a criterion that `evaluate_leaf`
 /// cannot decide.
-fn matches(query: &Query, item: &ItemRow, ask: &mut Ask<'_>) -> Option<bool> {
+fn matches(query: &Query, item: &ItemRow, evaluate_leaf: &mut LeafEvaluator<'_>) -> Option<bool> {
     Some(match query {
         Query::All => true,
-        Query::And(parts) => return every(parts.iter().map(|part| matches(part, item, ask)), true),
-        Query::Or(parts) => return every(parts.iter().map(|part| matches(part, item, ask)), false),
-        Query::Not(inner) => !matches(inner, item, ask)?,
+        Query::And(parts) => {
+            return combine(parts.iter().map(|part| matches(part, item, evaluate_leaf)), true);
+        }
+        Query::Or(parts) => {
+            return combine(parts.iter().map(|part| matches(part, item, evaluate_leaf)), false);
+        }
+        Query::Not(inner) => !matches(inner, item, evaluate_leaf)?,
         Query::Uids(uids) => uids.contains(item.uid),
         Query::System(flags) => item.flags & flags == *flags,
         Query::Keyword(keyword) => {
             let keywords = item.keywords.as_deref().unwrap_or_default();
-            keywords.split(' ').any(|word| flags::same(word, keyword))
+            keywords.split(' ').any(|word| flags::keywords_equal(word, keyword))
         }
         Query::Larger(size) => item.size > *size,
         Query::Smaller(size) => item.size < *size,
@@ -292,39 +318,41 @@ fn matches(query: &Query, item: &ItemRow, ask: &mut Ask<'_>) -> Option<bool> {
         // The sender's time zone matters only near the day boundary. The stored date may also be
         // missing, because older releases could not parse every date.
         Query::SentSince(at) | Query::SentBefore(at)
-            if item.sent.is_none_or(|sent| sent.abs_diff(seconds(*at)) < ZONE as u64) =>
+            if item
+                .sent
+                .is_none_or(|sent| sent.abs_diff(seconds(*at)) < MAX_ZONE_OFFSET_SECS as u64) =>
         {
-            return ask(query, item);
+            return evaluate_leaf(query, item);
         }
-        Query::SentSince(_) | Query::SentBefore(_) => by_sender(query, item, None),
+        Query::SentSince(_) | Query::SentBefore(_) => matches_sent_date(query, item, None),
         Query::ModSeq(modseq) => item.modseq >= *modseq,
-        Query::Header(..) | Query::Body(_) | Query::Text(_) => return ask(query, item),
+        Query::Header(..) | Query::Body(_) | Query::Text(_) => return evaluate_leaf(query, item),
     })
 }
 
 /// Combines three-valued results with AND (`unit` is true) or OR (`unit` is false), and
 /// short-circuits on a decisive value.
-fn every(parts: impl Iterator<Item = Option<bool>>, unit: bool) -> Option<bool> {
-    let mut open = false;
+fn combine(parts: impl Iterator<Item = Option<bool>>, unit: bool) -> Option<bool> {
+    let mut undecided = false;
     for part in parts {
         match part {
             Some(value) if value != unit => return Some(value),
             Some(_) => {}
-            None => open = true,
+            None => undecided = true,
         }
     }
-    (!open).then_some(unit)
+    (!undecided).then_some(unit)
 }
 
 /// Checks the depth and the number of criteria, counting operators too. The limits leave room for
 /// the AND and the UID set that restrict a search to one batch.
-fn check(query: &Query) -> Result<(), Refusal> {
-    const PORTION: usize = 2;
+fn check_limits(query: &Query) -> Result<(), Refusal> {
+    const BATCH_OVERHEAD: usize = 2;
     let mut nodes = 0;
     let mut pending = vec![(query, 1)];
     while let Some((query, depth)) = pending.pop() {
         nodes += 1;
-        if depth > Query::MAX_DEPTH + PORTION || nodes > Query::MAX_NODES + PORTION {
+        if depth > Query::MAX_DEPTH + BATCH_OVERHEAD || nodes > Query::MAX_NODES + BATCH_OVERHEAD {
             return Err(Refusal::Limit("search criteria".into()));
         }
         match query {

@@ -2,47 +2,47 @@
 
 /// Returns the base subject of a folded subject, and whether the message is a reply or forward.
 pub(super) fn base(subject: &str) -> (&str, bool) {
-    let (mut rest, mut answers) = (subject, false);
+    let (mut rest, mut is_reply) = (subject, false);
     loop {
         // Step 2.
         rest = rest.trim_end();
         while let Some(before) = rest.strip_suffix("(fwd)") {
-            (rest, answers) = (before.trim_end(), true);
+            (rest, is_reply) = (before.trim_end(), true);
         }
         // Steps 3 to 5.
-        while let Some(behind) = leader(rest) {
-            (rest, answers) = (behind, true);
+        while let Some(tail) = strip_leader(rest) {
+            (rest, is_reply) = (tail, true);
         }
-        rest = without_blobs(rest);
+        rest = strip_blobs(rest);
         // Step 6.
         match rest.strip_prefix("[fwd:").and_then(|inner| inner.strip_suffix(']')) {
-            Some(inner) => (rest, answers) = (inner, true),
-            None => return (rest, answers),
+            Some(inner) => (rest, is_reply) = (inner, true),
+            None => return (rest, is_reply),
         }
     }
 }
 
 /// Returns the text after a leader such as `[list] re[2]:`.
-fn leader(text: &str) -> Option<&str> {
+fn strip_leader(text: &str) -> Option<&str> {
     let mut rest = text.trim_start();
-    while let Some(behind) = blob(rest) {
-        rest = behind;
+    while let Some(tail) = strip_blob(rest) {
+        rest = tail;
     }
     let rest = ["re", "fwd", "fw"].iter().find_map(|word| rest.strip_prefix(word))?.trim_start();
-    blob(rest).unwrap_or(rest).strip_prefix(':')
+    strip_blob(rest).unwrap_or(rest).strip_prefix(':')
 }
 
 /// Strips leading blobs such as `[list]`, unless nothing would remain.
-fn without_blobs(text: &str) -> &str {
+fn strip_blobs(text: &str) -> &str {
     let mut rest = text.trim_start();
-    while let Some(behind) = blob(rest).filter(|behind| !behind.is_empty()) {
-        rest = behind;
+    while let Some(tail) = strip_blob(rest).filter(|tail| !tail.is_empty()) {
+        rest = tail;
     }
     rest
 }
 
 /// Returns the text after a leading `[…]` and spaces.
-fn blob(text: &str) -> Option<&str> {
+fn strip_blob(text: &str) -> Option<&str> {
     let inner = text.strip_prefix('[')?;
     let end = inner.find(['[', ']'])?;
     Some(inner.get(end..)?.strip_prefix(']')?.trim_start())
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn base_subjects() {
-        for (subject, expected, answers) in [
+        for (subject, expected, is_reply) in [
             ("Quarter", "quarter", false),
             ("Re: Quarter", "quarter", true),
             ("RE: re: FW:  Quarter (fwd) (fwd) ", "quarter", true),
@@ -74,12 +74,12 @@ mod tests {
             ("[open Re: x", "[open re: x", false),
             ("", "", false),
         ] {
-            assert_eq!(base(&fold(subject)), (expected, answers), "{subject}");
+            assert_eq!(base(&fold(subject)), (expected, is_reply), "{subject}");
         }
     }
 
     #[test]
-    fn long_subjects_take_no_longer_than_their_length() {
+    fn base_subject_takes_linear_time() {
         let started = std::time::Instant::now();
         for piece in ["[a]", "[", "re:", "[fwd:", "(fwd)", "[a]re:", "re ", "fwd: [fwd: "] {
             base(&piece.repeat(64 * 1024 / piece.len()));

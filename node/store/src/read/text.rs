@@ -7,19 +7,19 @@ use mail_parser::decoders::{
     base64::base64_decode, charsets::map::charset_decoder, html::html_to_text,
 };
 use memchr::memmem;
-use posthouse_mime::{Header, decode_words, quoted_printable};
+use posthouse_mime::{Header, decode_quoted_printable, decode_words};
 
 use super::fold::fold;
-use crate::{Part, Structure};
+use crate::{BodyPart, MessageStructure};
 
 /// The maximum size of the decoded text that is searched per message.
-const MAX_TEXT: usize = 16 << 20;
+const MAX_TEXT_BYTES: usize = 16 << 20;
 
 /// A message that is decoded lazily for searching. All search strings must be folded.
 pub(super) struct MessageText<'a> {
     message: &'a [u8],
     headers: OnceCell<Vec<(String, String)>>,
-    body: OnceCell<Body>,
+    body: OnceCell<BodyText>,
 }
 
 impl<'a> MessageText<'a> {
@@ -27,36 +27,37 @@ impl<'a> MessageText<'a> {
         Self { message, headers: OnceCell::new(), body: OnceCell::new() }
     }
 
-    pub(super) fn header_contains(&self, name: &str, words: &str) -> bool {
+    pub(super) fn header_contains(&self, name: &str, needle: &str) -> bool {
         let has = |(field, text): &(String, String)| {
-            field.eq_ignore_ascii_case(name) && text.contains(words)
+            field.eq_ignore_ascii_case(name) && text.contains(needle)
         };
         self.headers().iter().any(has)
     }
 
-    pub(super) fn body_contains(&self, words: &str) -> bool {
-        self.body.get_or_init(|| Body::of(self.message)).contains(words)
+    pub(super) fn body_contains(&self, needle: &str) -> bool {
+        self.body.get_or_init(|| BodyText::parse(self.message)).contains(needle)
     }
 
-    pub(super) fn any_header_contains(&self, words: &str) -> bool {
-        let in_header = |(name, text): &(String, String)| format!("{name}: {text}").contains(words);
+    pub(super) fn any_header_contains(&self, needle: &str) -> bool {
+        let in_header =
+            |(name, text): &(String, String)| format!("{name}: {text}").contains(needle);
         self.headers().iter().any(in_header)
     }
 
     /// Returns the undecoded text of the first header field with this name.
     pub(super) fn field(&self, name: &str) -> Option<String> {
-        let header = Header::of(self.message);
+        let header = Header::parse(self.message);
         let field = header.all(name).next()?;
         Some(header.text(&field))
     }
 
     fn headers(&self) -> &[(String, String)] {
-        self.headers.get_or_init(|| fields(&Header::of(self.message)).collect())
+        self.headers.get_or_init(|| fields(&Header::parse(self.message)).collect())
     }
 }
 
 /// The text of a message that goes into the full-text index.
-pub(crate) struct Searchable {
+pub(crate) struct SearchableText {
     /// The folded Subject, From, To, Cc and Bcc fields.
     pub fields: [String; 5],
     /// The body text, not folded. Together with `names`, it is everything that a body search
@@ -66,20 +67,20 @@ pub(crate) struct Searchable {
     pub names: String,
 }
 
-impl Searchable {
-    pub(crate) fn of(message: &[u8]) -> Self {
-        let header = Header::of(message);
+impl SearchableText {
+    pub(crate) fn parse(message: &[u8]) -> Self {
+        let header = Header::parse(message);
         let fields = ["Subject", "From", "To", "Cc", "Bcc"].map(|name| {
             let all = header.all(name).map(|field| fold(&decode_words(&header.text(&field))));
             all.collect::<Vec<_>>().join(" ")
         });
-        let (mut text, mut places) = (String::new(), Vec::new());
-        collect(message, &Structure::parse(message).root, &mut text, &mut places);
+        let (mut text, mut name_ranges) = (String::new(), Vec::new());
+        collect_text(message, &MessageStructure::parse(message).root, &mut text, &mut name_ranges);
         let (mut body, mut names, mut from) = (String::new(), String::new(), 0);
-        for place in places {
-            body.push_str(text.get(from..place.start).unwrap_or_default());
-            from = place.end;
-            names.push_str(text.get(place).unwrap_or_default());
+        for range in name_ranges {
+            body.push_str(text.get(from..range.start).unwrap_or_default());
+            from = range.end;
+            names.push_str(text.get(range).unwrap_or_default());
         }
         body.push_str(text.get(from..).unwrap_or_default());
         Self { fields, body, names }
@@ -94,7 +95,7 @@ fn fields(header: &Header<'_>) -> impl Iterator<Item = (String, String)> {
 }
 
 /// The text of all parts, with the names of attachments.
-struct Body {
+struct BodyText {
     text: String,
     /// The lower-case text, if it is all ASCII. A word that is missing from it cannot be in the
     /// folded text, which saves folding.
@@ -102,29 +103,34 @@ struct Body {
     folded: OnceCell<String>,
 }
 
-impl Body {
-    fn of(message: &[u8]) -> Self {
+impl BodyText {
+    fn parse(message: &[u8]) -> Self {
         let mut text = String::new();
-        collect(message, &Structure::parse(message).root, &mut text, &mut Vec::new());
+        collect_text(message, &MessageStructure::parse(message).root, &mut text, &mut Vec::new());
         let lower = text.is_ascii().then(|| text.to_ascii_lowercase());
         Self { text, lower, folded: OnceCell::new() }
     }
 
-    fn contains(&self, words: &str) -> bool {
+    fn contains(&self, needle: &str) -> bool {
         let has =
-            |text: &str, words: &str| memmem::find(text.as_bytes(), words.as_bytes()).is_some();
-        let word = words.split(' ').max_by_key(|word| word.len()).unwrap_or_default();
+            |text: &str, needle: &str| memmem::find(text.as_bytes(), needle.as_bytes()).is_some();
+        let word = needle.split(' ').max_by_key(|word| word.len()).unwrap_or_default();
         if self.lower.as_ref().is_some_and(|lower| !has(lower, word)) {
             return false;
         }
-        has(self.folded.get_or_init(|| fold(&self.text)), words)
+        has(self.folded.get_or_init(|| fold(&self.text)), needle)
     }
 }
 
 /// Appends the text of a part and its descendants, and records the ranges of their names. The
 /// recursion depth is bounded by [`MessageStructure::MAX_DEPTH`].
-fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range<usize>>) {
-    if text.len() > MAX_TEXT {
+fn collect_text(
+    message: &[u8],
+    part: &BodyPart,
+    text: &mut String,
+    name_ranges: &mut Vec<Range<usize>>,
+) {
+    if text.len() > MAX_TEXT_BYTES {
         return;
     }
     let start = text.len();
@@ -132,16 +138,16 @@ fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range
         text.push_str(&decode_words(&name));
         text.push('\n');
     }
-    named.push(start..text.len());
+    name_ranges.push(start..text.len());
     if let Some(inner) = &part.message {
         let header = message.get(part.body as usize..inner.root.body as usize);
-        for (name, value) in fields(&Header::whole(header.unwrap_or_default())) {
+        for (name, value) in fields(&Header::from_bytes(header.unwrap_or_default())) {
             text.extend([&name, ": ", &value, "\n"]);
         }
-        collect(message, &inner.root, text, named);
+        collect_text(message, &inner.root, text, name_ranges);
     }
     for child in &part.children {
-        collect(message, child, text, named);
+        collect_text(message, child, text, name_ranges);
     }
     if part.kind == "text" && part.children.is_empty() {
         text.push_str(&decode_part(message, part));
@@ -150,32 +156,32 @@ fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range
 }
 
 /// Returns the file name, the legacy `name` parameter and the description of a part.
-fn names(part: &Part) -> impl Iterator<Item = String> {
+fn names(part: &BodyPart) -> impl Iterator<Item = String> {
     [part.file_name(), part.param("name"), part.description.clone()].into_iter().flatten()
 }
 
-fn decode_part(message: &[u8], part: &Part) -> String {
+fn decode_part(message: &[u8], part: &BodyPart) -> String {
     let text = part_text(message, part);
     if part.subtype == "html" { html_to_text(&text) } else { text }
 }
 
 /// Returns the decoded text of a part, including any markup.
-pub(super) fn part_text(message: &[u8], part: &Part) -> String {
+pub(super) fn part_text(message: &[u8], part: &BodyPart) -> String {
     let raw = message.get(part.body as usize..part.end as usize).unwrap_or_default();
-    let raw = raw.get(..MAX_TEXT).unwrap_or(raw);
+    let raw = raw.get(..MAX_TEXT_BYTES).unwrap_or(raw);
     let bytes = match part.encoding.as_str() {
         "base64" => base64_decode(raw),
-        "quoted-printable" => Some(quoted_printable(raw)),
+        "quoted-printable" => Some(decode_quoted_printable(raw)),
         _ => None,
     };
-    decoded(bytes.as_deref().unwrap_or(raw), part.param("charset").as_deref())
+    decode_charset(bytes.as_deref().unwrap_or(raw), part.param("charset").as_deref())
 }
 
 /// Decodes bytes in their declared charset. If the charset is unknown or does not fit, UTF-8 and
 /// then Windows-1252 are used.
-fn decoded(bytes: &[u8], charset: Option<&str>) -> String {
-    let named = charset.and_then(|charset| charset_decoder(charset.as_bytes()));
-    let text = named.map(|decode| decode(bytes));
+fn decode_charset(bytes: &[u8], charset: Option<&str>) -> String {
+    let decoder = charset.and_then(|charset| charset_decoder(charset.as_bytes()));
+    let text = decoder.map(|decode| decode(bytes));
     if let Some(text) = text.filter(|text| !text.contains(char::REPLACEMENT_CHARACTER)) {
         return text;
     }

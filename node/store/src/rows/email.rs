@@ -4,8 +4,8 @@ use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use super::{ItemRow, cached, signed, unsigned};
 use crate::{
-    EmailCounts, EmailId, EmailNumbers, Flags, Folder, FolderId, Gist, ModSeq, NotedFolder,
-    ThreadId, Uid, outcome::Stop,
+    EmailCounters, EmailCounts, EmailId, EmailSummary, Flags, Folder, FolderId, ModSeq, ThreadId,
+    TrackedFolder, Uid, error::OperationError,
 };
 
 /// An email. The row includes a copy of its item, so that queries need no join.
@@ -49,7 +49,7 @@ impl EmailRow {
         Ok(Self::all(db, "WHERE mailbox = ? AND id = ?", [mailbox, signed(id.0)])?.pop())
     }
 
-    pub(crate) fn of_item(
+    pub(crate) fn by_item(
         db: &Connection,
         folder: FolderId,
         uid: Uid,
@@ -57,7 +57,7 @@ impl EmailRow {
         Ok(Self::all(db, "WHERE folder = ? AND uid = ?", [signed(folder.0), uid.into()])?.pop())
     }
 
-    pub(crate) fn of_thread(
+    pub(crate) fn by_thread(
         db: &Connection,
         mailbox: i64,
         thread: ThreadId,
@@ -67,7 +67,7 @@ impl EmailRow {
     }
 
     /// Returns the email's folder, unless the email has \Deleted.
-    pub(crate) fn shown_in(&self) -> Option<FolderId> {
+    pub(crate) fn visible_folder(&self) -> Option<FolderId> {
         (!self.item.has(Flags::DELETED)).then_some(self.folder)
     }
 
@@ -75,7 +75,7 @@ impl EmailRow {
         !self.item.has(Flags::SEEN | Flags::DRAFT | Flags::DELETED)
     }
 
-    pub(crate) fn gist(&self, db: &Connection) -> Result<Gist, Stop> {
+    pub(crate) fn summary(&self, db: &Connection) -> Result<EmailSummary, OperationError> {
         let bytes: Vec<u8> =
             cached(db, "SELECT bytes FROM email_gists WHERE mailbox = ? AND id = ?")?
                 .query_row([self.mailbox, signed(self.id.0)], |row| row.get(0))?;
@@ -83,7 +83,7 @@ impl EmailRow {
     }
 }
 
-impl EmailNumbers {
+impl EmailCounters {
     /// Loads the counters, or returns `None` if the mailbox's emails have never been requested.
     pub(crate) fn load(db: &Connection, mailbox: i64) -> rusqlite::Result<Option<Self>> {
         let sql = "SELECT next_id, state, horizon, folders_state, folders_horizon, logged
@@ -96,7 +96,7 @@ impl EmailNumbers {
                 horizon: at(2)?,
                 folders_state: at(3)?,
                 folders_horizon: at(4)?,
-                logged: at(5)?,
+                event_count: at(5)?,
             })
         };
         cached(db, sql)?.query_row([mailbox], read).optional()
@@ -111,7 +111,7 @@ impl EmailNumbers {
                 signed(self.horizon),
                 signed(self.folders_state),
                 signed(self.folders_horizon),
-                signed(self.logged),
+                signed(self.event_count),
             ])?;
         Ok(())
     }
@@ -119,17 +119,17 @@ impl EmailNumbers {
 
 /// A tracked folder with the counters derived from its emails.
 #[derive(Clone, Debug)]
-pub(crate) struct NotedRow {
-    pub noted: NotedFolder,
+pub(crate) struct TrackedFolderRow {
+    pub tracked: TrackedFolder,
     pub counts: EmailCounts,
     /// The number of items that have email ids, including those with \Deleted.
-    pub numbered: u32,
+    pub assigned: u32,
     /// The inclusive UID range in which all items have email ids, which therefore need not be
     /// scanned.
     pub span: (Uid, Uid),
 }
 
-impl NotedRow {
+impl TrackedFolderRow {
     /// Returns the rows of a mailbox, sorted by folder id.
     pub(crate) fn all(db: &Connection, mailbox: i64) -> rusqlite::Result<Vec<Self>> {
         let sql = "SELECT folder, label, born, named, counted, gone, emails, unread, threads,
@@ -138,13 +138,13 @@ impl NotedRow {
         let read = |row: &Row<'_>| {
             let at = |column: usize| row.get(column).map(unsigned);
             Ok(Self {
-                noted: NotedFolder {
+                tracked: TrackedFolder {
                     folder: FolderId(at(0)?),
                     label: row.get(1)?,
-                    born: at(2)?,
-                    named: at(3)?,
-                    counted: at(4)?,
-                    gone: at(5)?,
+                    created: at(2)?,
+                    relabelled: at(3)?,
+                    counts_changed: at(4)?,
+                    deleted: at(5)?,
                 },
                 counts: EmailCounts {
                     emails: row.get(6)?,
@@ -152,7 +152,7 @@ impl NotedRow {
                     threads: row.get(8)?,
                     unread_threads: row.get(9)?,
                 },
-                numbered: row.get(10)?,
+                assigned: row.get(10)?,
                 span: (row.get(11)?, row.get(12)?),
             })
         };
@@ -160,41 +160,62 @@ impl NotedRow {
     }
 
     /// Finds a folder in the result of [`Self::all`].
-    pub(crate) fn of(all: &[Self], folder: FolderId) -> Option<&Self> {
-        all.get(all.binary_search_by_key(&folder, |row| row.noted.folder).ok()?)
+    pub(crate) fn find(all: &[Self], folder: FolderId) -> Option<&Self> {
+        all.get(all.binary_search_by_key(&folder, |row| row.tracked.folder).ok()?)
     }
 }
 
-impl NotedFolder {
+impl TrackedFolder {
     pub(crate) fn save(&self, db: &Connection, mailbox: i64) -> rusqlite::Result<()> {
         let sql = "INSERT INTO email_folders (mailbox, folder, label, born, named, counted, gone)
                    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (mailbox, folder)
                    DO UPDATE SET label = ?3, born = ?4, named = ?5, counted = ?6, gone = ?7";
-        let [born, named, counted, gone] =
-            [self.born, self.named, self.counted, self.gone].map(signed);
+        let [created, relabelled, counts_changed, deleted] =
+            [self.created, self.relabelled, self.counts_changed, self.deleted].map(signed);
         let folder = signed(self.folder.0);
-        cached(db, sql)?
-            .execute(params![mailbox, folder, self.label, born, named, counted, gone])?;
+        cached(db, sql)?.execute(params![
+            mailbox,
+            folder,
+            self.label,
+            created,
+            relabelled,
+            counts_changed,
+            deleted
+        ])?;
         Ok(())
     }
 
     /// Compares the tracked state with the current mail folders, and returns the entries that must
     /// be updated at the modseq `now`.
-    pub(crate) fn news(folders: &[Folder], noted: &[NotedRow], now: ModSeq) -> Vec<Self> {
+    pub(crate) fn changes(
+        folders: &[Folder],
+        tracked: &[TrackedFolderRow],
+        now: ModSeq,
+    ) -> Vec<Self> {
         let mut news = Vec::new();
         for folder in folders {
             let purpose = super::purpose_number(folder.purpose);
             let label = format!("{purpose} {} {}", u8::from(folder.subscribed), folder.name);
-            let known = NotedRow::of(noted, folder.id).map(|row| &row.noted);
+            let known = TrackedFolderRow::find(tracked, folder.id).map(|row| &row.tracked);
             if known.is_none_or(|known| known.label != label) {
-                let (born, counted) = known.map_or((now, 0), |known| (known.born, known.counted));
-                news.push(Self { folder: folder.id, label, born, named: now, counted, gone: 0 });
+                let (created, counts_changed) =
+                    known.map_or((now, 0), |known| (known.created, known.counts_changed));
+                news.push(Self {
+                    folder: folder.id,
+                    label,
+                    created,
+                    relabelled: now,
+                    counts_changed,
+                    deleted: 0,
+                });
             }
         }
-        let there: std::collections::BTreeSet<_> = folders.iter().map(|one| one.id).collect();
-        let is_gone = |row: &&NotedRow| row.noted.gone == 0 && !there.contains(&row.noted.folder);
-        let gone = noted.iter().filter(is_gone);
-        news.extend(gone.map(|row| Self { label: String::new(), gone: now, ..row.noted }));
+        let present: std::collections::BTreeSet<_> = folders.iter().map(|one| one.id).collect();
+        let is_deleted = |row: &&TrackedFolderRow| {
+            row.tracked.deleted == 0 && !present.contains(&row.tracked.folder)
+        };
+        let deleted = tracked.iter().filter(is_deleted);
+        news.extend(deleted.map(|row| Self { label: String::new(), deleted: now, ..row.tracked }));
         news
     }
 }

@@ -1,6 +1,6 @@
 //! The database rows of objects.
 
-use posthouse_mime::{Facts, ObjectKind};
+use posthouse_mime::{ObjectKind, ObjectMetadata};
 use rusqlite::{Connection, Row, params};
 
 use super::{cached, signed, unsigned};
@@ -13,7 +13,7 @@ const KINDS: [ObjectKind; 5] =
 pub(crate) const COLUMNS: &str =
     "o.id, o.name, o.uid, o.ident, o.kind, o.first, o.last, o.flags, o.born, o.modseq, o.schedule,
      o.made_by, o.changed_by";
-pub(crate) const WIDTH: usize = 13;
+pub(crate) const COLUMN_COUNT: usize = 13;
 
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ObjectRow> {
     let kind: u8 = row.get(4)?;
@@ -26,17 +26,17 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ObjectRow> {
         id: ObjectId(unsigned(row.get(0)?)),
         name: row.get(1)?,
         uid: row.get(2)?,
-        facts: Facts {
+        facts: ObjectMetadata {
             ident: row.get(3)?,
             kind: KINDS.get(usize::from(kind)).copied().unwrap_or(ObjectKind::Event),
             first: row.get(5)?,
             last: row.get(6)?,
             flags: row.get(7)?,
         },
-        born: unsigned(row.get(8)?),
+        created: unsigned(row.get(8)?),
         modseq: unsigned(row.get(9)?),
         schedule: unsigned(row.get(10)?),
-        made_by: device(11)?,
+        created_by: device(11)?,
         changed_by: device(12)?,
     })
 }
@@ -44,7 +44,8 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ObjectRow> {
 /// Writes an object. Any row in the folder with the same name or UID is replaced, because it is an
 /// outdated state.
 pub(crate) fn put(db: &Connection, folder: FolderId, object: &ObjectRow) -> rusqlite::Result<()> {
-    let ObjectRow { id, name, uid, facts, born, modseq, schedule, made_by, changed_by } = object;
+    let ObjectRow { id, name, uid, facts, created, modseq, schedule, created_by, changed_by } =
+        object;
     let kind = KINDS.iter().position(|kind| *kind == facts.kind).unwrap_or(0) as u8;
     cached(
         db,
@@ -62,10 +63,10 @@ pub(crate) fn put(db: &Connection, folder: FolderId, object: &ObjectRow) -> rusq
         facts.first,
         facts.last,
         facts.flags,
-        signed(*born),
+        signed(*created),
         signed(*modseq),
         signed(*schedule),
-        made_by.map(|device| device.0.cast_signed()),
+        created_by.map(|device| device.0.cast_signed()),
         changed_by.map(|device| device.0.cast_signed())
     ])?;
     Ok(())

@@ -9,37 +9,41 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    Inner, Miss, Store,
-    query::{Answered, load},
+    AttemptError, Inner, Store,
+    query::{QueryResult, load_body},
 };
 use crate::{
-    Among, AsOf, Call, Email, EmailAnswer, EmailChange, EmailQuery, EmailQuestion, Filter, Gist,
-    MailboxId, Numbering, Query, Refusal, Request, RequestId, Response, StoreError, Words,
+    Call, Email, EmailChange, EmailFilter, EmailQuery, EmailRequest, EmailResponse, EmailSummary,
+    FolderScope, FullTextQuery, IdAssignment, MailboxId, Query, Refusal, Request, RequestId,
+    Response, StoreError, WithState,
     read::{
         StoredBody,
-        emails::{Found, Unnumbered, View, gist, scope, texts_in, unnumbered},
+        emails::{
+            MailboxView, TextMatches, UnassignedItems, narrow_folders, next_unassigned, summary,
+            text_conditions,
+        },
     },
 };
 
 /// The number of id assignment batches that a request waits for.
-const WAITED_FOR: usize = 4;
+const FOREGROUND_BATCHES: usize = 4;
 
 /// Coordinates the assignment of email ids.
 #[derive(Default)]
-pub(super) struct Numberers {
+pub(super) struct IdAssigner {
     /// One lock per mailbox, because concurrent tasks would read the same messages.
-    turns: Mutex<BTreeMap<MailboxId, Weak<tokio::sync::Mutex<()>>>>,
+    locks: Mutex<BTreeMap<MailboxId, Weak<tokio::sync::Mutex<()>>>>,
     /// The mailboxes that are left for the background. One task runs while the set is not empty.
     backlog: Mutex<BTreeSet<MailboxId>>,
 }
 
-impl Numberers {
-    fn turn(&self, mailbox: MailboxId) -> Arc<tokio::sync::Mutex<()>> {
-        let mut turns = self.turns.lock();
-        turns.retain(|_, turn| turn.strong_count() > 0);
-        let turn = turns.get(&mailbox).and_then(Weak::upgrade).unwrap_or_default();
-        turns.insert(mailbox, Arc::downgrade(&turn));
-        turn
+impl IdAssigner {
+    fn mailbox_lock(&self, mailbox: MailboxId) -> Arc<tokio::sync::Mutex<()>> {
+        let mut locks = self.locks.lock();
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        let lock = locks.get(&mailbox).and_then(Weak::upgrade).unwrap_or_default();
+        locks.insert(mailbox, Arc::downgrade(&lock));
+        lock
     }
 }
 
@@ -48,30 +52,30 @@ impl Store {
     pub(super) async fn emails(
         &self,
         mailbox: MailboxId,
-        among: Among,
-        question: EmailQuestion,
-    ) -> Result<Response, Miss> {
-        let mut found = Found::default();
-        if let EmailQuestion::Query(query) = &question {
-            match self.look_up(mailbox, &among, query).await? {
-                Ok(looked_up) => found = looked_up,
+        folder_scope: FolderScope,
+        request: EmailRequest,
+    ) -> Result<Response, AttemptError> {
+        let mut text_matches = TextMatches::default();
+        if let EmailRequest::Query(query) = &request {
+            match self.match_text_conditions(mailbox, &folder_scope, query).await? {
+                Ok(looked_up) => text_matches = looked_up,
                 Err(refusal) => return Ok(Response::Refused(refusal)),
             }
         }
-        let wants_structures = matches!(question, EmailQuestion::Get { structure: true, .. });
-        let asked = Arc::new((among, question, found));
+        let wants_structures = matches!(request, EmailRequest::Get { structure: true, .. });
+        let args = Arc::new((folder_scope, request, text_matches));
         // Usually all items already have ids.
-        let mut answer = self.answer(mailbox, &asked, |view| view.is_current()).await?;
+        let mut answer = self.read_emails(mailbox, &args, |view| view.is_current()).await?;
         if matches!(answer, Ok(None)) {
-            let hindrance = match self.catch_up(mailbox).await {
+            let obstacle = match self.catch_up(mailbox).await {
                 Ok(done) => done.err().map(|refusal| Ok(Response::Refused(refusal))),
                 // A full disk must not prevent reads.
-                Err(full @ Miss::Failed(StoreError::Storage(_))) => Some(Err(full)),
-                Err(miss) => return Err(miss),
+                Err(full @ AttemptError::Failed(StoreError::Storage(_))) => Some(Err(full)),
+                Err(error) => return Err(error),
             };
-            answer = self.answer(mailbox, &asked, |view| view.is_begun()).await?;
-            if let (Ok(None), Some(hindrance)) = (&answer, hindrance) {
-                return hindrance;
+            answer = self.read_emails(mailbox, &args, |view| view.is_initialised()).await?;
+            if let (Ok(None), Some(obstacle)) = (&answer, obstacle) {
+                return obstacle;
             }
         }
         let mut answer = match answer {
@@ -79,23 +83,23 @@ impl Store {
             Ok(None) => return Ok(Response::Refused(Refusal::Moving(mailbox))),
             Err(refusal) => return Ok(Response::Refused(refusal)),
         };
-        if let (true, EmailAnswer::Emails(emails)) = (wants_structures, &mut answer.value) {
+        if let (true, EmailResponse::Emails(emails)) = (wants_structures, &mut answer.value) {
             self.add_structures(mailbox, emails).await?;
         }
         Ok(Response::Emails(Box::new(answer)))
     }
 
-    async fn answer(
+    async fn read_emails(
         &self,
         mailbox: MailboxId,
-        asked: &Arc<(Among, EmailQuestion, Found)>,
-        is_ready: fn(&View<'_>) -> bool,
-    ) -> Answered<Option<AsOf<EmailAnswer>>> {
-        let (asked, lists) = (asked.clone(), self.inner.memory.lists.clone());
+        args: &Arc<(FolderScope, EmailRequest, TextMatches)>,
+        is_ready: fn(&MailboxView<'_>) -> bool,
+    ) -> QueryResult<Option<WithState<EmailResponse>>> {
+        let (args, cache) = (args.clone(), self.inner.caches.queries.clone());
         self.query(move |db| {
-            let (among, question, found) = &*asked;
-            let view = View::of(db, mailbox, among)?;
-            is_ready(&view).then(|| view.answer(question, &lists, found)).transpose()
+            let (folder_scope, request, text_matches) = &*args;
+            let view = MailboxView::load(db, mailbox, folder_scope)?;
+            is_ready(&view).then(|| view.execute(request, &cache, text_matches)).transpose()
         })
         .await
     }
@@ -106,52 +110,57 @@ impl Store {
         emails: &mut [Email],
     ) -> Result<(), StoreError> {
         for email in emails.iter_mut().filter(|email| email.structure.is_none()) {
-            let renewed = self.renew(mailbox, vec![email.body]).await?.pop().flatten();
-            email.structure = renewed.and_then(|bytes| postcard::from_bytes(&bytes).ok());
+            let reparsed =
+                self.reparse_structures(mailbox, vec![email.body]).await?.pop().flatten();
+            email.structure = reparsed.and_then(|bytes| postcard::from_bytes(&bytes).ok());
         }
         Ok(())
     }
 
     /// Evaluates the full-text and header conditions of a query.
-    async fn look_up(
+    async fn match_text_conditions(
         &self,
         mailbox: MailboxId,
-        among: &Among,
+        folder_scope: &FolderScope,
         query: &EmailQuery,
-    ) -> Answered<Found> {
-        let mut found = Found::default();
-        let texts = match texts_in(query) {
-            Ok(texts) if texts.is_empty() => return Ok(Ok(found)),
-            Ok(texts) => texts,
+    ) -> QueryResult<TextMatches> {
+        let mut text_matches = TextMatches::default();
+        let conditions = match text_conditions(query) {
+            Ok(conditions) if conditions.is_empty() => return Ok(Ok(text_matches)),
+            Ok(conditions) => conditions,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let among = among.clone();
-        let mut folders =
-            match self.query(move |db| Ok(View::of(db, mailbox, &among)?.seen)).await? {
-                Ok(folders) => folders,
-                Err(refusal) => return Ok(Err(refusal)),
-            };
-        scope(&query.filter, &mut folders);
-        for filter in texts {
+        let folder_scope = folder_scope.clone();
+        let mut folders = match self
+            .query(move |db| Ok(MailboxView::load(db, mailbox, &folder_scope)?.visible))
+            .await?
+        {
+            Ok(folders) => folders,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        narrow_folders(&query.filter, &mut folders);
+        for filter in conditions {
             match filter {
-                Filter::Words(..) if found.bodies.len() == Words::MAX_CONDITIONS => {
-                    let most = format!("{} conditions with words", Words::MAX_CONDITIONS);
-                    return Ok(Err(Refusal::Limit(most)));
+                EmailFilter::FullText(..)
+                    if text_matches.bodies.len() == FullTextQuery::MAX_CONDITIONS =>
+                {
+                    let limit = format!("{} conditions with words", FullTextQuery::MAX_CONDITIONS);
+                    return Ok(Err(Refusal::Limit(limit)));
                 }
-                Filter::Words(field, text) => {
-                    let words = Words { field: (*field).into(), text: text.clone() };
-                    let matches = match self.bodies_with(mailbox, &words).await? {
+                EmailFilter::FullText(field, text) => {
+                    let text_query = FullTextQuery { field: (*field).into(), text: text.clone() };
+                    let matches = match self.search_full_text(mailbox, &text_query).await? {
                         Ok(matches) => matches,
                         Err(refusal) => return Ok(Err(refusal)),
                     };
-                    found.is_partial |= !matches.complete;
-                    found.bodies.push((filter.clone(), matches.bodies));
+                    text_matches.is_partial |= !matches.complete;
+                    text_matches.bodies.push((filter.clone(), matches.bodies));
                 }
                 // Each header condition may read every message.
-                Filter::Header(..) if found.items.len() == 4 => {
+                EmailFilter::Header(..) if text_matches.items.len() == 4 => {
                     return Ok(Err(Refusal::Limit("4 conditions with headers".into())));
                 }
-                Filter::Header(name, text) => {
+                EmailFilter::Header(name, text) => {
                     let header = Query::Header(name.to_ascii_lowercase(), text.clone());
                     let mut items = BTreeMap::new();
                     for folder in &folders {
@@ -161,54 +170,60 @@ impl Store {
                             Err(refusal) => return Ok(Err(refusal)),
                         }
                     }
-                    found.items.push((filter.clone(), items));
+                    text_matches.items.push((filter.clone(), items));
                 }
                 _ => {}
             }
         }
-        Ok(Ok(found))
+        Ok(Ok(text_matches))
     }
 
     /// Assigns the ids that a request waits for. Once older mail has been left to the background
     /// task, this covers only new mail.
-    async fn catch_up(&self, mailbox: MailboxId) -> Result<Result<(), Refusal>, Miss> {
-        let backlog = &self.inner.numberers.backlog;
-        let old = !backlog.lock().contains(&mailbox);
-        for _ in 0..if old { WAITED_FOR } else { 1 } {
-            match self.number(mailbox, old).await? {
+    async fn catch_up(&self, mailbox: MailboxId) -> Result<Result<(), Refusal>, AttemptError> {
+        let backlog = &self.inner.id_assigner.backlog;
+        let include_older = !backlog.lock().contains(&mailbox);
+        for _ in 0..if include_older { FOREGROUND_BATCHES } else { 1 } {
+            match self.assign_ids(mailbox, include_older).await? {
                 Ok(true) => {}
                 done => return Ok(done.map(drop)),
             }
         }
         let mut backlog = backlog.lock();
         if backlog.insert(mailbox) && backlog.len() == 1 {
-            let work = work_off(Arc::downgrade(&self.inner), mailbox);
+            let work = drain_backlog(Arc::downgrade(&self.inner), mailbox);
             self.inner.env.spawner.spawn("store-number", Box::pin(work));
         }
         Ok(Ok(()))
     }
 
     /// Assigns ids to one batch, and returns whether there was one.
-    async fn number(&self, mailbox: MailboxId, old: bool) -> Result<Result<bool, Refusal>, Miss> {
-        let next =
-            move |db: &rusqlite::Connection| unnumbered(&View::of(db, mailbox, &Among::All)?, old);
+    async fn assign_ids(
+        &self,
+        mailbox: MailboxId,
+        include_older: bool,
+    ) -> Result<Result<bool, Refusal>, AttemptError> {
+        let next = move |db: &rusqlite::Connection| {
+            next_unassigned(&MailboxView::load(db, mailbox, &FolderScope::All)?, include_older)
+        };
         // A request without new mail does not wait for the background task's lock.
-        if !old && matches!(self.query(next).await?, Ok(None)) {
+        if !include_older && matches!(self.query(next).await?, Ok(None)) {
             return Ok(Ok(false));
         }
-        let turn = self.inner.numberers.turn(mailbox);
-        let _turn = turn.lock().await;
-        let portions = match self.query(next).await? {
-            Ok(Some(portions)) => portions,
+        let turn = self.inner.id_assigner.mailbox_lock(mailbox);
+        let _guard = turn.lock().await;
+        let batches = match self.query(next).await? {
+            Ok(Some(batches)) => batches,
             nothing => return Ok(nothing.map(|_| false)),
         };
-        let mut numberings = Vec::new();
-        for Unnumbered { folder, span, items } in portions {
+        let mut assignments = Vec::new();
+        for UnassignedItems { folder, span, items } in batches {
             let (uids, bodies): (Vec<_>, Vec<_>) = items.into_iter().rev().unzip();
-            let items = uids.into_iter().zip(self.gists(bodies).await?).collect();
-            numberings.push(Numbering { folder, span, items });
+            let items = uids.into_iter().zip(self.summarise_bodies(bodies).await?).collect();
+            assignments.push(IdAssignment { folder, span, items });
         }
-        let request = Request::ChangeEmails { mailbox, change: EmailChange::Number(numberings) };
+        let request =
+            Request::ChangeEmails { mailbox, change: EmailChange::AssignIds(assignments) };
         let env = &self.inner.env;
         let call = Call { id: RequestId(env.random.u128()), at: env.clock.now(), request };
         Ok(match self.change(call).await? {
@@ -217,45 +232,50 @@ impl Store {
         })
     }
 
-    async fn gists(&self, stored: Vec<StoredBody>) -> Result<Vec<Gist>, StoreError> {
+    async fn summarise_bodies(
+        &self,
+        stored: Vec<StoredBody>,
+    ) -> Result<Vec<EmailSummary>, StoreError> {
         let (env, bodies) = (&self.inner.env, self.inner.bodies.clone());
         let read = move || {
             let one = |stored: StoredBody| {
                 let hash = stored.hash();
-                load(&bodies, stored).map(|bytes| gist::of(&bytes)).map_err(|error| (hash, error))
+                load_body(&bodies, stored)
+                    .map(|bytes| summary::summarise(&bytes))
+                    .map_err(|error| (hash, error))
             };
             stored.into_iter().map(one).collect::<Vec<_>>()
         };
-        let mut gists = Vec::new();
+        let mut summaries = Vec::new();
         for read in env.blocking(read).await.map_err(StoreError::Unavailable)? {
-            gists.push(match read {
-                Ok(gist) => gist,
-                Err((hash, error)) => match self.mend_read(hash, error).await {
+            summaries.push(match read {
+                Ok(summary) => summary,
+                Err((hash, error)) => match self.repair_body(hash, error).await {
                     Ok(bytes) => env
-                        .blocking(move || gist::of(&bytes))
+                        .blocking(move || summary::summarise(&bytes))
                         .await
                         .map_err(StoreError::Unavailable)?,
                     // One lost message must not hide all the others.
-                    Err(StoreError::Damaged(_)) => Gist::default(),
+                    Err(StoreError::Damaged(_)) => EmailSummary::default(),
                     Err(error) => return Err(error),
                 },
             });
         }
-        Ok(gists)
+        Ok(summaries)
     }
 }
 
 /// Assigns one batch per mailbox in round-robin order. A mailbox that fails is dropped until its
 /// emails are next requested from whichever node is then the leader.
-async fn work_off(store: Weak<Inner>, mut mailbox: MailboxId) {
+async fn drain_backlog(store: Weak<Inner>, mut mailbox: MailboxId) {
     while let Some(inner) = store.upgrade() {
         let (store, clock) = (Store { inner: inner.clone() }, &inner.env.clock);
         let started = clock.monotonic();
-        let goes_on =
-            store.has_lease() && matches!(store.number(mailbox, true).await, Ok(Ok(true)));
+        let has_more =
+            store.has_lease() && matches!(store.assign_ids(mailbox, true).await, Ok(Ok(true)));
         {
-            let mut backlog = inner.numberers.backlog.lock();
-            if !goes_on {
+            let mut backlog = inner.id_assigner.backlog.lock();
+            if !has_more {
                 backlog.remove(&mailbox);
             }
             let next = backlog.range(mailbox..).find(|other| **other != mailbox);

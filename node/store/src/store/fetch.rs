@@ -12,15 +12,15 @@ use futures_util::{StreamExt, future::select, stream};
 use posthouse_cluster::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{Inner, Store, query::verified};
+use super::{Inner, Store, query::matches_hash};
 use crate::{BodyHash, StoreError, read};
 
 /// The number of bodies that the background task fetches concurrently.
-const AT_ONCE: usize = 4;
+const CONCURRENT_FETCHES: usize = 4;
 /// The number of bodies per batch.
-const ROUND: usize = 256;
+const BATCH_SIZE: usize = 256;
 /// The delay after a failed fetch, and between checks while no body is known to be missing.
-const PAUSE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The state of one node's replica of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,17 +39,17 @@ pub struct ReplicaState {
 impl Store {
     /// Returns whether all bodies that the database references are on this node's disk.
     pub fn is_complete(&self) -> bool {
-        self.inner.absent.is_complete()
+        self.inner.missing_bodies.is_complete()
     }
 
     /// Returns the number of bodies that are missing from this node's disk.
     pub fn missing_bodies(&self) -> u64 {
-        self.inner.absent.progress().0.bodies
+        self.inner.missing_bodies.progress().0.bodies
     }
 
     /// Returns the state of this replica.
     pub fn state(&self) -> ReplicaState {
-        let (missing, fetched) = self.inner.absent.progress();
+        let (missing, fetched) = self.inner.missing_bodies.progress();
         ReplicaState {
             complete: self.is_complete(),
             applied: self.inner.group.status().applied,
@@ -61,7 +61,7 @@ impl Store {
     }
 
     /// Returns the other replicas, with the leader first.
-    fn others(&self) -> Vec<NodeId> {
+    fn other_replicas(&self) -> Vec<NodeId> {
         let members = self.inner.group.members();
         let leader = self.inner.group.leader();
         let mut others: Vec<_> = members.voters.union(&members.learners).copied().collect();
@@ -71,8 +71,8 @@ impl Store {
     }
 
     /// Fetches an intact copy of a missing or corrupt body and stores it on disk.
-    pub(super) async fn mend(&self, hash: BodyHash) -> Option<Bytes> {
-        for node in self.others() {
+    pub(super) async fn fetch_from_replicas(&self, hash: BodyHash) -> Option<Bytes> {
+        for node in self.other_replicas() {
             let fetched = match self.inner.peers.fetch(node, self.inner.id, hash).await {
                 Ok(Some(body)) => body,
                 Ok(None) => continue,
@@ -82,11 +82,12 @@ impl Store {
                 }
             };
             let checked = fetched.clone();
-            if !self.inner.env.blocking(move || verified(hash, &checked)).await.unwrap_or(false) {
+            if !self.inner.env.blocking(move || matches_hash(hash, &checked)).await.unwrap_or(false)
+            {
                 tracing::error!(target: "error", ?hash, %node, "another node sent a damaged body");
                 continue;
             }
-            if self.inner.group.has_ended() {
+            if self.inner.group.is_stopped() {
                 // The group has stopped, so the files may now belong to a reopened store.
                 return Some(fetched);
             }
@@ -95,7 +96,7 @@ impl Store {
                 // The body can still be returned to the reader.
                 tracing::error!(target: "error", ?hash, %error, "a fetched body cannot be stored");
             } else {
-                self.inner.absent.remove(&hash, true);
+                self.inner.missing_bodies.remove(&hash, true);
             }
             metrics::counter!("posthouse_store_fetched_bodies_total").increment(1);
             return Some(fetched);
@@ -104,13 +105,13 @@ impl Store {
     }
 
     /// Returns a copy of a body from another replica after a local read failed with `error`.
-    pub(super) async fn mend_read(
+    pub(super) async fn repair_body(
         &self,
         hash: BodyHash,
         error: StoreError,
     ) -> Result<Bytes, StoreError> {
         let damaged = matches!(error, StoreError::Damaged(_));
-        match self.mend(hash).await {
+        match self.fetch_from_replicas(hash).await {
             Some(body) => {
                 let (store, what) = (self.inner.id.0, if damaged { "damaged" } else { "missing" });
                 tracing::error!(target: "error", store, ?hash, %error, "a {what} body was repaired from another replica");
@@ -127,58 +128,59 @@ impl Store {
         match self.inner.env.blocking(move || bodies.get(hash)).await {
             Ok(Ok(body)) => return Some(body),
             Ok(Err(crate::bodylog::BodyLogError::Damaged(_))) => {
-                self.inner.absent.add(hash, 0);
+                self.inner.missing_bodies.add(hash, 0);
             }
             _ => {}
         }
         let inline = self.inner.readers.read(move |db| read::inline_body(db, hash)).await;
-        inline.ok().flatten().filter(|body| verified(hash, body))
+        inline.ok().flatten().filter(|body| matches_hash(hash, body))
     }
 
     /// Verifies and stores a body that the leader has sent.
-    pub(crate) async fn take_body(
+    pub(crate) async fn receive_body(
         &self,
         hash: BodyHash,
         body: Bytes,
         at: posthouse_cluster::Timestamp,
     ) -> Result<(), StoreError> {
         let checked = body.clone();
-        if !self.inner.env.blocking(move || verified(hash, &checked)).await.unwrap_or(false) {
+        if !self.inner.env.blocking(move || matches_hash(hash, &checked)).await.unwrap_or(false) {
             return Err(StoreError::Damaged("the body does not match its hash".into()));
         }
-        self.inner.check_room()?;
+        self.inner.check_free_space()?;
         self.inner.bodies.put(hash, body, at).await?;
-        self.inner.absent.remove(&hash, true);
+        self.inner.missing_bodies.remove(&hash, true);
         Ok(())
     }
 
     pub(crate) fn has_body(&self, hash: &BodyHash) -> bool {
-        self.inner.bodies.has(hash)
+        self.inner.bodies.contains(hash)
     }
 
     /// Finds the referenced bodies that are missing from the disk.
-    async fn look_for_absent(&self) -> Result<(), StoreError> {
-        let named = self.inner.readers.read(read::logged_bodies_with_size).await?;
-        for (hash, size) in named {
-            if !self.inner.bodies.has(&hash) {
-                self.inner.absent.add(hash, size);
+    async fn scan_for_missing(&self) -> Result<(), StoreError> {
+        let referenced = self.inner.readers.read(read::logged_bodies_with_size).await?;
+        for (hash, size) in referenced {
+            if !self.inner.bodies.contains(&hash) {
+                self.inner.missing_bodies.add(hash, size);
             }
         }
         Ok(())
     }
 
     /// Fetches one missing body and returns whether it has been dealt with.
-    async fn fetch_absent(&self, hash: BodyHash) -> bool {
-        if self.inner.bodies.has(&hash) {
-            self.inner.absent.remove(&hash, false);
+    async fn fetch_missing(&self, hash: BodyHash) -> bool {
+        if self.inner.bodies.contains(&hash) {
+            self.inner.missing_bodies.remove(&hash, false);
             return true;
         }
-        let named = self.inner.readers.read(move |db| read::names_body(db, hash)).await;
-        if matches!(named, Ok(false)) {
-            self.inner.absent.remove(&hash, false);
+        let referenced =
+            self.inner.readers.read(move |db| read::is_body_referenced(db, hash)).await;
+        if matches!(referenced, Ok(false)) {
+            self.inner.missing_bodies.remove(&hash, false);
             return true;
         }
-        self.mend(hash).await.is_some()
+        self.fetch_from_replicas(hash).await.is_some()
     }
 }
 
@@ -193,51 +195,52 @@ async fn run(weak: Weak<Inner>) {
     loop {
         let Some(inner) = weak.upgrade() else { return };
         let store = Store { inner };
-        let done = round(&store).await;
-        let (absent, clock) = (store.inner.absent.clone(), store.inner.env.clock.clone());
+        let done = fetch_batch(&store).await;
+        let (missing_bodies, clock) =
+            (store.inner.missing_bodies.clone(), store.inner.env.clock.clone());
         let more = store.missing_bodies() > 0;
         drop(store);
         if done && more {
             continue;
         }
-        let nap = clock.sleep(PAUSE);
+        let sleep = clock.sleep(POLL_INTERVAL);
         if done {
-            select(pin!(absent.changed()), nap).await;
+            select(pin!(missing_bodies.changed()), sleep).await;
         } else {
-            nap.await;
+            sleep.await;
         }
     }
 }
 
 /// Fetches one batch of missing bodies. Returns false if any could not be fetched.
-async fn round(store: &Store) -> bool {
-    let absent = &store.inner.absent;
-    if absent.begin_look() {
-        if let Err(error) = store.look_for_absent().await {
+async fn fetch_batch(store: &Store) -> bool {
+    let missing_bodies = &store.inner.missing_bodies;
+    if missing_bodies.begin_scan() {
+        if let Err(error) = store.scan_for_missing().await {
             tracing::warn!(target: "warning", %error, "bodies cannot be looked for");
-            absent.look_again();
+            missing_bodies.request_scan();
             return false;
         }
-        absent.end_look();
+        missing_bodies.end_scan();
     }
-    let some = absent.some(ROUND);
-    if some.is_empty() {
+    let batch = missing_bodies.batch(BATCH_SIZE);
+    if batch.is_empty() {
         return true;
     }
-    let fetched = stream::iter(some)
+    let fetched = stream::iter(batch)
         .map(|(hash, size)| async move {
-            store.inner.rate.spend(u64::from(size)).await;
-            store.fetch_absent(hash).await
+            store.inner.rate.acquire(u64::from(size)).await;
+            store.fetch_missing(hash).await
         })
-        .buffer_unordered(AT_ONCE)
-        .fold((0_u64, 0_u64), |(there, gone), got| async move {
-            if got { (there + 1, gone) } else { (there, gone + 1) }
+        .buffer_unordered(CONCURRENT_FETCHES)
+        .fold((0_u64, 0_u64), |(succeeded, failed), got| async move {
+            if got { (succeeded + 1, failed) } else { (succeeded, failed + 1) }
         })
         .await;
-    let (there, gone) = fetched;
-    if gone > 0 && !store.others().is_empty() {
-        tracing::warn!(target: "warning", store = store.inner.id.0, fetched = there, missing = gone,
+    let (succeeded, failed) = fetched;
+    if failed > 0 && !store.other_replicas().is_empty() {
+        tracing::warn!(target: "warning", store = store.inner.id.0, fetched = succeeded, missing = failed,
             "bodies are missing here and cannot be fetched from other replicas now");
     }
-    gone == 0
+    failed == 0
 }

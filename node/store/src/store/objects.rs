@@ -4,18 +4,18 @@ use bytes::Bytes;
 
 use super::{
     Store,
-    query::{Answered, load},
+    query::{QueryResult, load_body},
 };
 use crate::{Request, Response, StoreError, read};
 
 impl Store {
     /// Executes [`Request::Objects`].
-    pub(super) async fn objects(&self, request: Request) -> Answered<Response> {
-        let Request::Objects { mailbox, folder, which, after, content } = request else {
+    pub(super) async fn objects(&self, request: Request) -> QueryResult<Response> {
+        let Request::Objects { mailbox, folder, selector, after, content } = request else {
             return Ok(Ok(Response::Objects { objects: Vec::new(), more: false }));
         };
         let found =
-            self.query(move |db| read::objects(db, (mailbox, folder), &which, &after, content));
+            self.query(move |db| read::objects(db, (mailbox, folder), &selector, &after, content));
         let (found, more) = match found.await? {
             Ok(found) => found,
             Err(refusal) => return Ok(Err(refusal)),
@@ -23,7 +23,7 @@ impl Store {
         let bodies = self.inner.bodies.clone();
         let loaded = self.inner.env.blocking(move || {
             let read = found.into_iter().map(|(object, body)| {
-                let content = body.map(|body| load(&bodies, body));
+                let content = body.map(|body| load_body(&bodies, body));
                 (object, content)
             });
             read.collect::<Vec<(_, Option<Result<Bytes, StoreError>>)>>()
@@ -32,7 +32,7 @@ impl Store {
         for (mut object, content) in loaded.await.map_err(StoreError::Unavailable)? {
             object.content = match content {
                 Some(Ok(bytes)) => Some(bytes),
-                Some(Err(error)) => Some(self.mend_read(object.body, error).await?),
+                Some(Err(error)) => Some(self.repair_body(object.body, error).await?),
                 None => None,
             };
             objects.push(object);

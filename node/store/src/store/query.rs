@@ -5,19 +5,19 @@ use rusqlite::Connection;
 
 use super::Store;
 use crate::{
-    BodyHash, Parts, Refusal, Request, Response, StoreError,
+    BodyHash, ItemParts, Refusal, Request, Response, StoreError,
     bodylog::BodyLog,
+    error::OperationError,
     machine::export,
-    outcome::Stop,
     read::{self, StoredBody},
 };
 
 /// The result of a read, in which the inner error is a refusal.
-pub(super) type Answered<T> = Result<Result<T, Refusal>, StoreError>;
+pub(super) type QueryResult<T> = Result<Result<T, Refusal>, StoreError>;
 
 impl Store {
     pub(super) async fn read(&self, request: Request) -> Result<Response, StoreError> {
-        let answered = match request {
+        let result = match request {
             Request::Body { mailbox, body } => {
                 self.body(move |db| read::body(db, mailbox, body)).await?
             }
@@ -26,45 +26,50 @@ impl Store {
                 self.search(mailbox, folder, &query).await?
             }
             request @ (Request::Sort { .. } | Request::Thread { .. }) => {
-                self.arrange(request).await?
+                self.sort_or_thread(request).await?
             }
-            Request::Items { mailbox, parts: Parts { structure: true }, .. } => {
+            Request::Items { mailbox, parts: ItemParts { structure: true }, .. } => {
                 self.items(mailbox, request).await?
             }
             request @ Request::Objects { .. } => self.objects(request).await?,
             indexed => {
-                let memory = self.inner.memory.clone();
-                self.query(move |db| from_index(db, &memory, indexed)).await?
+                let caches = self.inner.caches.clone();
+                self.query(move |db| read_from_database(db, &caches, indexed)).await?
             }
         };
-        Ok(answered.unwrap_or_else(Response::Refused))
+        Ok(result.unwrap_or_else(Response::Refused))
     }
 
     pub(super) async fn query<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&Connection) -> Result<T, Stop> + Send + 'static,
-    ) -> Answered<T> {
+        query: impl FnOnce(&Connection) -> Result<T, OperationError> + Send + 'static,
+    ) -> QueryResult<T> {
         let found = self.inner.readers.read(move |db| match query(db) {
             Ok(value) => Ok(Ok(value)),
-            Err(Stop::Refused(refusal)) => Ok(Err(refusal)),
-            Err(Stop::Failed(error)) => Err(error),
+            Err(OperationError::Refused(refusal)) => Ok(Err(refusal)),
+            Err(OperationError::Failed(error)) => Err(error),
         });
         Ok(found.await?)
     }
 
     /// See [`read::recoverable_items::maintenance_needs`].
-    pub(crate) async fn chores(
+    pub(crate) async fn maintenance_needs(
         &self,
-        which: (i64, i64),
+        page: (i64, i64),
         now: posthouse_cluster::Timestamp,
-    ) -> Result<Vec<(i64, crate::MailboxId, read::bin::Chores)>, StoreError> {
-        Ok(self.inner.readers.read(move |db| Ok(read::bin::chores(db, which, now)?)).await?)
+    ) -> Result<Vec<(i64, crate::MailboxId, read::recoverable_items::MaintenanceNeeds)>, StoreError>
+    {
+        Ok(self
+            .inner
+            .readers
+            .read(move |db| Ok(read::recoverable_items::maintenance_needs(db, page, now)?))
+            .await?)
     }
 
     async fn body(
         &self,
-        find: impl FnOnce(&Connection) -> Result<StoredBody, Stop> + Send + 'static,
-    ) -> Answered<Response> {
+        find: impl FnOnce(&Connection) -> Result<StoredBody, OperationError> + Send + 'static,
+    ) -> QueryResult<Response> {
         let stored = match self.query(find).await? {
             Ok(stored) => stored,
             Err(refusal) => return Ok(Err(refusal)),
@@ -73,29 +78,29 @@ impl Store {
         let loaded = self
             .inner
             .env
-            .blocking(move || load(&bodies, stored))
+            .blocking(move || load_body(&bodies, stored))
             .await
             .map_err(StoreError::Unavailable)?;
         let bytes = match loaded {
             Ok(bytes) => bytes,
-            Err(error) => self.mend_read(hash, error).await?,
+            Err(error) => self.repair_body(hash, error).await?,
         };
         Ok(Ok(Response::Body(bytes)))
     }
 }
 
-pub(crate) fn from_index(
+pub(crate) fn read_from_database(
     db: &Connection,
-    memory: &read::Memory,
+    caches: &read::ReadCaches,
     request: Request,
-) -> Result<Response, Stop> {
+) -> Result<Response, OperationError> {
     match request {
         Request::Folders { mailbox } => read::folders(db, mailbox),
         Request::Folder { mailbox, name } => read::folder_named(db, mailbox, &name),
         Request::Uids { mailbox, folder } => {
             // Moves and backups also send this request for recovery folders.
             let folder = read::any_folder(db, mailbox, folder)?;
-            let (uids, modseq) = memory.uids.uids(db, &folder)?;
+            let (uids, modseq) = caches.uids.uids(db, &folder)?;
             Ok(Response::Uids { uids, modseq })
         }
         Request::Items { mailbox, folder, uids, parts, changed_since } => {
@@ -105,35 +110,37 @@ pub(crate) fn from_index(
         Request::Changes { mailbox, folder, since } => {
             let folder = read::folder(db, mailbox, folder)?;
             read::changes(db, &folder, since, || {
-                memory.uids.uids(db, &folder).map(|(uids, _)| uids)
+                caches.uids.uids(db, &folder).map(|(uids, _)| uids)
             })
         }
-        Request::Marks { mailbox, folder, uids } => {
+        Request::FetchFlags { mailbox, folder, uids } => {
             let folder = read::folder(db, mailbox, folder)?;
-            memory.marks.of(db, &folder, &uids)
+            caches.flags.fetch(db, &folder, &uids)
         }
         Request::Keywords { mailbox, folder } => {
             read::keywords(db, &read::folder(db, mailbox, folder)?)
         }
         Request::Quota { mailbox } => read::quota(db, mailbox),
-        Request::Submissions(which) => crate::machine::submissions(db, &which),
+        Request::Submissions(query) => crate::machine::submissions(db, &query),
         Request::Spool { after, limit, due } => read::spool(db, after, limit, due),
         Request::ObjectFolders { mailbox, viewer } => read::object_folders(db, mailbox, viewer),
         Request::ObjectChanges { mailbox, folder, since, limit } => {
             read::object_changes(db, (mailbox, folder), since, limit)
         }
-        Request::Archive(question) => read::archive::answer(db, question),
-        Request::Bin { mailbox, question } => read::bin::answer(db, mailbox, question),
-        Request::Export(what) => export(db, what),
+        Request::Archive(query) => read::archive::execute(db, query),
+        Request::Recoverable { mailbox, query } => {
+            read::recoverable_items::execute(db, mailbox, query)
+        }
+        Request::Export(query) => export(db, query),
         _ => Err(Refusal::Limit("not a reading request".into()).into()),
     }
 }
 
 /// Returns the bytes of a body after verifying its hash. This function blocks.
-pub(crate) fn load(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
+pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
     match stored {
         StoredBody::Logged(hash) => Ok(bodies.get(hash)?),
-        StoredBody::Inline(hash, bytes) => match verified(hash, &bytes) {
+        StoredBody::Inline(hash, bytes) => match matches_hash(hash, &bytes) {
             true => Ok(bytes),
             // If the inline copy is corrupt, the body log may hold a repaired copy from another
             // replica.
@@ -144,6 +151,6 @@ pub(crate) fn load(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreE
     }
 }
 
-pub(super) fn verified(hash: BodyHash, bytes: &[u8]) -> bool {
+pub(super) fn matches_hash(hash: BodyHash, bytes: &[u8]) -> bool {
     blake3::hash(bytes).as_bytes() == &hash.0
 }

@@ -36,7 +36,7 @@ impl Store {
         voters: &BTreeSet<NodeId>,
         peers: &[NodeId],
     ) -> Result<(), StoreError> {
-        let mut elsewhere: FuturesUnordered<_> = peers
+        let mut remote: FuturesUnordered<_> = peers
             .iter()
             .map(|node| {
                 let done = self.stage_at(*node, (hash, body.clone()), at);
@@ -46,13 +46,13 @@ impl Store {
             .collect();
         self.inner.bodies.put(hash, body, at).await?;
         // A leader is always a voter. If it were not, its copy would not count towards the quorum.
-        let mut have = usize::from(voters.contains(&self.inner.node));
+        let mut acks = usize::from(voters.contains(&self.inner.node));
         let needed = voters.len() / 2 + 1;
-        while have < needed {
-            match elsewhere.next().await {
-                Some(stored) => have += usize::from(stored),
+        while acks < needed {
+            match remote.next().await {
+                Some(stored) => acks += usize::from(stored),
                 None => {
-                    let text = format!("{have} of {needed} replicas have the message on disk");
+                    let text = format!("{acks} of {needed} replicas have the message on disk");
                     return Err(StoreError::Unavailable(text));
                 }
             }
@@ -68,7 +68,7 @@ impl Store {
         at: Timestamp,
     ) -> oneshot::Receiver<bool> {
         let (done, outcome) = oneshot::channel();
-        if self.inner.peers.is_lost(node) {
+        if self.inner.peers.is_unreachable(node) {
             // The node fetches its missing bodies when it returns.
             let _ = done.send(false);
             return outcome;

@@ -7,23 +7,23 @@ use rusqlite::Connection;
 
 use super::{
     Store,
-    query::{Answered, load},
+    query::{QueryResult, load_body},
 };
 use crate::{
     BodyHash, FolderId, MailboxId, ModSeq, Query, Refusal, Request, Response, StoreError, Uid,
     UidSet,
     bodylog::BodyLog,
-    outcome::Stop,
-    read::{self, Columns, StoredBody},
+    error::OperationError,
+    full_text::SubstringMatches,
+    read::{self, FolderHeaders, StoredBody},
     rows::{FolderRow, ItemRow},
-    words::InBodies,
 };
 
 /// The number of messages that a search reads per batch.
-const CHUNK: usize = 32;
+const BATCH_SIZE: usize = 32;
 /// The time limit for one request. A caller that expects to exceed it must search one UID range at
 /// a time.
-const TIME: Duration = Duration::from_secs(20);
+const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 impl Store {
     pub(super) async fn search(
@@ -31,29 +31,40 @@ impl Store {
         mailbox: MailboxId,
         folder: FolderId,
         query: &Query,
-    ) -> Answered<Response> {
-        let query = match read::prepared(query) {
+    ) -> QueryResult<Response> {
+        let query = match read::prepare_query(query) {
             Ok(query) => Arc::new(query),
             Err(refusal) => return Ok(Err(refusal)),
         };
         let started = self.inner.env.clock.monotonic();
-        let texts = self.inner.memory.texts.of(folder, read::texts_of(&query));
-        let in_bodies = self.in_bodies(mailbox, folder, read::pieces_of(&query)).await;
-        let (wanted, known, memory) = (query.clone(), in_bodies.clone(), self.inner.memory.clone());
+        let headers = self.inner.caches.headers.columns(folder, read::fields_for_query(&query));
+        let body_matches =
+            self.match_substrings(mailbox, folder, read::body_substrings(&query)).await;
+        let (prepared, index_matches, caches) =
+            (query.clone(), body_matches.clone(), self.inner.caches.clone());
         let candidates = self
-            .with_texts(mailbox, folder, texts, started, move |db, folder, texts| {
-                read::candidates(db, folder, &wanted, &mut texts.open(), (&memory, &known))
+            .with_headers(mailbox, folder, headers, started, move |db, folder, headers| {
+                read::candidates(
+                    db,
+                    folder,
+                    &prepared,
+                    &mut headers.lock(),
+                    (&caches, &index_matches),
+                )
             })
             .await?;
-        let read::Candidates { mut found, open } = match candidates {
+        let read::Candidates { mut found, undecided } = match candidates {
             Ok(candidates) => candidates,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        for chunk in open.chunks(CHUNK) {
-            if self.inner.env.clock.monotonic().saturating_sub(started) > TIME {
+        for chunk in undecided.chunks(BATCH_SIZE) {
+            if self.inner.env.clock.monotonic().saturating_sub(started) > TIME_LIMIT {
                 return Ok(Err(Refusal::Limit("time of a search".into())));
             }
-            match self.search_chunk(mailbox, folder, (&query, &in_bodies), chunk.to_vec()).await? {
+            match self
+                .search_chunk(mailbox, folder, (&query, &body_matches), chunk.to_vec())
+                .await?
+            {
                 Ok(more) => found.extend(more),
                 Err(refusal) => return Ok(Err(refusal)),
             }
@@ -64,25 +75,35 @@ impl Store {
     }
 
     /// Executes [`Request::Sort`] or [`Request::Thread`].
-    pub(super) async fn arrange(&self, request: Request) -> Answered<Response> {
-        let (all, started) = (&self.inner.memory.texts, self.inner.env.clock.monotonic());
+    pub(super) async fn sort_or_thread(&self, request: Request) -> QueryResult<Response> {
+        let (all, started) = (&self.inner.caches.headers, self.inner.env.clock.monotonic());
         match request {
             Request::Sort { mailbox, folder, uids, keys } => {
-                let texts = all.of(folder, read::texts_of_order(&keys));
-                let sorted =
-                    self.with_texts(mailbox, folder, texts, started, move |db, folder, texts| {
-                        read::sorted(db, folder, &uids, &keys, &mut texts.open())
+                let headers = all.columns(folder, read::sort_fields(&keys));
+                let sorted = self.with_headers(
+                    mailbox,
+                    folder,
+                    headers,
+                    started,
+                    move |db, folder, headers| {
+                        read::sorted(db, folder, &uids, &keys, &mut headers.lock())
                             .map(Response::Sorted)
-                    });
+                    },
+                );
                 sorted.await
             }
-            Request::Thread { mailbox, folder, uids, how } => {
-                let texts = all.of(folder, read::texts_of_threads(how));
-                let threads =
-                    self.with_texts(mailbox, folder, texts, started, move |db, folder, texts| {
-                        read::threaded(db, folder, &uids, how, &mut texts.open())
+            Request::Thread { mailbox, folder, uids, algorithm } => {
+                let headers = all.columns(folder, read::fields_for_threading(algorithm));
+                let threads = self.with_headers(
+                    mailbox,
+                    folder,
+                    headers,
+                    started,
+                    move |db, folder, headers| {
+                        read::threaded(db, folder, &uids, algorithm, &mut headers.lock())
                             .map(Response::Threads)
-                    });
+                    },
+                );
                 threads.await
             }
             _ => Ok(Err(Refusal::Limit("nothing to put in order".into()))),
@@ -91,28 +112,33 @@ impl Store {
 
     /// Runs a query once the header cache covers the whole folder. If loading exceeds the time
     /// limit, the loaded part stays cached for a retry.
-    async fn with_texts<T: Send + 'static>(
+    async fn with_headers<T: Send + 'static>(
         &self,
         mailbox: MailboxId,
         folder: FolderId,
-        texts: Columns,
+        headers: FolderHeaders,
         started: Duration,
-        ask: impl FnOnce(&Connection, &FolderRow, &Columns) -> Result<T, Stop> + Clone + Send + 'static,
-    ) -> Answered<T> {
+        run: impl FnOnce(&Connection, &FolderRow, &FolderHeaders) -> Result<T, OperationError>
+        + Clone
+        + Send
+        + 'static,
+    ) -> QueryResult<T> {
         loop {
-            let (ask, texts, bodies) = (ask.clone(), texts.clone(), self.inner.bodies.clone());
-            let answer = self
+            let (run, headers, bodies) = (run.clone(), headers.clone(), self.inner.bodies.clone());
+            let response = self
                 .query(move |db| {
                     let folder = read::folder(db, mailbox, folder)?;
-                    match texts.fill(db, &bodies, &folder)? {
-                        true => ask(db, &folder, &texts).map(Some),
+                    match headers.fill(db, &bodies, &folder)? {
+                        true => run(db, &folder, &headers).map(Some),
                         false => Ok(None),
                     }
                 })
                 .await?;
-            match answer {
-                Ok(Some(answer)) => return Ok(Ok(answer)),
-                Ok(None) if self.inner.env.clock.monotonic().saturating_sub(started) > TIME => {
+            match response {
+                Ok(Some(response)) => return Ok(Ok(response)),
+                Ok(None)
+                    if self.inner.env.clock.monotonic().saturating_sub(started) > TIME_LIMIT =>
+                {
                     return Ok(Err(Refusal::unfinished()));
                 }
                 Ok(None) => {}
@@ -126,15 +152,15 @@ impl Store {
         &self,
         mailbox: MailboxId,
         folder: FolderId,
-        (query, in_bodies): (&Arc<Query>, &InBodies),
+        (query, body_matches): (&Arc<Query>, &SubstringMatches),
         uids: Vec<Uid>,
-    ) -> Answered<Vec<(Uid, ModSeq)>> {
+    ) -> QueryResult<Vec<(Uid, ModSeq)>> {
         // Permits are granted in FIFO order.
-        let _turn = self.inner.searches.acquire().await;
+        let _permit = self.inner.search_permits.acquire().await;
         let items = self
             .query(move |db| {
                 let folder = read::folder(db, mailbox, folder)?;
-                let items = uids.into_iter().map(|uid| read::open_item(db, &folder, uid));
+                let items = uids.into_iter().map(|uid| read::load_undecided(db, &folder, uid));
                 items.filter_map(Result::transpose).collect::<Result<Vec<_>, _>>()
             })
             .await?;
@@ -144,13 +170,13 @@ impl Store {
         };
         loop {
             let (bodies, query, items) = (self.inner.bodies.clone(), query.clone(), items.clone());
-            let in_bodies = in_bodies.clone();
-            let work = move || examine(&bodies, &query, &in_bodies, &items);
+            let body_matches = body_matches.clone();
+            let work = move || match_messages(&bodies, &query, &body_matches, &items);
             match self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)? {
                 Ok(found) => return Ok(Ok(found)),
                 // The loop terminates, because each body is either repaired permanently or fails
                 // the search.
-                Err((hash, error)) => drop(self.mend_read(hash, error).await?),
+                Err((hash, error)) => drop(self.repair_body(hash, error).await?),
             }
         }
     }
@@ -158,16 +184,16 @@ impl Store {
 
 /// Returns the matching messages. The error identifies the body that cannot be read. This function
 /// blocks.
-fn examine(
+fn match_messages(
     bodies: &BodyLog,
     query: &Query,
-    in_bodies: &InBodies,
+    body_matches: &SubstringMatches,
     items: &[(ItemRow, StoredBody)],
 ) -> Result<Vec<(Uid, ModSeq)>, (BodyHash, StoreError)> {
     let mut found = Vec::new();
     for (item, stored) in items {
-        let message = load(bodies, stored.clone()).map_err(|error| (stored.hash(), error))?;
-        if read::examine(query, item, &message, in_bodies) {
+        let message = load_body(bodies, stored.clone()).map_err(|error| (stored.hash(), error))?;
+        if read::matches_message(query, item, &message, body_matches) {
             found.push((item.uid, item.modseq));
         }
     }

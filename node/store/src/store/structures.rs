@@ -10,57 +10,61 @@ use bytes::Bytes;
 
 use super::{
     Store,
-    query::{Answered, from_index, load},
+    query::{QueryResult, load_body, read_from_database},
 };
 use crate::{
-    BodyHash, MailboxId, Request, Response, StoreError, Structure,
+    BodyHash, MailboxId, MessageStructure, Request, Response, StoreError,
     bodylog::BodyLog,
-    outcome::Stop,
-    read::{self, Shelf, StoredBody},
+    error::OperationError,
+    read::{self, LruCache, StoredBody},
     structures,
 };
 
 /// The memory for reparsed structures.
-const ROOM: usize = 8 << 20;
+const CACHE_BYTES: usize = 8 << 20;
 /// The memory that a cache entry needs in addition to its bytes.
-const PLACE: usize = 200;
+const ENTRY_OVERHEAD_BYTES: usize = 200;
 /// The number of messages that are read per batch.
-const CHUNK: usize = 16;
+const BATCH_SIZE: usize = 16;
 /// After this time, a request returns the items that are ready so far.
-const TIME: Duration = Duration::from_secs(5);
+const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-pub(super) struct Renewed(Shelf<BodyHash, Bytes>);
+pub(super) struct StructureCache(LruCache<BodyHash, Bytes>);
 
-impl Default for Renewed {
+impl Default for StructureCache {
     fn default() -> Self {
-        Self(Shelf::new(ROOM))
+        Self(LruCache::new(CACHE_BYTES))
     }
 }
 
 impl Store {
     /// Executes [`Request::Items`] with structures.
-    pub(super) async fn items(&self, mailbox: MailboxId, request: Request) -> Answered<Response> {
-        let (memory, clock) = (self.inner.memory.clone(), &self.inner.env.clock);
+    pub(super) async fn items(
+        &self,
+        mailbox: MailboxId,
+        request: Request,
+    ) -> QueryResult<Response> {
+        let (caches, clock) = (self.inner.caches.clone(), &self.inner.env.clock);
         let (mut items, mut more) =
-            match self.query(move |db| from_index(db, &memory, request)).await? {
+            match self.query(move |db| read_from_database(db, &caches, request)).await? {
                 Ok(Response::Items { items, more }) => (items, more),
                 other => return Ok(other),
             };
-        let is_old = |at: &usize| {
+        let is_outdated = |at: &usize| {
             let structure = items.get(*at).and_then(|item| item.structure.as_ref());
             structure.is_none_or(|bytes| !structures::is_current(bytes))
         };
-        let old: Vec<usize> = (0..items.len()).filter(is_old).collect();
+        let outdated: Vec<usize> = (0..items.len()).filter(is_outdated).collect();
         let started = clock.monotonic();
-        for (count, chunk) in old.chunks(CHUNK).enumerate() {
-            if count > 0 && clock.monotonic().saturating_sub(started) > TIME {
+        for (count, chunk) in outdated.chunks(BATCH_SIZE).enumerate() {
+            if count > 0 && clock.monotonic().saturating_sub(started) > TIME_LIMIT {
                 items.truncate(chunk.first().copied().unwrap_or_default());
                 more = true;
                 break;
             }
             let bodies = chunk.iter().filter_map(|at| items.get(*at)).map(|item| item.body);
-            let renewed = self.renew(mailbox, bodies.collect()).await?;
-            for (at, structure) in chunk.iter().zip(renewed) {
+            let reparsed = self.reparse_structures(mailbox, bodies.collect()).await?;
+            for (at, structure) in chunk.iter().zip(reparsed) {
                 if let (Some(item), Some(structure)) = (items.get_mut(*at), structure) {
                     item.structure = Some(structure);
                 }
@@ -71,15 +75,15 @@ impl Store {
 
     /// Returns the current structures of these messages, with `None` for each message that cannot
     /// be read.
-    pub(super) async fn renew(
+    pub(super) async fn reparse_structures(
         &self,
         mailbox: MailboxId,
         hashes: Vec<BodyHash>,
     ) -> Result<Vec<Option<Bytes>>, StoreError> {
-        let shelf = &self.inner.renewed.0;
+        let cache = &self.inner.reparsed.0;
         let known: Vec<Option<Bytes>> = hashes
             .iter()
-            .map(|hash| shelf.has(hash).then(|| shelf.get(*hash).lock().clone()))
+            .map(|hash| cache.contains(hash).then(|| cache.get(*hash).lock().clone()))
             // An empty entry is still being filled by another task.
             .map(|known| known.filter(|structure| !structure.is_empty()))
             .collect();
@@ -93,7 +97,7 @@ impl Store {
                 let find = |hash| match read::body(db, mailbox, hash) {
                     Ok(stored) => Ok(Some(stored)),
                     // The message has been deleted in the meantime.
-                    Err(Stop::Refused(_)) => Ok(None),
+                    Err(OperationError::Refused(_)) => Ok(None),
                     Err(failed) => Err(failed),
                 };
                 missing.into_iter().map(find).collect::<Result<Vec<_>, _>>()
@@ -107,21 +111,21 @@ impl Store {
         };
         let mut read =
             self.inner.env.blocking(read).await.map_err(StoreError::Unavailable)?.into_iter();
-        let renewed = hashes.into_iter().zip(known).map(|(hash, known)| {
+        let reparsed = hashes.into_iter().zip(known).map(|(hash, known)| {
             known.or_else(|| {
                 let structure = read.next().flatten()?;
-                *shelf.get(hash).lock() = structure.clone();
-                shelf.weigh(hash, PLACE + structure.len());
+                *cache.get(hash).lock() = structure.clone();
+                cache.set_size(hash, ENTRY_OVERHEAD_BYTES + structure.len());
                 Some(structure)
             })
         });
-        Ok(renewed.collect())
+        Ok(reparsed.collect())
     }
 }
 
 /// Parses the structure of a message. Corruption is reported later, when the message is read. This
 /// function blocks.
 fn structure(bodies: &BodyLog, stored: StoredBody) -> Option<Bytes> {
-    let message = load(bodies, stored).ok()?;
-    structures::encode(&Structure::parse(&message)).ok().map(Bytes::from)
+    let message = load_body(bodies, stored).ok()?;
+    structures::encode(&MessageStructure::parse(&message)).ok().map(Bytes::from)
 }

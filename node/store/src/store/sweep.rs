@@ -11,11 +11,11 @@ use futures_util::future::select;
 use super::{Inner, Store};
 use crate::{
     Request,
-    machine::{has_old_uploads, is_swept},
+    machine::{has_expired_uploads, is_swept},
 };
 
 /// The interval between checks for work left by another leader, or by this node before a crash.
-const LOOK: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Starts the sweep task. It exits when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
@@ -26,9 +26,9 @@ pub(super) fn start(store: &Store) {
 async fn run(store: Weak<Inner>) {
     loop {
         let Some(inner) = store.upgrade() else { return };
-        let (look, discarded) = (inner.env.clock.sleep(LOOK), inner.discarded.clone());
+        let (timer, discarded) = (inner.env.clock.sleep(POLL_INTERVAL), inner.discarded.clone());
         drop(inner);
-        select(look, pin!(discarded.notified())).await;
+        select(timer, pin!(discarded.notified())).await;
         let Some(inner) = store.upgrade() else { return };
         Store { inner }.sweep().await;
     }
@@ -41,8 +41,10 @@ impl Store {
         let clock = &self.inner.env.clock;
         while self.has_lease() {
             let now = clock.now();
-            let is_done =
-                self.inner.readers.read(move |db| Ok(is_swept(db)? && !has_old_uploads(db, now)?));
+            let is_done = self
+                .inner
+                .readers
+                .read(move |db| Ok(is_swept(db)? && !has_expired_uploads(db, now)?));
             match is_done.await {
                 Ok(false) => {}
                 Ok(true) | Err(_) => return,

@@ -4,7 +4,7 @@ use super::Store;
 use crate::{StoreError, read};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Totals {
+pub struct StoreTotals {
     pub mailboxes: u64,
     /// The total size of all items.
     pub bytes: u64,
@@ -14,7 +14,7 @@ pub struct Totals {
 
 impl Store {
     /// Returns the totals of this replica as of its last applied entry.
-    pub async fn totals(&self) -> Result<Totals, StoreError> {
+    pub async fn totals(&self) -> Result<StoreTotals, StoreError> {
         Ok(self.inner.readers.read(read::totals).await?)
     }
 }

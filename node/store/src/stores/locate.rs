@@ -2,10 +2,10 @@
 
 use posthouse_cluster::{GroupId, NodeId};
 
-use crate::{Keep, MailboxId};
+use crate::{DeletedItemRetention, MailboxId};
 
 /// Provides the directory's view of mailboxes and stores from memory. Its methods must not block.
-pub trait Locate: Send + Sync + 'static {
+pub trait StoreLocator: Send + Sync + 'static {
     /// Returns the store of a mailbox. For an unknown mailbox, it returns the store in which the
     /// mailbox would be created.
     fn store_of(&self, mailbox: MailboxId) -> GroupId;
@@ -16,11 +16,11 @@ pub trait Locate: Send + Sync + 'static {
     /// Returns the cluster level. Commands of a higher level are not proposed.
     fn level(&self) -> u32;
     /// Returns whether any mail is archived.
-    fn archives(&self) -> bool {
+    fn is_archiving_enabled(&self) -> bool {
         false
     }
     /// Returns the archive envelope of a message, or `None` if the archive rules do not select it.
-    fn entry(&self, _: &crate::Arriving<'_>) -> Option<crate::Entry> {
+    fn archive_envelope(&self, _: &crate::IncomingMessage<'_>) -> Option<crate::ArchiveEnvelope> {
         None
     }
     /// Returns whether a store has no replica left.
@@ -28,15 +28,15 @@ pub trait Locate: Send + Sync + 'static {
         false
     }
     /// Returns the deleted item retention of a mailbox.
-    fn keeping(&self, _mailbox: MailboxId) -> Keep {
-        Keep::default()
+    fn deleted_item_retention(&self, _mailbox: MailboxId) -> DeletedItemRetention {
+        DeletedItemRetention::default()
     }
 }
 
 /// A locator for a single store that holds all mailboxes.
-pub(super) struct Only(pub(super) GroupId, pub(super) Keep);
+pub(super) struct SingleStoreLocator(pub(super) GroupId, pub(super) DeletedItemRetention);
 
-impl Locate for Only {
+impl StoreLocator for SingleStoreLocator {
     fn store_of(&self, _: MailboxId) -> GroupId {
         self.0
     }
@@ -53,7 +53,7 @@ impl Locate for Only {
         u32::MAX
     }
 
-    fn keeping(&self, _: MailboxId) -> Keep {
+    fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {
         self.1
     }
 }

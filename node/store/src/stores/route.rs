@@ -7,45 +7,46 @@ use posthouse_cluster::{GroupId, NodeId, network::LinkError};
 
 use super::Stores;
 use crate::{
-    ARCHIVE_LEVEL, Call, Request, Response, Store, StoreError, peer::StoreAnswer, store::Miss,
+    ARCHIVE_LEVEL, Call, Request, Response, Store, StoreError, peer::StoreResponse,
+    store::AttemptError,
 };
 
 /// The delays between rounds over all replicas. The last one repeats. A leadership transfer
 /// completes within the first few, and a local replica ends the delay early when it learns of a new
 /// leader.
-const PAUSES: [u64; 8] = [2, 4, 8, 16, 30, 100, 200, 300];
+const RETRY_DELAYS_MILLIS: [u64; 8] = [2, 4, 8, 16, 30, 100, 200, 300];
 /// The timeout for a store that was unreachable on the last attempt.
-const SHORT: Duration = Duration::from_secs(1);
+const DOWN_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for another node to execute a call, which is longer than any request takes.
-const ANSWER: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval at which a pending call checks that its node is still reachable and the leader.
-const GLANCE: Duration = Duration::from_millis(50);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The time for which a call is retried after a disk error, because another replica may take over.
-const STORAGE: Duration = Duration::from_secs(2);
+const STORAGE_ERROR_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The replica to which a call is sent.
-enum Place {
-    Here(Store),
-    There(NodeId),
+enum ReplicaTarget {
+    Local(Store),
+    Remote(NodeId),
 }
 
 /// The routing state of one call.
-struct Journey {
+struct RoutingState {
     store: GroupId,
     /// The nodes that have been tried in this round.
-    asked: Vec<NodeId>,
+    tried: Vec<NodeId>,
     /// The node that was reported to be the leader.
-    hint: Option<NodeId>,
+    leader_hint: Option<NodeId>,
     /// The call may have taken effect on some node.
-    perhaps_done: bool,
-    storage: Option<String>,
+    may_have_applied: bool,
+    storage_error: Option<String>,
     reason: String,
 }
 
 /// The outcome of sending a call to one replica.
-enum Attempt {
+enum AttemptOutcome {
     Done(Result<Response, StoreError>),
-    GoOn,
+    TryNext,
 }
 
 impl Stores {
@@ -56,81 +57,93 @@ impl Stores {
         call: Call,
     ) -> BoxFuture<'_, Result<Response, StoreError>> {
         Box::pin(async move {
-            let filings = self.intake.filings(&call, &*self.inner.locate);
-            let mut call = self.at_level(call);
-            if !filings.is_empty() && self.level() >= ARCHIVE_LEVEL {
-                call.request = Request::Archived { request: Box::new(call.request), filings };
+            let captures = self.origin.captures(&call, &*self.inner.locator);
+            let mut call = self.adapt_to_level(call);
+            if !captures.is_empty() && self.level() >= ARCHIVE_LEVEL {
+                call.request = Request::Archived { request: Box::new(call.request), captures };
             }
-            let mut journey = Journey::new(store);
+            let mut routing = RoutingState::new(store);
             // Fast path: the local replica is the leader.
             if let Some(local) = self.store(store)
                 && local.group().leader() == Some(local.node())
-                && let Attempt::Done(answer) =
-                    Box::pin(self.ask_here(&mut journey, &local, call.clone())).await
+                && let AttemptOutcome::Done(result) =
+                    Box::pin(self.call_local(&mut routing, &local, call.clone())).await
             {
-                self.answered(store);
-                return answer;
+                self.mark_reachable(store);
+                return result;
             }
-            Box::pin(self.travel(journey, call)).await
+            Box::pin(self.call_with_retries(routing, call)).await
         })
     }
 
     /// Retries the call until it gets a response or times out.
-    async fn travel(&self, mut journey: Journey, call: Call) -> Result<Response, StoreError> {
-        let (inner, store) = (&self.inner, journey.store);
+    async fn call_with_retries(
+        &self,
+        mut routing: RoutingState,
+        call: Call,
+    ) -> Result<Response, StoreError> {
+        let (inner, store) = (&self.inner, routing.store);
         let clock = &inner.env.clock;
         let started = clock.monotonic();
-        let patience = match self.answered_last(store) {
-            true => self.patience,
-            false => self.patience.min(SHORT),
+        let timeout = match self.last_call_succeeded(store) {
+            true => self.timeout,
+            false => self.timeout.min(DOWN_STORE_TIMEOUT),
         };
-        journey.hint = inner.leaders.lock().get(&store).copied();
+        routing.leader_hint = inner.leaders.lock().get(&store).copied();
         let local = self.store(store);
         let leader = || local.as_ref().and_then(|local| local.group().leader());
         for round in 0.. {
             let known = leader();
-            if let Some(answer) = self.round(&mut journey, &call).await {
-                self.answered(store);
-                return answer;
+            if let Some(result) = self.try_replicas(&mut routing, &call).await {
+                self.mark_reachable(store);
+                return result;
             }
             let waited = clock.monotonic().saturating_sub(started);
-            if let Some(text) = journey.storage.take_if(|_| waited >= STORAGE.min(patience)) {
+            if let Some(text) =
+                routing.storage_error.take_if(|_| waited >= STORAGE_ERROR_TIMEOUT.min(timeout))
+            {
                 return Err(StoreError::Storage(text));
             }
-            if waited >= patience {
+            if waited >= timeout {
                 break;
             }
-            let pause = PAUSES.get(round).or(PAUSES.last()).copied().map(Duration::from_millis);
-            let pause = pause.unwrap_or(GLANCE).min(patience.saturating_sub(waited));
-            select(clock.sleep(pause), pin!(another_leads(local.as_ref(), &[known]))).await;
+            let delay = RETRY_DELAYS_MILLIS
+                .get(round)
+                .or(RETRY_DELAYS_MILLIS.last())
+                .copied()
+                .map(Duration::from_millis);
+            let delay = delay.unwrap_or(LEADER_CHECK_INTERVAL).min(timeout.saturating_sub(waited));
+            select(clock.sleep(delay), pin!(leader_changed(local.as_ref(), &[known]))).await;
         }
         if inner.down.write().insert(store) {
-            tracing::warn!(target: "warning", store = store.0, reason = ?journey.reason, "a store is out of reach");
+            tracing::warn!(target: "warning", store = store.0, reason = ?routing.reason, "a store is out of reach");
         }
-        Err(journey.into_error())
+        Err(routing.into_error())
     }
 
-    fn answered(&self, store: GroupId) {
-        if !self.answered_last(store) && self.inner.down.write().remove(&store) {
+    fn mark_reachable(&self, store: GroupId) {
+        if !self.last_call_succeeded(store) && self.inner.down.write().remove(&store) {
             tracing::info!(target: "operation", store = store.0, "the store answers again");
         }
     }
 
     /// Tries each replica in turn. Returns `None` if none gives a final result.
-    async fn round(
+    async fn try_replicas(
         &self,
-        journey: &mut Journey,
+        routing: &mut RoutingState,
         call: &Call,
     ) -> Option<Result<Response, StoreError>> {
-        journey.asked.clear();
-        while let Some(place) = self.next_place(journey) {
-            let attempt = match place {
-                Place::Here(store) => self.ask_here(journey, &store, call.clone()).await,
+        routing.tried.clear();
+        while let Some(target) = self.next_target(routing) {
+            let attempt = match target {
+                ReplicaTarget::Local(store) => self.call_local(routing, &store, call.clone()).await,
                 // The future is boxed, because most calls do not need its space.
-                Place::There(node) => Box::pin(self.ask_there(journey, node, call.clone())).await,
+                ReplicaTarget::Remote(node) => {
+                    Box::pin(self.call_remote(routing, node, call.clone())).await
+                }
             };
-            if let Attempt::Done(answer) = attempt {
-                return Some(answer);
+            if let AttemptOutcome::Done(result) = attempt {
+                return Some(result);
             }
         }
         None
@@ -138,12 +151,12 @@ impl Stores {
 
     /// Returns the next replica to try: the presumed leader first, and then every other replica
     /// once.
-    fn next_place(&self, journey: &Journey) -> Option<Place> {
-        let local = self.store(journey.store);
-        let is_new = |node: &NodeId| !journey.asked.contains(node);
+    fn next_target(&self, routing: &RoutingState) -> Option<ReplicaTarget> {
+        let local = self.store(routing.store);
+        let is_new = |node: &NodeId| !routing.tried.contains(node);
         let leader = local.as_ref().and_then(|store| store.group().leader());
-        let known = [leader, journey.hint];
-        let replicas = || self.inner.locate.replicas(journey.store).into_iter();
+        let known = [leader, routing.leader_hint];
+        let replicas = || self.inner.locator.replicas(routing.store).into_iter();
         let me = local.as_ref().map(Store::node);
         let next = known
             .into_iter()
@@ -152,58 +165,70 @@ impl Stores {
             .or_else(|| me.filter(is_new))
             .or_else(|| replicas().find(is_new))?;
         match local {
-            Some(store) if next == store.node() => Some(Place::Here(store)),
-            _ => Some(Place::There(next)),
+            Some(store) if next == store.node() => Some(ReplicaTarget::Local(store)),
+            _ => Some(ReplicaTarget::Remote(next)),
         }
     }
 
-    async fn ask_here(&self, journey: &mut Journey, store: &Store, call: Call) -> Attempt {
-        journey.asked.push(store.node());
+    async fn call_local(
+        &self,
+        routing: &mut RoutingState,
+        store: &Store,
+        call: Call,
+    ) -> AttemptOutcome {
+        routing.tried.push(store.node());
         match store.attempt(call).await {
-            Ok(response) => Attempt::Done(Ok(response)),
-            Err(Miss::NotLeader(leader)) => journey.not_leader(store.node(), leader),
-            Err(Miss::Failed(error)) => journey.failed(error),
+            Ok(response) => AttemptOutcome::Done(Ok(response)),
+            Err(AttemptError::NotLeader(leader)) => routing.not_leader(store.node(), leader),
+            Err(AttemptError::Failed(error)) => routing.failed(error),
         }
     }
 
-    async fn ask_there(&self, journey: &mut Journey, node: NodeId, call: Call) -> Attempt {
-        journey.asked.push(node);
-        if self.inner.peers.is_lost(node) {
-            journey.reason = format!("{node} cannot be reached");
-            return Attempt::GoOn;
+    async fn call_remote(
+        &self,
+        routing: &mut RoutingState,
+        node: NodeId,
+        call: Call,
+    ) -> AttemptOutcome {
+        routing.tried.push(node);
+        if self.inner.peers.is_unreachable(node) {
+            routing.reason = format!("{node} cannot be reached");
+            return AttemptOutcome::TryNext;
         }
-        let asked = self.inner.peers.call(node, journey.store, call, ANSWER);
-        let answer = match select(pin!(asked), pin!(self.gave_up(journey.store, node))).await {
-            Either::Left((answer, _)) => answer,
-            Either::Right((reason, _)) => Err(LinkError::Lost(node, reason)),
-        };
-        match answer {
-            Ok(StoreAnswer::Done(response)) => {
-                self.inner.leaders.lock().insert(journey.store, node);
-                Attempt::Done(Ok(response))
+        let pending = self.inner.peers.call(node, routing.store, call, RESPONSE_TIMEOUT);
+        let result =
+            match select(pin!(pending), pin!(self.wait_until_pointless(routing.store, node))).await
+            {
+                Either::Left((result, _)) => result,
+                Either::Right((reason, _)) => Err(LinkError::Lost(node, reason)),
+            };
+        match result {
+            Ok(StoreResponse::Done(response)) => {
+                self.inner.leaders.lock().insert(routing.store, node);
+                AttemptOutcome::Done(Ok(response))
             }
-            Ok(StoreAnswer::NotLeader(leader)) => journey.not_leader(node, leader),
-            Ok(StoreAnswer::Failed(error)) => journey.failed(error.into()),
-            Ok(StoreAnswer::Long(_) | StoreAnswer::State(_)) => {
-                journey.failed(StoreError::Unavailable(format!("{node} gave a wrong answer")))
+            Ok(StoreResponse::NotLeader(leader)) => routing.not_leader(node, leader),
+            Ok(StoreResponse::Failed(error)) => routing.failed(error.into()),
+            Ok(StoreResponse::Chunked(_) | StoreResponse::State(_)) => {
+                routing.failed(StoreError::Unavailable(format!("{node} gave a wrong answer")))
             }
             Err(error) => {
-                journey.perhaps_done |= matches!(error, LinkError::Lost(..));
-                journey.reason = error.to_string();
-                Attempt::GoOn
+                routing.may_have_applied |= matches!(error, LinkError::Lost(..));
+                routing.reason = error.to_string();
+                AttemptOutcome::TryNext
             }
         }
     }
 
     /// Returns when waiting for `node` has become pointless, because it is unreachable or the local
     /// replica knows a different leader.
-    async fn gave_up(&self, store: GroupId, node: NodeId) -> String {
+    async fn wait_until_pointless(&self, store: GroupId, node: NodeId) -> String {
         let local = self.store(store);
         let known = [Some(node), local.as_ref().and_then(|local| local.group().leader())];
         loop {
-            let newer = pin!(another_leads(local.as_ref(), &known));
-            select(self.inner.env.clock.sleep(GLANCE), newer).await;
-            if self.inner.peers.is_lost(node) {
+            let newer = pin!(leader_changed(local.as_ref(), &known));
+            select(self.inner.env.clock.sleep(LEADER_CHECK_INTERVAL), newer).await;
+            if self.inner.peers.is_unreachable(node) {
                 return "it was lost while it was asked".into();
             }
             let leader = self.store(store).and_then(|store| store.group().leader());
@@ -216,50 +241,50 @@ impl Stores {
 
 /// Returns when the local replica learns of a leader that is not in `known`. Without a local
 /// replica, it never returns.
-async fn another_leads(local: Option<&Store>, known: &[Option<NodeId>]) {
+async fn leader_changed(local: Option<&Store>, known: &[Option<NodeId>]) {
     match local {
-        Some(local) => local.group().led_by_another(known).await,
+        Some(local) => local.group().wait_for_other_leader(known).await,
         None => std::future::pending().await,
     }
 }
 
-impl Journey {
+impl RoutingState {
     fn new(store: GroupId) -> Self {
         Self {
             store,
-            asked: Vec::new(),
-            hint: None,
-            perhaps_done: false,
-            storage: None,
+            tried: Vec::new(),
+            leader_hint: None,
+            may_have_applied: false,
+            storage_error: None,
             reason: "no replica is known".into(),
         }
     }
 
-    fn not_leader(&mut self, who: NodeId, leader: Option<NodeId>) -> Attempt {
-        self.hint = leader.filter(|leader| *leader != who);
-        self.reason = match self.hint {
-            Some(leader) => format!("{who} takes {leader} for its leader"),
-            None => format!("{who} knows no leader"),
+    fn not_leader(&mut self, node: NodeId, leader: Option<NodeId>) -> AttemptOutcome {
+        self.leader_hint = leader.filter(|leader| *leader != node);
+        self.reason = match self.leader_hint {
+            Some(leader) => format!("{node} takes {leader} for its leader"),
+            None => format!("{node} knows no leader"),
         };
-        Attempt::GoOn
+        AttemptOutcome::TryNext
     }
 
-    fn failed(&mut self, error: StoreError) -> Attempt {
+    fn failed(&mut self, error: StoreError) -> AttemptOutcome {
         match error {
             StoreError::Unavailable(text) => {
-                self.perhaps_done = true;
+                self.may_have_applied = true;
                 self.reason = text;
-                Attempt::GoOn
+                AttemptOutcome::TryNext
             }
-            StoreError::OutOfReach(text) => {
+            StoreError::Unreachable(text) => {
                 self.reason = text;
-                Attempt::GoOn
+                AttemptOutcome::TryNext
             }
             StoreError::Storage(text) => {
-                self.storage = Some(text);
-                Attempt::GoOn
+                self.storage_error = Some(text);
+                AttemptOutcome::TryNext
             }
-            damaged @ StoreError::Damaged(_) => Attempt::Done(Err(damaged)),
+            damaged @ StoreError::Damaged(_) => AttemptOutcome::Done(Err(damaged)),
         }
     }
 
@@ -268,9 +293,9 @@ impl Journey {
             "store {} is out of reach: the line to its nodes or a majority of them is missing ({})",
             self.store.0, self.reason
         );
-        match self.perhaps_done {
+        match self.may_have_applied {
             true => StoreError::Unavailable(text),
-            false => StoreError::OutOfReach(text),
+            false => StoreError::Unreachable(text),
         }
     }
 }

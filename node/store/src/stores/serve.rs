@@ -6,33 +6,39 @@ use bytes::Bytes;
 use posthouse_cluster::{
     GroupId, NodeId,
     env::BoxFuture,
-    network::{Handler, Network, Service},
+    network::{Network, RequestHandler, Service},
 };
 
-use super::{Inner, PATIENCE, Stores};
+use super::{DEFAULT_TIMEOUT, Inner, Stores};
 use crate::{
     Call, Store, StoreError,
-    peer::{BulkAnswer, BulkQuestion, FRAME, StoreAnswer, StoreQuestion, decode, encode},
-    store::Miss,
+    peer::{
+        BulkRequest, BulkResponse, MAX_FRAME_BYTES, StoreRequest, StoreResponse, decode, encode,
+    },
+    store::AttemptError,
 };
 
 /// Handles the requests of one service. It does not keep the stores alive.
-struct Door {
+struct ServiceHandler {
     service: Service,
     inner: Weak<Inner>,
 }
 
-impl Handler for Door {
-    fn handle(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>> {
+impl RequestHandler for ServiceHandler {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
         let (service, inner) = (self.service, self.inner.upgrade());
         Box::pin(async move {
             let inner = inner.ok_or("the node is stopping")?;
-            let stores =
-                Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true };
+            let stores = Stores {
+                inner,
+                origin: Default::default(),
+                timeout: DEFAULT_TIMEOUT,
+                is_audited: true,
+            };
             match service {
-                Service::STORE => stores.answer_call(from, &question).await,
-                Service::BODIES => stores.answer_bulk(from, &question).await,
-                _ => stores.answer_events(&question).await,
+                Service::STORE => stores.handle_store_request(from, &request).await,
+                Service::BODIES => stores.handle_bulk_request(from, &request).await,
+                _ => stores.handle_events_request(&request).await,
             }
         })
     }
@@ -41,88 +47,94 @@ impl Handler for Door {
 /// Registers the handlers for requests from other nodes.
 pub(super) fn start(inner: &Arc<Inner>, network: &dyn Network) {
     for service in [Service::STORE, Service::BODIES, Service::STORE_EVENTS] {
-        network.serve(service, Arc::new(Door { service, inner: Arc::downgrade(inner) }));
+        network.serve(service, Arc::new(ServiceHandler { service, inner: Arc::downgrade(inner) }));
     }
 }
 
 impl Stores {
-    pub(super) fn here(&self, store: GroupId) -> Result<Store, String> {
+    pub(super) fn local_store(&self, store: GroupId) -> Result<Store, String> {
         self.store(store).ok_or_else(|| format!("store {} is not on this node", store.0))
     }
 
-    async fn answer_call(&self, from: NodeId, question: &[u8]) -> Result<Bytes, String> {
-        let mut question = decode(question)?;
-        if let StoreQuestion::Sent { parcel } = question {
-            let sent = self.inner.parcels.arrived(from, parcel).ok_or("the parcel is not there")?;
-            question = decode(&sent)?;
+    async fn handle_store_request(&self, from: NodeId, request: &[u8]) -> Result<Bytes, String> {
+        let mut request = decode(request)?;
+        if let StoreRequest::Chunked { transfer } = request {
+            let sent = self
+                .inner
+                .transfers
+                .take_complete(from, transfer)
+                .ok_or("the parcel is not there")?;
+            request = decode(&sent)?;
         }
-        let answer = match question {
-            StoreQuestion::Call { store, call } => self.do_here(&self.here(store)?, *call).await,
-            StoreQuestion::State { store } => StoreAnswer::State(self.here(store)?.state()),
-            StoreQuestion::Sent { .. } => return Err("a parcel in a parcel".into()),
+        let response = match request {
+            StoreRequest::Call { store, call } => {
+                self.execute_call(&self.local_store(store)?, *call).await
+            }
+            StoreRequest::State { store } => StoreResponse::State(self.local_store(store)?.state()),
+            StoreRequest::Chunked { .. } => return Err("a parcel in a parcel".into()),
         };
-        let answer = encode(&answer)?;
-        if answer.len() <= FRAME {
-            return Ok(answer);
+        let response = encode(&response)?;
+        if response.len() <= MAX_FRAME_BYTES {
+            return Ok(response);
         }
         let env = &self.inner.env;
         let (id, now) = (env.random.u128(), env.clock.monotonic());
-        let parcel = self.inner.parcels.offer(from, id, answer, now);
-        match parcel {
-            Ok(parcel) => encode(&StoreAnswer::Long(parcel)),
-            Err(text) => encode(&StoreAnswer::Failed(StoreError::Unavailable(text).into())),
+        let transfer = self.inner.transfers.offer(from, id, response, now);
+        match transfer {
+            Ok(transfer) => encode(&StoreResponse::Chunked(transfer)),
+            Err(text) => encode(&StoreResponse::Failed(StoreError::Unavailable(text).into())),
         }
     }
 
-    async fn do_here(&self, store: &Store, call: Call) -> StoreAnswer {
+    async fn execute_call(&self, store: &Store, call: Call) -> StoreResponse {
         match store.attempt(call).await {
-            Ok(response) => StoreAnswer::Done(response),
-            Err(Miss::NotLeader(leader)) => StoreAnswer::NotLeader(leader),
-            Err(Miss::Failed(error)) => StoreAnswer::Failed(error.into()),
+            Ok(response) => StoreResponse::Done(response),
+            Err(AttemptError::NotLeader(leader)) => StoreResponse::NotLeader(leader),
+            Err(AttemptError::Failed(error)) => StoreResponse::Failed(error.into()),
         }
     }
 
-    async fn answer_bulk(&self, from: NodeId, question: &[u8]) -> Result<Bytes, String> {
+    async fn handle_bulk_request(&self, from: NodeId, request: &[u8]) -> Result<Bytes, String> {
         let now = self.inner.env.clock.monotonic();
-        let parcels = &self.inner.parcels;
-        let answer = match decode(question)? {
-            BulkQuestion::Part { parcel, offset, bytes } => {
-                BulkAnswer::Have(parcels.part(from, parcel, offset, &bytes, now)?)
-            }
-            BulkQuestion::Take { parcel, offset } => {
-                match parcels.take(from, parcel, offset, now) {
-                    Some(part) => BulkAnswer::Bytes(part),
-                    None => BulkAnswer::Missing,
+        let transfers = &self.inner.transfers;
+        let response = match decode(request)? {
+            BulkRequest::PutChunk { transfer, offset, bytes } => BulkResponse::Received(
+                transfers.receive_chunk(from, transfer, offset, &bytes, now)?,
+            ),
+            BulkRequest::GetChunk { transfer, offset } => {
+                match transfers.read_chunk(from, transfer, offset, now) {
+                    Some(chunk) => BulkResponse::Bytes(chunk),
+                    None => BulkResponse::Missing,
                 }
             }
-            BulkQuestion::Stage { store, hash, at, bytes } => {
-                let taken = self.here(store)?.take_body(hash, bytes, at).await;
-                taken.map(|()| BulkAnswer::Stored).map_err(|error| error.to_string())?
+            BulkRequest::Stage { store, hash, at, bytes } => {
+                let result = self.local_store(store)?.receive_body(hash, bytes, at).await;
+                result.map(|()| BulkResponse::Stored).map_err(|error| error.to_string())?
             }
-            BulkQuestion::StageSent { store, hash, at, parcel } => {
-                match parcels.arrived(from, parcel) {
+            BulkRequest::StageChunked { store, hash, at, transfer } => {
+                match transfers.take_complete(from, transfer) {
                     Some(bytes) => {
-                        let taken = self.here(store)?.take_body(hash, bytes, at).await;
-                        taken.map(|()| BulkAnswer::Stored).map_err(|error| error.to_string())?
+                        let result = self.local_store(store)?.receive_body(hash, bytes, at).await;
+                        result.map(|()| BulkResponse::Stored).map_err(|error| error.to_string())?
                     }
-                    None => BulkAnswer::Missing,
+                    None => BulkResponse::Missing,
                 }
             }
-            BulkQuestion::Has { store, hash } => match self.here(store)?.has_body(&hash) {
-                true => BulkAnswer::Stored,
-                false => BulkAnswer::Missing,
+            BulkRequest::Has { store, hash } => match self.local_store(store)?.has_body(&hash) {
+                true => BulkResponse::Stored,
+                false => BulkResponse::Missing,
             },
-            BulkQuestion::Fetch { store, hash } => {
-                match self.here(store)?.body_for_peer(hash).await {
-                    Some(body) if body.len() <= FRAME => BulkAnswer::Bytes(body),
+            BulkRequest::Fetch { store, hash } => {
+                match self.local_store(store)?.body_for_peer(hash).await {
+                    Some(body) if body.len() <= MAX_FRAME_BYTES => BulkResponse::Bytes(body),
                     Some(body) => {
                         let id = self.inner.env.random.u128();
-                        BulkAnswer::Long(parcels.offer(from, id, body, now)?)
+                        BulkResponse::Chunked(transfers.offer(from, id, body, now)?)
                     }
-                    None => BulkAnswer::Missing,
+                    None => BulkResponse::Missing,
                 }
             }
         };
-        encode(&answer)
+        encode(&response)
     }
 }

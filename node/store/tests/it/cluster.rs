@@ -9,23 +9,23 @@ use std::{
 use bytes::Bytes;
 use posthouse_cluster::{
     GroupId, NodeId,
-    network::{MAX_MESSAGE, Service},
+    network::{MAX_MESSAGE_SIZE, Service},
 };
 use posthouse_store::{
-    BodyHash, Event, Item, MailboxId, Parts, Request, Response, StoreError, Stores, UidSet,
+    BodyHash, Event, Item, ItemParts, MailboxId, Request, Response, StoreError, Stores, UidSet,
 };
 use uuid::Uuid;
 
-use crate::common::cluster::{Cluster, deliver, text, until};
+use crate::common::cluster::{Cluster, deliver, sized_message, wait_until};
 
 const ADA: MailboxId = MailboxId(Uuid::from_u128(0xada));
-const LARGE: usize = 100_000;
+const LARGE_SIZE: usize = 100_000;
 
 async fn inbox(stores: &Stores) -> Vec<Item> {
     let request = Request::Folder { mailbox: ADA, name: "INBOX".into() };
     let Response::Folder(folder) = stores.request(request).await.unwrap() else { panic!() };
     let uids = UidSet(vec![(1, u32::MAX)]);
-    let (folder, parts) = (folder.id, Parts::default());
+    let (folder, parts) = (folder.id, ItemParts::default());
     let request = Request::Items { mailbox: ADA, folder, uids, parts, changed_since: 0 };
     let Response::Items { items, .. } = stores.request(request).await.unwrap() else { panic!() };
     items
@@ -38,32 +38,39 @@ async fn body(stores: &Stores, body: BodyHash) -> Result<Bytes, StoreError> {
     }
 }
 
-async fn done(stores: &Stores, request: Request) {
-    let answer = stores.request(request).await.unwrap();
-    assert!(matches!(answer, Response::Accepted { .. }), "{answer:?}");
+async fn assert_accepted(stores: &Stores, request: Request) {
+    let response = stores.request(request).await.unwrap();
+    assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
 }
 
 async fn with_ada() -> Cluster {
     let cluster = Cluster::of_three().await;
-    cluster.mailbox(ADA, 1).await;
+    cluster.create_mailbox(ADA, 1).await;
     cluster
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_takes_mail_and_shows_it() {
+async fn any_node_accepts_and_serves_mail() {
     let mut cluster = with_ada().await;
     cluster.add_store(GroupId(2), &[2]).await;
-    for (number, size) in [(1, 100), (2, LARGE), (3, 5 << 20)] {
-        done(cluster.stores(number), deliver(number.into(), &[ADA], &text(number, size))).await;
+    for (number, size) in [(1, 100), (2, LARGE_SIZE), (3, 5 << 20)] {
+        assert_accepted(
+            cluster.stores(number),
+            deliver(number.into(), &[ADA], &sized_message(number, size)),
+        )
+        .await;
         for node in 1..=3 {
             let items = inbox(cluster.stores(node)).await;
             assert_eq!(items.len(), number as usize, "node {node}");
             let last = items.last().unwrap().body;
-            assert_eq!(body(cluster.stores(node), last).await.unwrap(), text(number, size));
+            assert_eq!(
+                body(cluster.stores(node), last).await.unwrap(),
+                sized_message(number, size)
+            );
         }
     }
     for service in [Service::STORE, Service::BODIES] {
-        assert!(cluster.wires.longest(service) < MAX_MESSAGE / 4);
+        assert!(cluster.wires.max_message_size(service) < MAX_MESSAGE_SIZE / 4);
     }
     // A node without a replica can also serve the store.
     assert!(cluster.stores(1).store(GroupId(2)).is_none());
@@ -71,13 +78,13 @@ async fn any_node_takes_mail_and_shows_it() {
     let spool = cluster.stores(1).request_in(GroupId(2), request).await.unwrap();
     assert_eq!(spool, Response::Spool(Vec::new()));
     // The node notices that the store is unreachable without sending another request.
-    assert!(cluster.stores(1).answers(GroupId(2)));
+    assert!(cluster.stores(1).is_reachable(GroupId(2)));
     cluster.wires.cut(NodeId(2), None);
-    assert!(!cluster.stores(1).answers(GroupId(2)));
+    assert!(!cluster.stores(1).is_reachable(GroupId(2)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_acknowledged_is_lost_when_the_leader_is_and_the_session_goes_on() {
+async fn leader_failover_loses_no_acknowledged_mail() {
     let cluster = with_ada().await;
     let stores = cluster.stores(2);
     let (mut longest, mut last) = (Duration::ZERO, Instant::now());
@@ -85,8 +92,8 @@ async fn nothing_acknowledged_is_lost_when_the_leader_is_and_the_session_goes_on
         if number == 20 {
             cluster.wires.cut(NodeId(1), None);
         }
-        let size = if number % 3 == 0 { LARGE } else { 200 };
-        done(stores, deliver(number.into(), &[ADA], &text(number, size))).await;
+        let size = if number % 3 == 0 { LARGE_SIZE } else { 200 };
+        assert_accepted(stores, deliver(number.into(), &[ADA], &sized_message(number, size))).await;
         longest = longest.max(last.elapsed());
         last = Instant::now();
     }
@@ -95,61 +102,68 @@ async fn nothing_acknowledged_is_lost_when_the_leader_is_and_the_session_goes_on
     let items = inbox(cluster.stores(3)).await;
     assert_eq!(items.len(), 60, "each once");
     for (number, item) in items.iter().enumerate() {
-        let size = if number % 3 == 0 { LARGE } else { 200 };
-        assert_eq!(body(stores, item.body).await.unwrap(), text(number as u64, size));
+        let size = if number % 3 == 0 { LARGE_SIZE } else { 200 };
+        assert_eq!(body(stores, item.body).await.unwrap(), sized_message(number as u64, size));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_no_majority_neither_takes_nor_shows_and_says_why() {
+async fn node_without_quorum_rejects_reads_and_writes_with_reason() {
     let cluster = with_ada().await;
-    done(cluster.stores(1), deliver(1, &[ADA], b"first\r\n")).await;
+    assert_accepted(cluster.stores(1), deliver(1, &[ADA], b"first\r\n")).await;
     cluster.wires.cut(NodeId(1), None);
     let new = cluster.leader(1, &[2, 3]).await;
-    done(cluster.stores(new), deliver(2, &[ADA], b"second\r\n")).await;
-    let cut_off = cluster.stores(1).patient(Duration::from_secs(1));
+    assert_accepted(cluster.stores(new), deliver(2, &[ADA], b"second\r\n")).await;
+    let isolated = cluster.stores(1).with_timeout(Duration::from_secs(1));
     let request = Request::Folder { mailbox: ADA, name: "INBOX".into() };
-    for request in [request, deliver(3, &[ADA], b"third\r\n"), deliver(4, &[ADA], &text(4, LARGE))]
-    {
-        let error = cut_off.request(request).await.unwrap_err();
-        let is_passing = matches!(error, StoreError::Unavailable(_) | StoreError::OutOfReach(_));
+    for request in [
+        request,
+        deliver(3, &[ADA], b"third\r\n"),
+        deliver(4, &[ADA], &sized_message(4, LARGE_SIZE)),
+    ] {
+        let error = isolated.request(request).await.unwrap_err();
+        let is_transient = matches!(error, StoreError::Unavailable(_) | StoreError::Unreachable(_));
         let text = error.to_string();
-        assert!(is_passing && text.contains("store 1") && text.contains("majority"), "{text}");
+        assert!(is_transient && text.contains("store 1") && text.contains("majority"), "{text}");
     }
-    assert!(!cut_off.answers(GroupId(1)));
+    assert!(!isolated.is_reachable(GroupId(1)));
     cluster.wires.heal();
     let items = inbox(cluster.stores(1)).await;
     assert!(items.len() >= 2, "{items:?}");
-    assert!(cut_off.answers(GroupId(1)));
+    assert!(isolated.is_reachable(GroupId(1)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_comes_again_after_a_lost_answer_is_there_once() {
+async fn retry_after_lost_response_is_stored_once() {
     let cluster = with_ada().await;
     for number in 1..=5 {
         cluster.wires.lose(Service::STORE, 2);
-        done(cluster.stores(2), deliver(number, &[ADA], b"text\r\n")).await;
-        assert!(cluster.wires.lost_all(Service::STORE));
+        assert_accepted(cluster.stores(2), deliver(number, &[ADA], b"text\r\n")).await;
+        assert!(cluster.wires.all_responses_dropped(Service::STORE));
     }
     // The same delivery is repeated under a different request id.
-    done(cluster.stores(3), deliver(5, &[ADA], b"text\r\n")).await;
+    assert_accepted(cluster.stores(3), deliver(5, &[ADA], b"text\r\n")).await;
     assert_eq!(inbox(cluster.stores(3)).await.len(), 5);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bodies_that_a_replica_missed_come_in_the_background() {
+async fn replica_fetches_missed_bodies_in_background() {
     let cluster = with_ada().await;
     cluster.wires.cut(NodeId(3), None);
     for number in 0..10 {
-        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, LARGE))).await;
+        assert_accepted(
+            cluster.stores(1),
+            deliver(number, &[ADA], &sized_message(number as u64, LARGE_SIZE)),
+        )
+        .await;
     }
     let late = cluster.store(3, 1);
     assert_eq!(late.state().fetched_bodies, 0);
     cluster.wires.heal();
-    until("all bodies came", || late.state().fetched_bodies == 10 && late.is_complete()).await;
-    let state = cluster.stores(1).replica(NodeId(3), GroupId(1)).await.unwrap();
-    assert!(state.complete && state.fetched_bytes > 10 * LARGE as u64, "{state:?}");
-    cluster.store(1, 1).group().transfer(NodeId(3)).await.unwrap();
+    wait_until("all bodies came", || late.state().fetched_bodies == 10 && late.is_complete()).await;
+    let state = cluster.stores(1).replica_state(NodeId(3), GroupId(1)).await.unwrap();
+    assert!(state.complete && state.fetched_bytes > 10 * LARGE_SIZE as u64, "{state:?}");
+    cluster.store(1, 1).group().transfer_leadership(NodeId(3)).await.unwrap();
     cluster.leader(1, &[3]).await;
     cluster.wires.cut(NodeId(1), Some(NodeId(3)));
     cluster.wires.cut(NodeId(1), Some(NodeId(2)));
@@ -159,58 +173,68 @@ async fn bodies_that_a_replica_missed_come_in_the_background() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bodies_fill_a_replica_no_faster_than_it_is_allowed() {
+async fn body_fetching_respects_rate_limit() {
     let cluster = with_ada().await;
     cluster.wires.cut(NodeId(3), None);
     for number in 0..10 {
-        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, LARGE))).await;
+        assert_accepted(
+            cluster.stores(1),
+            deliver(number, &[ADA], &sized_message(number as u64, LARGE_SIZE)),
+        )
+        .await;
     }
-    let (late, rate) = (cluster.store(3, 1), 4 * LARGE as u64);
+    let (late, rate) = (cluster.store(3, 1), 4 * LARGE_SIZE as u64);
     cluster.machine(3).node.set_copy_rate(rate);
-    let began = Instant::now();
+    let started = Instant::now();
     cluster.wires.heal();
-    until("all bodies came", || late.state().fetched_bodies == 10).await;
+    wait_until("all bodies came", || late.state().fetched_bodies == 10).await;
     // The first body is not delayed by the rate limit.
-    let least = Duration::from_secs_f64(9.0 * LARGE as f64 / rate as f64);
-    assert!(began.elapsed() >= least, "{:?}", began.elapsed());
+    let min_duration = Duration::from_secs_f64(9.0 * LARGE_SIZE as f64 / rate as f64);
+    assert!(started.elapsed() >= min_duration, "{:?}", started.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_replica_gets_the_database_and_then_the_bodies() {
     let mut cluster = Cluster::new(2).await;
     cluster.add_store(GroupId(1), &[1]).await;
-    cluster.mailbox(ADA, 1).await;
+    cluster.create_mailbox(ADA, 1).await;
     for number in 0..20 {
-        let size = if number % 2 == 0 { LARGE } else { 100 };
-        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, size))).await;
+        let size = if number % 2 == 0 { LARGE_SIZE } else { 100 };
+        assert_accepted(
+            cluster.stores(1),
+            deliver(number, &[ADA], &sized_message(number as u64, size)),
+        )
+        .await;
     }
     let group = cluster.store(1, 1).group().clone();
     // The checkpoint truncates the log, so the new replica needs a snapshot.
     group.checkpoint().await.unwrap();
     let new = cluster.open(GroupId(1), 2, false).await;
     group.add_learner(NodeId(2)).await.unwrap();
-    until("it is complete", || new.is_complete() && new.state().applied >= group.status().applied)
-        .await;
+    wait_until("it is complete", || {
+        new.is_complete() && new.state().applied >= group.status().applied
+    })
+    .await;
     assert_eq!(new.state().fetched_bodies, 10);
     group.set_voters([NodeId(1), NodeId(2)].into()).await.unwrap();
-    group.transfer(NodeId(2)).await.unwrap();
+    group.transfer_leadership(NodeId(2)).await.unwrap();
     cluster.leader(1, &[2]).await;
     let scrub = new.scrub(None).await.unwrap();
-    assert_eq!((scrub.sound, scrub.damaged.len(), scrub.missing.len()), (20, 0, 0));
+    assert_eq!((scrub.intact, scrub.damaged.len(), scrub.missing.len()), (20, 0, 0));
     assert_eq!(inbox(cluster.stores(2)).await.len(), 20);
 }
 
 /// Waits until a replica has the only body on its disk. A replica can apply a delivery before it has stored the body.
 async fn wait_for_body(cluster: &Cluster, node: u64) {
-    let (store, began) = (cluster.store(node, 1), Instant::now());
-    while store.scrub(None).await.unwrap().sound == 0 {
-        assert!(began.elapsed() < Duration::from_secs(20), "node {node} did not store the body");
+    let (store, started) = (cluster.store(node, 1), Instant::now());
+    while store.scrub(None).await.unwrap().intact == 0 {
+        assert!(started.elapsed() < Duration::from_secs(20), "node {node} did not store the body");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
 /// Flips two bits in the middle of the first body in a replica's body log.
-fn damage(cluster: &Cluster, node: u64) {
+fn corrupt_body(cluster: &Cluster, node: u64) {
     let folder = cluster.machine(node).folder.path().join("store-1/bodies");
     let mut files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let path = files.find(|path| path.extension().is_some_and(|end| end == "bodies")).unwrap();
@@ -227,8 +251,8 @@ fn damage(cluster: &Cluster, node: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
     let cluster = with_ada().await;
-    done(cluster.stores(1), deliver(1, &[ADA], &text(1, LARGE))).await;
-    until("all have it", || {
+    assert_accepted(cluster.stores(1), deliver(1, &[ADA], &sized_message(1, LARGE_SIZE))).await;
+    wait_until("all have it", || {
         (1..=3).all(|node| {
             cluster.store(node, 1).state().applied >= cluster.store(1, 1).state().applied
         })
@@ -236,29 +260,29 @@ async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
     .await;
     wait_for_body(&cluster, 3).await;
     let item = inbox(cluster.stores(1)).await.pop().unwrap();
-    damage(&cluster, 1);
-    assert_eq!(body(cluster.stores(2), item.body).await.unwrap(), text(1, LARGE));
+    corrupt_body(&cluster, 1);
+    assert_eq!(body(cluster.stores(2), item.body).await.unwrap(), sized_message(1, LARGE_SIZE));
     let scrub = cluster.store(1, 1).scrub(None).await.unwrap();
-    assert_eq!((scrub.sound, scrub.repaired.len(), scrub.damaged.len()), (1, 0, 0), "{scrub:?}");
+    assert_eq!((scrub.intact, scrub.repaired.len(), scrub.damaged.len()), (1, 0, 0), "{scrub:?}");
     // The scrub of a follower also detects and repairs the corruption.
-    damage(&cluster, 3);
+    corrupt_body(&cluster, 3);
     let scrub = cluster.store(3, 1).scrub(None).await.unwrap();
     assert_eq!((scrub.repaired.len(), scrub.damaged.len()), (1, 0), "{scrub:?}");
     let scrub = cluster.store(3, 1).scrub(None).await.unwrap();
-    assert_eq!((scrub.sound, scrub.repaired.len()), (1, 0), "{scrub:?}");
+    assert_eq!((scrub.intact, scrub.repaired.len()), (1, 0), "{scrub:?}");
 }
 
 /// A stopped replica must not write, because another instance may already have opened the same
 /// files.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_has_ended_writes_no_bodies() {
+async fn stopped_replica_writes_no_bodies() {
     let cluster = with_ada().await;
-    done(cluster.stores(1), deliver(1, &[ADA], &text(1, LARGE))).await;
+    assert_accepted(cluster.stores(1), deliver(1, &[ADA], &sized_message(1, LARGE_SIZE))).await;
     let has_it = || cluster.store(3, 1).state().applied >= cluster.store(1, 1).state().applied;
-    until("the third has it", has_it).await;
+    wait_until("the third has it", has_it).await;
     wait_for_body(&cluster, 3).await;
     let (old, item) = (cluster.store(3, 1), inbox(cluster.stores(1)).await.pop().unwrap());
-    damage(&cluster, 3);
+    corrupt_body(&cluster, 3);
     cluster.machine(3).node.stop_group(GroupId(1)).await.unwrap();
     let folder = cluster.machine(3).folder.path().join("store-1/bodies");
     let files = || {
@@ -277,17 +301,17 @@ async fn a_replica_that_has_ended_writes_no_bodies() {
 async fn events_reach_every_node_at_once() {
     let mut cluster = Cluster::new(4).await;
     // The event feed of node 4 may start as soon as a store exists.
-    let far = cluster.stores(4).events();
+    let remote = cluster.stores(4).events();
     cluster.add_store(GroupId(1), &[1, 2, 3]).await;
-    cluster.mailbox(ADA, 1).await;
+    cluster.create_mailbox(ADA, 1).await;
     let mut watched: Vec<_> = (1..=3).map(|node| (node, cluster.stores(node).events())).collect();
-    watched.push((4, far));
+    watched.push((4, remote));
     // On the node without a replica, the feed starts with `Event::Missed`.
-    let (_, far) = watched.last_mut().unwrap();
-    while far.recv().await.unwrap() != Event::Missed {}
+    let (_, remote) = watched.last_mut().unwrap();
+    while remote.recv().await.unwrap() != Event::Missed {}
     let mut times: Vec<Vec<Duration>> = vec![Vec::new(); 5];
     for number in 0..20_u64 {
-        done(cluster.stores(3), deliver(number.into(), &[ADA], b"text\r\n")).await;
+        assert_accepted(cluster.stores(3), deliver(number.into(), &[ADA], b"text\r\n")).await;
         let since = Instant::now();
         for (node, events) in &mut watched {
             loop {
@@ -311,15 +335,15 @@ async fn events_reach_every_node_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_with_a_large_message_crosses_in_parts() {
+async fn large_message_is_transferred_in_chunks() {
     let mut cluster = Cluster::new(2).await;
     cluster.add_store(GroupId(1), &[1]).await;
-    cluster.mailbox(ADA, 1).await;
-    let message = text(1, 40 << 20);
+    cluster.create_mailbox(ADA, 1).await;
+    let message = sized_message(1, 40 << 20);
     let since = Instant::now();
-    done(cluster.stores(2), deliver(1, &[ADA], &message)).await;
+    assert_accepted(cluster.stores(2), deliver(1, &[ADA], &message)).await;
     let item = inbox(cluster.stores(2)).await.pop().unwrap();
     assert!(body(cluster.stores(2), item.body).await.unwrap() == message);
     println!("40 MiB there and back in {:?}", since.elapsed());
-    assert!(cluster.wires.longest(Service::BODIES) < MAX_MESSAGE / 4);
+    assert!(cluster.wires.max_message_size(Service::BODIES) < MAX_MESSAGE_SIZE / 4);
 }

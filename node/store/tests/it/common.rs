@@ -28,7 +28,7 @@ pub(crate) fn mailbox(writer: u64) -> MailboxId {
 
 /// Opens a node and its store under `folder`.
 pub(crate) async fn open(env: Environment, folder: &Path) -> Result<(Node, Store), OpenError> {
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(env, options).await?;
     let options = StoreOptions {
         group: GroupId(1),
@@ -147,7 +147,7 @@ impl Op {
             },
             Action::Flag(uid) => Request::SetFlags {
                 mailbox,
-                folder: inbox(self.writer),
+                folder: inbox_id(self.writer),
                 uids: UidSet::from_uids([uid]),
                 change: FlagChange::Add,
                 flags: Flags { system: Flags::SEEN, keywords: vec![self.keyword()] },
@@ -155,7 +155,7 @@ impl Op {
             },
             Action::Move(uid) => Request::Move {
                 mailbox,
-                folder: inbox(self.writer),
+                folder: inbox_id(self.writer),
                 uids: UidSet::from_uids([uid]),
                 to: "Archive".into(),
             },
@@ -171,7 +171,7 @@ impl Op {
 
 /// Returns the id of a writer's INBOX, which is predictable because the mailboxes are created in
 /// order.
-pub(crate) fn inbox(writer: u64) -> posthouse_store::FolderId {
+pub(crate) fn inbox_id(writer: u64) -> posthouse_store::FolderId {
     posthouse_store::FolderId(writer * 6 + 1)
 }
 

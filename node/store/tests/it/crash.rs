@@ -13,7 +13,7 @@ use rand::Rng;
 use crate::common;
 use crate::common::{
     disk,
-    model::{Known, Model},
+    model::{Model, VerifiedMessages},
     open,
     writer::{self, FILL, NEXT, PENDING},
 };
@@ -23,28 +23,28 @@ const ROUNDS: u32 = 200;
 /// The number of items in the store whose opening time is measured.
 const ITEMS: u64 = 100_000;
 /// The number of rounds between two comparisons with the model.
-const CHECK_EVERY: u32 = 20;
+const ROUNDS_PER_CHECK: u32 = 20;
 
 #[test]
 fn nothing_acknowledged_is_lost_or_doubled_when_the_process_is_killed() {
     writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let mut model = Model::default();
-    let mut known = Known::default();
+    let mut verified = VerifiedMessages::default();
     let started = Instant::now();
     for round in 1..=ROUNDS {
-        let life = Duration::from_millis(rand::rng().random_range(0..60));
-        run(folder.path(), &mut model, None, life);
-        if round % CHECK_EVERY == 0 {
-            check(folder.path(), &model, &mut known);
+        let lifetime = Duration::from_millis(rand::rng().random_range(0..60));
+        run_child(folder.path(), &mut model, None, lifetime);
+        if round % ROUNDS_PER_CHECK == 0 {
+            check(folder.path(), &model, &mut verified);
         }
     }
     println!(
         "{ROUNDS} kills, {} operations acknowledged, {} ms",
-        model.done.len(),
+        model.acknowledged.len(),
         started.elapsed().as_millis()
     );
-    assert!(model.done.len() > ROUNDS as usize, "the writers hardly came to write");
+    assert!(model.acknowledged.len() > ROUNDS as usize, "the writers hardly came to write");
 }
 
 #[test]
@@ -52,19 +52,18 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
     writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let mut model = Model::default();
-    let mut known = Known::default();
-    run(folder.path(), &mut model, None, Duration::from_millis(50));
+    let mut verified = VerifiedMessages::default();
+    run_child(folder.path(), &mut model, None, Duration::from_millis(50));
     for point in failpoint::POINTS.iter().chain(FAIL_POINTS) {
-        for visit in [1, 7] {
+        for hit in [1, 7] {
             // Checkpoints are rare, so their fail points trigger on the first hit.
-            let visit =
-                if point.contains("checkpoint") || point.contains("purge") { 1 } else { visit };
-            let life = Duration::from_secs(20);
-            let armed = Some(format!("{point}:{visit}"));
-            let struck = run(folder.path(), &mut model, armed, life);
-            assert!(struck, "{point} was never reached");
+            let hit = if point.contains("checkpoint") || point.contains("purge") { 1 } else { hit };
+            let lifetime = Duration::from_secs(20);
+            let armed = Some(format!("{point}:{hit}"));
+            let triggered = run_child(folder.path(), &mut model, armed, lifetime);
+            assert!(triggered, "{point} was never reached");
         }
-        check(folder.path(), &model, &mut known);
+        check(folder.path(), &model, &mut verified);
     }
 }
 
@@ -88,8 +87,8 @@ fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
         assert_eq!(u64::from(inbox.exists), ITEMS, "filling did not come to its end");
         let started = Instant::now();
         let uids = Request::Uids { mailbox: common::mailbox(0), folder: inbox.id };
-        let answer = store.request(uids).await.unwrap();
-        assert!(matches!(answer, Response::Uids { uids, .. } if uids.count() == ITEMS));
+        let response = store.request(uids).await.unwrap();
+        assert!(matches!(response, Response::Uids { uids, .. } if uids.count() == ITEMS));
         println!(
             "{ITEMS} items: filled in {filled:?}, open in {opened:?}, uids in {:?}",
             started.elapsed()
@@ -103,16 +102,16 @@ fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
 
 /// Runs a child until it is killed after `lifetime` or aborts at the fail point. Returns whether it
 /// aborted.
-fn run(folder: &Path, model: &mut Model, point: Option<String>, life: Duration) -> bool {
+fn run_child(folder: &Path, model: &mut Model, point: Option<String>, lifetime: Duration) -> bool {
     let mut variables =
         vec![(PENDING, model.pending_text()), (NEXT, model.next.max(1).to_string())];
     let armed = point.is_some();
-    variables.extend(point.map(|point| (failpoint::VARIABLE, point)));
+    variables.extend(point.map(|point| (failpoint::ENV_VAR, point)));
     let (mut child, lines) = writer::spawn(folder, &variables);
     if !armed {
-        model.hear(lines.until_ready());
+        model.record(lines.until_ready());
     }
-    let deadline = Instant::now() + life;
+    let deadline = Instant::now() + lifetime;
     let mut ended = None;
     while ended.is_none() && Instant::now() < deadline {
         ended = child.try_wait().unwrap();
@@ -120,20 +119,20 @@ fn run(folder: &Path, model: &mut Model, point: Option<String>, life: Duration) 
     }
     child.kill().unwrap();
     child.wait().unwrap();
-    model.hear(lines.rest());
+    model.record(lines.read_to_end());
     if let Some(status) = ended {
         use std::os::unix::process::ExitStatusExt;
         let aborted = status.signal() == Some(6);
-        assert!(armed && aborted, "the child ended by itself ({status}): {}", lines.errors());
+        assert!(armed && aborted, "the child ended by itself ({status}): {}", lines.stderr());
     }
     ended.is_some()
 }
 
-fn check(folder: &Path, model: &Model, known: &mut Known) {
+fn check(folder: &Path, model: &Model, verified: &mut VerifiedMessages) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let (node, store) = open(disk::environment(), folder).await.unwrap();
-        model.check(&store, known).await.unwrap();
+        model.check(&store, verified).await.unwrap();
         let scrub = store.scrub(None).await.unwrap();
         assert_eq!((scrub.damaged, scrub.missing), (vec![], vec![]));
         node.shutdown().await.unwrap();

@@ -15,15 +15,15 @@ use tempfile::TempDir;
 
 use crate::common::{
     disk,
-    model::{Known, Model},
+    model::{Model, VerifiedMessages},
     open,
-    writer::{self, Lines, NEXT, PAUSE},
+    writer::{self, ChildOutput, NEXT, PAUSE},
 };
 
 /// The size of the sparse image in bytes.
-const IMAGE: u64 = 256 << 20;
+const IMAGE_SIZE: u64 = 256 << 20;
 /// The number of power cuts for each file system.
-const CUTS: u32 = 10;
+const CUTS_PER_ROUND: u32 = 10;
 /// The number of file systems.
 const ROUNDS: u32 = 5;
 
@@ -34,12 +34,12 @@ fn nothing_acknowledged_is_lost_when_the_power_goes() {
     let (mut cuts, mut acknowledged) = (0, 0);
     for _ in 0..ROUNDS {
         let mut machine = Machine::start(None);
-        for _ in 0..CUTS {
-            machine.work(Duration::from_millis(100));
-            machine.cut().unwrap();
+        for _ in 0..CUTS_PER_ROUND {
+            machine.run_for(Duration::from_millis(100));
+            machine.cut_power().unwrap();
             cuts += 1;
         }
-        acknowledged += machine.model.done.len();
+        acknowledged += machine.model.acknowledged.len();
     }
     println!("{cuts} cuts, {acknowledged} acknowledged, {} ms", started.elapsed().as_millis());
     assert!(acknowledged > 10 * ROUNDS as usize, "the writers hardly came to write");
@@ -50,9 +50,9 @@ fn a_missing_sync_of_the_log_or_of_the_body_log_is_found_out() {
     writer::run_if_child();
     for unsynced in [".segment", ".bodies"] {
         let mut machine = Machine::start(Some(unsynced));
-        let lost = (0..CUTS).find_map(|_| {
-            machine.work(Duration::from_millis(200));
-            machine.cut().err()
+        let lost = (0..CUTS_PER_ROUND).find_map(|_| {
+            machine.run_for(Duration::from_millis(200));
+            machine.cut_power().err()
         });
         println!("without syncs of {unsynced}: {lost:?}");
         assert!(lost.is_some(), "without syncs of {unsynced} nothing was lost: the test is blind");
@@ -62,7 +62,7 @@ fn a_missing_sync_of_the_log_or_of_the_body_log_is_found_out() {
 /// A machine whose power can be cut.
 struct Machine {
     child: Child,
-    lines: Lines,
+    output: ChildOutput,
     model: Model,
     _mount: Mount,
     folder: TempDir,
@@ -78,32 +78,32 @@ impl Machine {
             .expect("mounting the image needs root and loop devices");
         let mut variables = vec![(NEXT, "1".to_owned()), (PAUSE, "2".to_owned())];
         variables.extend(unsynced.map(|text| (disk::NO_SYNC, text.to_owned())));
-        let (child, lines) = writer::spawn(&mount.0, &variables);
+        let (child, output) = writer::spawn(&mount.0, &variables);
         let mut model = Model::default();
-        model.hear(lines.until_ready());
-        Self { child, lines, model, _mount: mount, folder, cuts: 0 }
+        model.record(output.until_ready());
+        Self { child, output, model, _mount: mount, folder, cuts: 0 }
     }
 
-    fn work(&mut self, time: Duration) {
+    fn run_for(&mut self, time: Duration) {
         std::thread::sleep(time);
-        self.model.hear(self.lines.so_far());
+        self.model.record(self.output.drain());
     }
 
     /// Copies the image and compares the copy with the operations that were acknowledged before.
-    fn cut(&mut self) -> Result<(), String> {
+    fn cut_power(&mut self) -> Result<(), String> {
         // The child is stopped so that the copy reflects a single instant.
         self.signal("-STOP");
         std::thread::sleep(Duration::from_millis(20));
-        self.model.hear(self.lines.so_far());
+        self.model.record(self.output.drain());
         // Each copy gets its own file. The previous copy may still be mounted (see `Mount::drop`),
         // and its writeback must not reach the new one.
         self.cuts += 1;
         let copy = self.folder.path().join(format!("copy-{}", self.cuts));
         let copied = self.folder.path().join(format!("copied-{}", self.cuts));
-        copy_of_one_instant(&self.folder.path().join("image"), &copy);
+        snapshot_image(&self.folder.path().join("image"), &copy);
         self.signal("-CONT");
         if let Some(status) = self.child.try_wait().unwrap() {
-            panic!("the child ended by itself ({status}): {}", self.lines.errors());
+            panic!("the child ended by itself ({status}): {}", self.output.stderr());
         }
         // A mount failure panics. If it were returned as an error, a test that expects data loss
         // would mistake it for one.
@@ -129,7 +129,7 @@ fn verify(folder: &Path, model: &Model) -> Result<(), String> {
     runtime.block_on(async {
         let opened = open(disk::environment(), folder).await;
         let (node, store) = opened.map_err(|error| error.to_string())?;
-        let outcome = model.check(&store, &mut Known::default()).await;
+        let outcome = model.check(&store, &mut VerifiedMessages::default()).await;
         node.shutdown().await.map_err(|error| error.to_string())?;
         outcome
     })
@@ -141,7 +141,7 @@ fn verify(folder: &Path, model: &Model) -> Result<(), String> {
 ///
 /// Writes are detected from the loop device's counters of completed and in-flight requests. The
 /// image's timestamps are unsuitable because they change before the data arrives.
-fn copy_of_one_instant(image: &Path, copy: &Path) {
+fn snapshot_image(image: &Path, copy: &Path) {
     let name = loop_device(image);
     let writes = || {
         let stat = std::fs::read_to_string(format!("/sys/block/{name}/stat")).unwrap();
@@ -157,7 +157,8 @@ fn copy_of_one_instant(image: &Path, copy: &Path) {
         if before.1 == 0 {
             // `dd` reads every byte, because the hole information of a file is unreliable during
             // writeback.
-            let (from, to) = (format!("if={}", text(image)), format!("of={}", text(copy)));
+            let (from, to) =
+                (format!("if={}", path_string(image)), format!("of={}", path_string(copy)));
             run("dd", &[&from, &to, "bs=1M", "conv=sparse", "status=none"]).unwrap();
             if writes() == before {
                 return;
@@ -170,15 +171,16 @@ fn copy_of_one_instant(image: &Path, copy: &Path) {
 
 /// Returns the name of the image's loop device, such as `loop0`.
 fn loop_device(image: &Path) -> String {
-    let output = Command::new("losetup").args(["-n", "-O", "NAME", "-j", &text(image)]).output();
+    let output =
+        Command::new("losetup").args(["-n", "-O", "NAME", "-j", &path_string(image)]).output();
     let name = String::from_utf8(output.unwrap().stdout).unwrap();
     name.trim().strip_prefix("/dev/").expect("the image has a loop device").to_owned()
 }
 
 fn make_image(path: &Path) -> Result<(), String> {
     let file = std::fs::File::create(path).map_err(|error| error.to_string())?;
-    file.set_len(IMAGE).map_err(|error| error.to_string())?;
-    run("mkfs.ext4", &["-q", "-E", "nodiscard,lazy_itable_init=0", &text(path)])
+    file.set_len(IMAGE_SIZE).map_err(|error| error.to_string())?;
+    run("mkfs.ext4", &["-q", "-E", "nodiscard,lazy_itable_init=0", &path_string(path)])
 }
 
 /// A mounted image, which is unmounted on drop.
@@ -189,7 +191,7 @@ impl Mount {
         std::fs::create_dir_all(&at).map_err(|error| error.to_string())?;
         let deadline = Instant::now() + Duration::from_secs(10);
         loop {
-            match run("mount", &["-o", "loop", &text(image), &text(&at)]) {
+            match run("mount", &["-o", "loop", &path_string(image), &path_string(&at)]) {
                 Ok(()) => return Ok(Self(at)),
                 // The mount is retried because another test may have taken the free loop device
                 // first.
@@ -203,7 +205,7 @@ impl Mount {
 impl Drop for Mount {
     fn drop(&mut self) {
         // A lazy unmount is enough, because any process that still uses the mount is about to exit.
-        let _ = run("umount", &["-l", &text(&self.0)]);
+        let _ = run("umount", &["-l", &path_string(&self.0)]);
     }
 }
 
@@ -216,6 +218,6 @@ fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
     Err(format!("{program} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr)))
 }
 
-fn text(path: &Path) -> String {
+fn path_string(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }

@@ -22,89 +22,91 @@
 
 use std::time::{Duration, Instant};
 
-use posthouse_cluster::sim::{MINUTES, SEED, seeds};
+use posthouse_cluster::sim::{MINUTES_VAR, SEED_VAR, seeds};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 mod archive;
-mod bin;
+mod checker;
 mod clients;
 mod cluster;
 mod emails;
 mod faults;
 mod files;
-mod ledger;
 mod meetings;
+mod recoverable_items;
 
 use clients::Clients;
 use cluster::{Cluster, ms};
-use faults::Faults;
+use faults::FaultInjector;
 
 /// The simulated time within which the cluster must recover after the faults have ended.
-const RECOVERY: Duration = Duration::from_secs(60);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the simulation for one seed. Returns a summary, or the violated invariant as an error.
-fn run(seed: u64) -> Result<String, String> {
+fn run_seed(seed: u64) -> Result<String, String> {
     let mut random = ChaCha12Rng::seed_from_u64(seed);
-    let mut cluster = Cluster::founded(random.random())?;
+    let mut cluster = Cluster::bootstrap(random.random())?;
     let mut clients = Clients::new(random.random_range(3..7), random.random());
-    let mut faults = Faults::new(&mut cluster);
+    let mut faults = FaultInjector::new(&mut cluster);
     let end = cluster.world.now() + ms(random.random_range(4000..12_000));
-    while cluster.world.now() < end && clients.ledger.violations.is_empty() {
+    while cluster.world.now() < end && clients.checker.violations.is_empty() {
         cluster.step();
         clients.step(&cluster, false);
         faults.step(&mut cluster);
     }
-    faults.end(&mut cluster);
-    recover(&mut cluster, &mut clients)?;
-    clients.ledger.judge(&mut cluster)?;
-    Ok(format!("{} {:?}", clients.ledger.summary(), cluster.counts))
+    faults.heal_all(&mut cluster);
+    wait_for_convergence(&mut cluster, &mut clients)?;
+    clients.checker.verify(&mut cluster)?;
+    Ok(format!("{} {:?}", clients.checker.summary(), cluster.counts))
 }
 
 /// Runs the cluster without faults until all client requests have completed and the replicas agree.
-fn recover(cluster: &mut Cluster, clients: &mut Clients) -> Result<(), String> {
-    let (busy, end) = (cluster.world.now() + ms(1000), cluster.world.now() + RECOVERY);
-    let mut differs = "a client has no answer".to_owned();
+fn wait_for_convergence(cluster: &mut Cluster, clients: &mut Clients) -> Result<(), String> {
+    let (load_end, end) = (cluster.world.now() + ms(1000), cluster.world.now() + RECOVERY_TIMEOUT);
+    let mut divergence = "a client has no answer".to_owned();
     loop {
         let now = cluster.world.now();
-        if !clients.ledger.violations.is_empty() {
-            return Err(clients.ledger.violations.join("\n"));
+        if !clients.checker.violations.is_empty() {
+            return Err(clients.checker.violations.join("\n"));
         }
         if now >= end {
-            return Err(format!("not well {RECOVERY:?} after the last fault: {differs}"));
+            return Err(format!(
+                "not well {RECOVERY_TIMEOUT:?} after the last fault: {divergence}"
+            ));
         }
         cluster.step();
-        clients.step(cluster, now >= busy);
-        if now >= busy && clients.idle() && now.as_millis().is_multiple_of(50) {
-            match cluster.differs() {
+        clients.step(cluster, now >= load_end);
+        if now >= load_end && clients.is_idle() && now.as_millis().is_multiple_of(50) {
+            match cluster.divergence() {
                 None => return Ok(()),
-                Some(what) => differs = what,
+                Some(what) => divergence = what,
             }
         }
     }
 }
 
-fn all_hold(seeds: impl Iterator<Item = u64>) {
+fn check_seeds(seeds: impl Iterator<Item = u64>) {
     for seed in seeds {
-        match run(seed) {
+        match run_seed(seed) {
             Ok(done) => println!("seed {seed}: {done}"),
             Err(what) => panic!(
-                "{what}\nsee it again: {SEED}={seed} cargo nextest run -p posthouse-store fixed_seeds_of_faults"
+                "{what}\nsee it again: {SEED_VAR}={seed} cargo nextest run -p posthouse-store fixed_seeds_of_faults"
             ),
         }
     }
 }
 
 #[test]
-fn fixed_seeds_of_faults_lose_double_and_mix_up_no_mail_and_no_setting() {
-    all_hold(seeds(4));
+fn fixed_seeds_of_faults_preserve_mail_and_settings() {
+    check_seeds(seeds(4));
 }
 
 /// Runs for a tenth of the minutes that [`MINUTES_VAR`] specifies, or for five seconds by default.
 #[test]
-fn new_seeds_of_faults_lose_double_and_mix_up_no_mail_and_no_setting() {
-    let minutes = std::env::var(MINUTES).ok().and_then(|value| value.parse::<f64>().ok());
+fn new_seeds_of_faults_preserve_mail_and_settings() {
+    let minutes = std::env::var(MINUTES_VAR).ok().and_then(|value| value.parse::<f64>().ok());
     let end = Instant::now() + Duration::from_secs_f64(minutes.map_or(5.0, |count| count * 6.0));
     let first = u64::from(rand::random::<u32>()) << 16;
-    all_hold((first..).take_while(|_| Instant::now() < end));
+    check_seeds((first..).take_while(|_| Instant::now() < end));
 }

@@ -20,8 +20,8 @@ use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
-const SPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav'";
-const DATA: &str = "<prop><getetag/><C:calendar-data/></prop>";
+const NAMESPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav'";
+const DATA_PROPS: &str = "<prop><getetag/><C:calendar-data/></prop>";
 /// The number of attendees in one free/busy query.
 const COLLEAGUES: usize = 20;
 
@@ -29,18 +29,18 @@ const COLLEAGUES: usize = 20;
 pub(crate) struct Server {
     address: SocketAddr,
     /// The path at which discovery starts.
-    begin: String,
+    root_path: String,
     password: String,
     tls: Arc<ClientConfig>,
 }
 
 impl Server {
-    pub(crate) fn new(address: &str, begin: &str, password: &str) -> Result<Self> {
+    pub(crate) fn new(address: &str, root_path: &str, password: &str) -> Result<Self> {
         let address: SocketAddr = address.parse()?;
         ensure!(address.ip().is_loopback(), "benchmarks talk to loopback only");
         Ok(Self {
             address,
-            begin: begin.to_owned(),
+            root_path: root_path.to_owned(),
             password: password.to_owned(),
             tls: super::tls()?,
         })
@@ -60,15 +60,15 @@ impl Server {
 /// A user's device. It reuses its connection for as long as the server keeps it open.
 struct Device<'s> {
     server: &'s Server,
-    sign: String,
-    open: Option<SendRequest<Full<Bytes>>>,
+    authorization: String,
+    connection: Option<SendRequest<Full<Bytes>>>,
     home: String,
     calendar: String,
     token: String,
 }
 
 /// Returns the first text inside the element `name`.
-fn within<'t>(text: &'t str, name: &str) -> Result<&'t str> {
+fn element_text<'t>(text: &'t str, name: &str) -> Result<&'t str> {
     let rest = text.split_once(name).with_context(|| format!("no {name} in {text:.300}"))?.1;
     let texts = rest.split('>').skip(1).filter_map(|part| part.split('<').next());
     texts.map(str::trim).find(|text| !text.is_empty()).with_context(|| format!("{name} is empty"))
@@ -77,19 +77,22 @@ fn within<'t>(text: &'t str, name: &str) -> Result<&'t str> {
 impl<'s> Device<'s> {
     /// Discovers the user's calendar home. `calendar` is the last segment of the calendar's path.
     async fn new(server: &'s Server, user: &str, calendar: &str) -> Result<Self> {
-        let sign = format!("Basic {}", STANDARD.encode(format!("{user}:{}", server.password)));
-        let (home, token) = (server.begin.clone(), String::new());
-        let mut device = Self { server, sign, open: None, home, calendar: String::new(), token };
+        let authorization =
+            format!("Basic {}", STANDARD.encode(format!("{user}:{}", server.password)));
+        let (home, token) = (server.root_path.clone(), String::new());
+        let mut device =
+            Self { server, authorization, connection: None, home, calendar: String::new(), token };
         for (prefix, name) in [("", "current-user-principal"), ("C:", "calendar-home-set")] {
-            let body = format!("<propfind {SPACES}><prop><{prefix}{name}/></prop></propfind>");
-            let text = device.ask("PROPFIND", &device.home.clone(), ("Depth", "0"), body).await?;
-            within(&text, name)?.clone_into(&mut device.home);
+            let body = format!("<propfind {NAMESPACES}><prop><{prefix}{name}/></prop></propfind>");
+            let text =
+                device.send_request("PROPFIND", &device.home.clone(), ("Depth", "0"), body).await?;
+            element_text(&text, name)?.clone_into(&mut device.home);
         }
         device.calendar = format!("{}{calendar}/", device.home);
         Ok(device)
     }
 
-    async fn ask(
+    async fn send_request(
         &mut self,
         method: &str,
         path: &str,
@@ -102,41 +105,42 @@ impl<'s> Device<'s> {
             .method(method)
             .uri(path)
             .header("Host", "localhost")
-            .header("Authorization", &self.sign)
+            .header("Authorization", &self.authorization)
             .header("Content-Type", format!("{kind}; charset=utf-8"))
             .header(header.0, header.1)
             .body(Full::from(body))?;
-        let mut open = self.open.take();
-        if let Some(sender) = &mut open
+        let mut connection = self.connection.take();
+        if let Some(sender) = &mut connection
             && sender.ready().await.is_err()
         {
-            open = None;
+            connection = None;
         }
-        let mut sender = match open {
+        let mut sender = match connection {
             Some(sender) => sender,
             None => self.server.connect().await?,
         };
-        let answer = timeout(super::PATIENCE, sender.send_request(request)).await??;
-        let status = answer.status();
-        let bytes = answer.into_body().collect().await?.to_bytes();
-        self.open = Some(sender);
+        let response = timeout(super::RESPONSE_TIMEOUT, sender.send_request(request)).await??;
+        let status = response.status();
+        let bytes = response.into_body().collect().await?.to_bytes();
+        self.connection = Some(sender);
         let text = String::from_utf8(bytes.into())?;
         ensure!(status.is_success(), "{method} {path}: {status} {text:.300}");
         Ok(text)
     }
 
     async fn report(&mut self, body: String) -> Result<String> {
-        self.ask("REPORT", &self.calendar.clone(), ("Depth", "1"), body).await
+        self.send_request("REPORT", &self.calendar.clone(), ("Depth", "1"), body).await
     }
 
     /// Sends a sync-collection report and returns the number of changed entries.
     async fn sync(&mut self) -> Result<usize> {
         let body = format!(
-            "<sync-collection {SPACES}><sync-token>{}</sync-token><sync-level>1</sync-level><prop><getetag/></prop></sync-collection>",
+            "<sync-collection {NAMESPACES}><sync-token>{}</sync-token><sync-level>1</sync-level><prop><getetag/></prop></sync-collection>",
             self.token
         );
-        let text = self.ask("REPORT", &self.calendar.clone(), ("Depth", "0"), body).await?;
-        within(&text, "sync-token")?.clone_into(&mut self.token);
+        let text =
+            self.send_request("REPORT", &self.calendar.clone(), ("Depth", "0"), body).await?;
+        element_text(&text, "sync-token")?.clone_into(&mut self.token);
         Ok(text.matches(".ics<").count())
     }
 
@@ -161,21 +165,23 @@ impl<'s> Device<'s> {
         );
         let (path, uid) =
             (format!("{}{name}{number}.ics", self.calendar), format!("{name}{number}"));
-        self.ask("PUT", &path, ("If-None-Match", "*"), event(&uid, &lines)).await
+        self.send_request("PUT", &path, ("If-None-Match", "*"), event(&uid, &lines)).await
     }
 
     async fn get(&mut self, name: &str, numbers: std::ops::Range<usize>) -> Result<usize> {
         let names: String =
             numbers.map(|n| format!("<href>{}{name}{n}.ics</href>", self.calendar)).collect();
         let text = self
-            .report(format!("<C:calendar-multiget {SPACES}>{DATA}{names}</C:calendar-multiget>"))
+            .report(format!(
+                "<C:calendar-multiget {NAMESPACES}>{DATA_PROPS}{names}</C:calendar-multiget>"
+            ))
             .await?;
         Ok(text.matches("BEGIN:VEVENT").count())
     }
 
     async fn week(&mut self) -> Result<usize> {
         let body = format!(
-            "<C:calendar-query {SPACES}>{DATA}<C:filter><C:comp-filter name='VCALENDAR'><C:comp-filter name='VEVENT'>\
+            "<C:calendar-query {NAMESPACES}>{DATA_PROPS}<C:filter><C:comp-filter name='VCALENDAR'><C:comp-filter name='VEVENT'>\
              <C:time-range start='20260601T000000Z' end='20260608T000000Z'/></C:comp-filter></C:comp-filter></C:filter></C:calendar-query>"
         );
         Ok(self.report(body).await?.matches("BEGIN:VEVENT").count())
@@ -183,7 +189,7 @@ impl<'s> Device<'s> {
 }
 
 /// Returns the CPU time of a process in seconds.
-fn processor(pid: u32) -> Result<f64> {
+fn cpu_seconds(pid: u32) -> Result<f64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let fields = text.rsplit_once(") ").context("no state")?.1.split(' ').skip(11).take(2);
     Ok(fields.map(str::parse::<f64>).sum::<Result<f64, _>>()? / 100.0)
@@ -200,12 +206,14 @@ pub(crate) async fn rates(
     let (name, mut devices, mut found) = (format!("bench{round}"), Vec::new(), Map::new());
     for user in users {
         let mut device = Device::new(server, user, &name).await?;
-        device.ask("MKCALENDAR", &device.calendar.clone(), ("Depth", "0"), String::new()).await?;
+        device
+            .send_request("MKCALENDAR", &device.calendar.clone(), ("Depth", "0"), String::new())
+            .await?;
         devices.push(device);
     }
     // Cyrus requires UIDs to be unique across all calendars of a user.
     let name = &format!("{name}-");
-    let (own, whole) = (processor(std::process::id())?, Instant::now());
+    let (own, whole) = (cpu_seconds(std::process::id())?, Instant::now());
     for what in ["PUT", "sync without news", "events of a week", "50 events by name"] {
         let count = if what == "PUT" { events } else { requests };
         let begin = Instant::now();
@@ -228,11 +236,11 @@ pub(crate) async fn rates(
         );
         found.insert(format!("{what}: entries"), json!(entries));
         for device in devices.iter_mut().filter(|_| what == "PUT") {
-            let there = device.catch_up().await?;
-            ensure!(there == events, "{there} of {events} events are there");
+            let synced = device.catch_up().await?;
+            ensure!(synced == events, "{synced} of {events} events are there");
         }
     }
-    let share = (processor(std::process::id())? - own) / whole.elapsed().as_secs_f64();
+    let share = (cpu_seconds(std::process::id())? - own) / whole.elapsed().as_secs_f64();
     eprintln!("the client took {:.0} % of one processor", share * 100.0);
     Ok(found.into())
 }
@@ -246,8 +254,8 @@ pub(crate) async fn company(
     requests: usize,
 ) -> Result<Value> {
     let first = users.first().context("no users")?;
-    let mut asker = Device::new(server, first, "calendar").await?;
-    let (outbox, from, to) = (format!("{}outbox/", asker.home), day(7), day(14));
+    let mut organizer = Device::new(server, first, "calendar").await?;
+    let (outbox, from, to) = (format!("{}outbox/", organizer.home), day(7), day(14));
     let mut times = [Vec::new(), Vec::new()];
     // Free/busy is measured first, while no other request has read these calendars.
     for colleagues in users.chunks_exact(COLLEAGUES.min(users.len())).take(25) {
@@ -259,7 +267,8 @@ pub(crate) async fn company(
         );
         for times in &mut times {
             let begin = Instant::now();
-            let text = asker.ask("POST", &outbox, ("Depth", "0"), body.clone()).await?;
+            let text =
+                organizer.send_request("POST", &outbox, ("Depth", "0"), body.clone()).await?;
             times.push(begin.elapsed().as_secs_f64() * 1000.0);
             let busy = text
                 .split("BEGIN:VFREEBUSY")
@@ -280,18 +289,18 @@ pub(crate) async fn company(
         ensure!(device.catch_up().await? > 0, "{user} has no events");
         whole += begin.elapsed();
         // The server would close the idle connection while the other devices sync.
-        device.open = None;
+        device.connection = None;
         devices.push(device);
     }
     let (count, mut costs) = (devices.len(), Vec::new());
-    for is_kept in [false, true] {
-        let before = processor(pid)?;
+    for reuse_connection in [false, true] {
+        let before = cpu_seconds(pid)?;
         for number in 0..requests {
             let device = &mut devices[number % count];
-            device.open.take_if(|_| !is_kept);
+            device.connection.take_if(|_| !reuse_connection);
             ensure!(device.sync().await? == 0, "there is news");
         }
-        costs.push((processor(pid)? - before) * 1000.0 / requests as f64);
+        costs.push((cpu_seconds(pid)? - before) * 1000.0 / requests as f64);
     }
     Ok(json!([
         ["sync without news, processor time", costs[1]],
@@ -306,7 +315,7 @@ pub(crate) async fn company(
 
 /// Simulates one phone per user that syncs once per `interval`, until standard input ends. Prints a
 /// line when every phone has completed its initial sync.
-pub(crate) async fn phones(server: &Server, users: &[&str], pause: Duration) -> Result<Value> {
+pub(crate) async fn phones(server: &Server, users: &[&str], interval: Duration) -> Result<Value> {
     let mut devices = Vec::new();
     for user in users {
         let mut device = Device::new(server, user, "calendar").await?;
@@ -323,17 +332,19 @@ pub(crate) async fn phones(server: &Server, users: &[&str], pause: Duration) -> 
     let (start, listing) = (
         tokio::time::Instant::now(),
         format!(
-            "<propfind {SPACES}><prop><displayname/><resourcetype/><sync-token/><current-user-privilege-set/></prop></propfind>"
+            "<propfind {NAMESPACES}><prop><displayname/><resourcetype/><sync-token/><current-user-privilege-set/></prop></propfind>"
         ),
     );
-    let phone = async |(place, mut device): (usize, Device<'_>)| {
-        let first = start + pause.mul_f64(place as f64 / users.len() as f64);
-        let (mut wakes, mut syncs) = (tokio::time::interval_at(first, pause), 0);
+    let phone = async |(index, mut device): (usize, Device<'_>)| {
+        let first = start + interval.mul_f64(index as f64 / users.len() as f64);
+        let (mut wakes, mut syncs) = (tokio::time::interval_at(first, interval), 0);
         while end.run_until_cancelled(wakes.tick()).await.is_some() {
             // A phone loses its connection while it sleeps.
-            device.open = None;
-            device.ask("PROPFIND", &device.home.clone(), ("Depth", "1"), listing.clone()).await?;
-            if (place + syncs).is_multiple_of(5) {
+            device.connection = None;
+            device
+                .send_request("PROPFIND", &device.home.clone(), ("Depth", "1"), listing.clone())
+                .await?;
+            if (index + syncs).is_multiple_of(5) {
                 device.put(&name, syncs).await?;
             }
             if device.sync().await? > 0 {

@@ -13,10 +13,10 @@ use hyper::{Request, client::conn::http2::SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::{net::TcpStream, task::JoinSet};
 
-const SHARE: usize = 32;
+const WRITERS_PER_CONNECTION: usize = 32;
 /// The number of keys that the writers cycle through.
 const KEYS: u64 = 10_000;
-const VALUE: usize = 1024;
+const VALUE_SIZE: usize = 1024;
 
 async fn connect(address: SocketAddr) -> Result<SendRequest<Full<Bytes>>> {
     ensure!(address.ip().is_loopback(), "benchmarks talk to loopback only");
@@ -37,9 +37,9 @@ fn put(key: u64) -> Bytes {
     message.put_slice(key.as_bytes());
     message.put_u8(0x12);
     // The length is a two-byte varint.
-    message.put_u8((VALUE & 0x7f) as u8 | 0x80);
-    message.put_u8((VALUE >> 7) as u8);
-    message.put_bytes(0x5a, VALUE);
+    message.put_u8((VALUE_SIZE & 0x7f) as u8 | 0x80);
+    message.put_u8((VALUE_SIZE >> 7) as u8);
+    message.put_bytes(0x5a, VALUE_SIZE);
     let mut framed = BytesMut::new();
     framed.put_u8(0);
     framed.put_u32(message.len() as u32);
@@ -57,8 +57,8 @@ async fn put_once(
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(Full::new(put(key)))?;
-    let answer = sender.send_request(request).await?;
-    let whole = answer.into_body().collect().await?;
+    let response = sender.send_request(request).await?;
+    let whole = response.into_body().collect().await?;
     let trailers = whole.trailers().context("no trailers")?;
     let status = trailers.get("grpc-status").context("no status")?;
     ensure!(status == "0", "etcd answered {status:?} {:?}", trailers.get("grpc-message"));
@@ -72,14 +72,14 @@ pub(crate) async fn puts(
     seconds: u64,
 ) -> Result<serde_json::Value> {
     let mut senders = Vec::new();
-    for _ in 0..(writers as usize).div_ceil(SHARE) {
+    for _ in 0..(writers as usize).div_ceil(WRITERS_PER_CONNECTION) {
         senders.push(connect(address).await?);
     }
     let begin = Instant::now();
     let end = begin + Duration::from_secs(seconds);
     let mut tasks = JoinSet::new();
     for writer in 0..writers {
-        let mut sender = senders[writer as usize / SHARE].clone();
+        let mut sender = senders[writer as usize / WRITERS_PER_CONNECTION].clone();
         tasks.spawn(async move {
             let mut done = 0_u64;
             while Instant::now() < end {

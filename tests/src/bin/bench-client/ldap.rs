@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use crate::tls;
 
 /// The parameters of the LDAP benchmark.
-pub(crate) struct Load<'a> {
+pub(crate) struct LdapLoad<'a> {
     pub(crate) url: &'a str,
     pub(crate) dn: &'a str,
     pub(crate) password: &'a str,
@@ -21,7 +21,7 @@ pub(crate) struct Load<'a> {
 }
 
 /// The name and template of each search filter. `{}` is replaced by a number.
-const KINDS: &[(&str, &str)] = &[
+const FILTERS: &[(&str, &str)] = &[
     ("equality", "(mail=person{}@example.test)"),
     ("prefix", "(cn=Person {}*)"),
     ("substring", "(cn=*on {}7*)"),
@@ -29,7 +29,7 @@ const KINDS: &[(&str, &str)] = &[
 ];
 
 /// Measures the rate, the 99th percentile latency and the number of entries for each filter.
-pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
+pub(crate) async fn run(load: &LdapLoad<'_>) -> Result<serde_json::Value> {
     let mut bound = Vec::new();
     for _ in 0..load.clients.max(1) {
         let settings = ldap3::LdapConnSettings::new().set_config(tls()?);
@@ -40,7 +40,7 @@ pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
         bound.push(ldap);
     }
     let mut found = serde_json::Map::new();
-    for (kind, filter) in KINDS {
+    for (kind, filter) in FILTERS {
         let start = Instant::now();
         let mut tasks = JoinSet::new();
         for (at, ldap) in bound.iter().enumerate() {
@@ -48,7 +48,7 @@ pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
             let filters: Vec<String> = numbers
                 .map(|number| filter.replace("{}", &((number * 7_919) % load.people).to_string()))
                 .collect();
-            tasks.spawn(searching(ldap.clone(), load.base.to_owned(), filters));
+            tasks.spawn(run_client(ldap.clone(), load.base.to_owned(), filters));
         }
         let (mut entries, mut times) = (0, Vec::new());
         while let Some(ended) = tasks.join_next().await {
@@ -67,7 +67,7 @@ pub(crate) async fn run(load: &Load<'_>) -> Result<serde_json::Value> {
 }
 
 /// Runs the searches of one client sequentially. Returns the number of entries and the latencies.
-async fn searching(
+async fn run_client(
     mut ldap: ldap3::Ldap,
     base: String,
     filters: Vec<String>,

@@ -13,8 +13,8 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
     cluster::{ClusterOptions, TestCluster, wait},
-    ledger::Outcome,
-    load::{Endpoint, append, message},
+    history::OpOutcome,
+    load::{NodeEndpoint, append, message},
 };
 use serde_json::{Value, json};
 
@@ -24,12 +24,12 @@ mod probe;
 use probe::Probes;
 
 /// The timeout of every wait.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn main() -> std::process::ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let done = match words.as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let done = match args.as_slice() {
         ["hold", users, password] => hold(users, password),
         ["failover", rounds] => failover::failover(rounds, ""),
         ["failover", rounds, way] => failover::failover(rounds, way),
@@ -59,7 +59,7 @@ fn hold(users: &str, password: &str) -> Result<Value> {
     let users: usize = users.parse()?;
     let mut options = ClusterOptions::nodes(3);
     for number in 0..users {
-        options.more_answers +=
+        options.extra_answers +=
             &format!("[[users]]\nname = 'user{number}'\npassword = '{password}'\n");
     }
     let cluster = TestCluster::with(options)?;
@@ -73,7 +73,7 @@ fn hold(users: &str, password: &str) -> Result<Value> {
 }
 
 /// Returns the CPU time that a process has used.
-fn processor_time(pid: u32) -> Result<Duration> {
+fn cpu_time(pid: u32) -> Result<Duration> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let (_, rest) = text.rsplit_once(')').context("no stat")?;
     let fields: Vec<_> = rest.split_whitespace().collect();
@@ -81,7 +81,7 @@ fn processor_time(pid: u32) -> Result<Duration> {
     Ok(Duration::from_millis(ticks * 10))
 }
 
-fn resident(pid: u32) -> Result<u64> {
+fn resident_mib(pid: u32) -> Result<u64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = text.lines().find(|line| line.starts_with("VmRSS")).context("no VmRSS")?;
     Ok(line.split_whitespace().nth(1).context("no number")?.parse::<u64>()? / 1024)
@@ -93,17 +93,17 @@ fn idle(seconds: &str) -> Result<Value> {
     let cluster = TestCluster::start(3)?;
     std::thread::sleep(Duration::from_secs(5));
     let pid = cluster.node(2).pid();
-    let before = processor_time(pid)?;
+    let before = cpu_time(pid)?;
     std::thread::sleep(Duration::from_secs(seconds));
-    let used = processor_time(pid)? - before;
+    let used = cpu_time(pid)? - before;
     Ok(json!({
         "percent of one processor": 100.0 * used.as_secs_f64() / seconds as f64,
-        "resident MiB": resident(pid)?,
+        "resident MiB": resident_mib(pid)?,
     }))
 }
 
 /// How long a node is frozen, to simulate the migration or snapshot of a virtual machine.
-const PAUSE: Duration = Duration::from_millis(200);
+const FREEZE_DURATION: Duration = Duration::from_millis(200);
 
 /// Returns the leaders of the domain group and of the stores, as node 1 reports them.
 fn leaders(cluster: &TestCluster) -> Result<Vec<Option<usize>>> {
@@ -136,20 +136,20 @@ fn steady(seconds: &str) -> Result<Value> {
         }));
     }
     for number in 1..=3 {
-        probes.add(Endpoint::of(&cluster, number)?, false, format!("steady-{number}"));
+        probes.add(NodeEndpoint::for_node(&cluster, number)?, false, format!("steady-{number}"));
     }
     std::thread::sleep(Duration::from_secs(5));
     let mut known = leaders(&cluster)?;
-    let (begin, mut pauses, mut changes, mut looks) = (Instant::now(), 0_usize, 0, 0);
+    let (begin, mut pauses, mut changes, mut samples) = (Instant::now(), 0_usize, 0, 0);
     while begin.elapsed() < time {
         cluster.pause(1 + pauses % 3, true)?;
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(FREEZE_DURATION);
         cluster.pause(1 + pauses % 3, false)?;
         pauses += 1;
         for _ in 0..3 {
             std::thread::sleep(Duration::from_millis(400));
             let now = leaders(&cluster)?;
-            looks += 1;
+            samples += 1;
             let changed = known.iter().zip(&now).filter(|(before, now)| before != now).count();
             if changed > 0 {
                 eprintln!("after {:?}: {known:?} became {now:?}", begin.elapsed());
@@ -164,13 +164,13 @@ fn steady(seconds: &str) -> Result<Value> {
     }
     let accepted = probes.accepted();
     Ok(json!({
-        "seconds": time.as_secs(), "pauses of 200 ms": pauses, "looks": looks,
+        "seconds": time.as_secs(), "pauses of 200 ms": pauses, "looks": samples,
         "messages accepted": accepted, "leader changes": changes,
     }))
 }
 
 /// The body size in bytes of each message in the mailbox that is replicated and moved.
-const MESSAGE: usize = 256 << 10;
+const MESSAGE_SIZE: usize = 256 << 10;
 
 /// Fills a mailbox with `megabytes` of mail, and measures how fast it is moved and how fast a
 /// joining node receives its replica.
@@ -179,12 +179,12 @@ fn copies(megabytes: &str) -> Result<Value> {
     let mut cluster = TestCluster::start(3)?;
     let line = format!("{}\r\n", "0123456789abcdef".repeat(4));
     let begin = Instant::now();
-    let mut imap = Endpoint::of(&cluster, 1)?.imap("anna", PATIENCE)?;
-    for number in 0..(megabytes << 20) / MESSAGE {
+    let mut imap = NodeEndpoint::for_node(&cluster, 1)?.imap("anna", TIMEOUT)?;
+    for number in 0..(megabytes << 20) / MESSAGE_SIZE {
         let id = format!("fill-{number}");
-        let text = format!("{}\r\n{}", message(&id), line.repeat(MESSAGE / line.len()));
+        let text = format!("{}\r\n{}", message(&id), line.repeat(MESSAGE_SIZE / line.len()));
         match append(&mut imap, &text)? {
-            Outcome::Placed(..) => {}
+            OpOutcome::Placed(..) => {}
             other => bail!("{other:?}"),
         }
     }
@@ -193,7 +193,7 @@ fn copies(megabytes: &str) -> Result<Value> {
 
     let begin = Instant::now();
     let made = cluster.node(1).json(["store", "move", "anna", "2", "--yes"])?;
-    let moved = wait(PATIENCE * 10, || {
+    let moved = wait(TIMEOUT * 10, || {
         let moves = cluster.node(1).json(["store", "moves"])?;
         let last = moves.as_array().and_then(|all| all.last()).context("no move")?.clone();
         ensure!(last["state"] == "done", "{last} {made}");
@@ -204,7 +204,7 @@ fn copies(megabytes: &str) -> Result<Value> {
     cluster.node(1).json(["store", "set-replicas", "2", "4", "--yes"])?;
     let begin = Instant::now();
     let number = cluster.add("main")?;
-    let seeded = wait(PATIENCE * 10, || {
+    let seeded = wait(TIMEOUT * 10, || {
         let status = cluster.status(1)?;
         let stores = status["stores"].as_array().context("no stores")?;
         let two = stores.iter().find(|store| store["id"] == 2).context("no store 2")?;

@@ -21,15 +21,15 @@ use posthouse_cluster::{
     sqlite::Database,
 };
 
-mod apart;
 #[path = "../../../../cluster/src/group/tests/local.rs"]
 mod local;
 mod members;
+mod multi_process;
 
 use local::{Failure, Switch};
-use members::{Rows, STEPS, links};
+use members::{MIGRATIONS, RowMachine, links};
 
-const PAYLOAD: usize = 1024;
+const PAYLOAD_SIZE: usize = 1024;
 const PROPOSERS: [usize; 3] = [1, 16, 256];
 
 /// Starts a member. Member 1 bootstraps the group.
@@ -40,13 +40,13 @@ async fn member(id: u64, network: Arc<dyn Network>, folder: &Path) -> (Node, Gro
     let options = NodeOptions { id: NodeId(id), log, network, level: posthouse_cluster::LEVEL };
     let node = Node::open(Environment::real(), options).await.unwrap();
     let spec = GroupSpec { id: GroupId(1), name: "rate".into(), bootstrap: id == 1 };
-    let machine = Rows(Database::open(&folder.join("rows"), STEPS).unwrap());
+    let machine = RowMachine(Database::open(&folder.join("rows"), MIGRATIONS).unwrap());
     let group = node.start_group(spec, Box::new(machine)).await.unwrap();
     (node, group)
 }
 
 /// Adds the other members to the first member's group as voters.
-async fn gather(first: &Group, count: u64) {
+async fn add_members(first: &Group, count: u64) {
     for id in 2..=count {
         first.add_learner(NodeId(id)).await.unwrap();
     }
@@ -58,17 +58,17 @@ async fn start(networks: &[Arc<dyn Network>], folder: &Path) -> Vec<(Node, Group
     for (id, network) in (1..).zip(networks) {
         members.push(member(id, network.clone(), folder).await);
     }
-    gather(&members[0].1, members.len() as u64).await;
+    add_members(&members[0].1, members.len() as u64).await;
     members
 }
 
 /// Measures the commit rates with each member in a separate process.
-async fn apart(nodes: u64, time: Duration, folder: &Path) {
-    let (others, network) = apart::start(nodes, folder).await;
+async fn run_multi_process(nodes: u64, time: Duration, folder: &Path) {
+    let (others, network) = multi_process::start(nodes, folder).await;
     let (node, group) = member(1, network, folder).await;
-    gather(&group, nodes).await;
+    add_members(&group, nodes).await;
     for proposers in PROPOSERS {
-        commits(&group, proposers, time).await;
+        measure_commits(&group, proposers, time).await;
     }
     for mut other in others {
         drop(other.stdin.take());
@@ -77,34 +77,34 @@ async fn apart(nodes: u64, time: Duration, folder: &Path) {
     node.shutdown().await.unwrap();
 }
 
-async fn commits(group: &Group, proposers: usize, time: Duration) {
+async fn measure_commits(group: &Group, proposers: usize, time: Duration) {
     let start = Instant::now();
     let tasks: Vec<_> = (0..proposers)
         .map(|_| {
-            let (group, command) = (group.clone(), Bytes::from(vec![7; PAYLOAD]));
+            let (group, command) = (group.clone(), Bytes::from(vec![7; PAYLOAD_SIZE]));
             tokio::spawn(async move {
-                let mut waits = Vec::new();
+                let mut latencies = Vec::new();
                 while start.elapsed() < time {
-                    let asked = Instant::now();
+                    let proposed_at = Instant::now();
                     group.propose(command.clone()).await.unwrap();
-                    waits.push(asked.elapsed());
+                    latencies.push(proposed_at.elapsed());
                 }
-                waits
+                latencies
             })
         })
         .collect();
-    let mut waits = Vec::new();
+    let mut latencies = Vec::new();
     for task in tasks {
-        waits.extend(task.await.unwrap());
+        latencies.extend(task.await.unwrap());
     }
-    let rate = waits.len() as f64 / start.elapsed().as_secs_f64();
-    println!("proposers {proposers:>3}: {rate:>8.0} commits/s, {}", spread(waits));
+    let rate = latencies.len() as f64 / start.elapsed().as_secs_f64();
+    println!("proposers {proposers:>3}: {rate:>8.0} commits/s, {}", format_percentiles(latencies));
 }
 
-fn spread(mut waits: Vec<Duration>) -> String {
-    waits.sort_unstable();
+fn format_percentiles(mut latencies: Vec<Duration>) -> String {
+    latencies.sort_unstable();
     let at = |part: usize| {
-        waits.get(waits.len().saturating_sub(1) * part / 100).copied().unwrap_or_default()
+        latencies.get(latencies.len().saturating_sub(1) * part / 100).copied().unwrap_or_default()
     };
     format!("p50 {:.1?}, p99 {:.1?}, max {:.1?}", at(50), at(99), at(100))
 }
@@ -150,59 +150,68 @@ async fn gap(group: &Group, event: impl Future<Output = ()>) -> Duration {
 }
 
 async fn gaps(members: &[(Node, Group)], switch: Option<&Switch>, rounds: usize) {
-    let mut waits = Vec::new();
+    let mut latencies = Vec::new();
     for _ in 0..rounds {
         let (from, count) = (leader(members).await, members.len());
         let (to, writer) = ((from + 1) % count, (from + count - 1) % count);
-        let hand_over = async { members[from].1.transfer(NodeId(to as u64 + 1)).await.unwrap() };
-        waits.push(gap(&members[writer].1, hand_over).await);
+        let hand_over =
+            async { members[from].1.transfer_leadership(NodeId(to as u64 + 1)).await.unwrap() };
+        latencies.push(gap(&members[writer].1, hand_over).await);
     }
-    println!("handed over, {rounds} rounds: longest gap {}", spread(waits));
+    println!("handed over, {rounds} rounds: longest gap {}", format_percentiles(latencies));
     let Some(switch) = switch else { return };
     for failure in [Failure::Refuses, Failure::Silent] {
-        let mut waits = Vec::new();
+        let mut latencies = Vec::new();
         for _ in 0..rounds {
             let from = leader(members).await;
             let writer = (from + 1) % members.len();
             let lost = async { switch.fail(from as u64 + 1, Some(failure)) };
-            waits.push(gap(&members[writer].1, lost).await);
+            latencies.push(gap(&members[writer].1, lost).await);
             switch.fail(from as u64 + 1, None);
             while members[from].1.read_barrier().await.is_err() {}
         }
-        println!("leader lost, {failure:?}, {rounds} rounds: longest gap {}", spread(waits));
+        println!(
+            "leader lost, {failure:?}, {rounds} rounds: longest gap {}",
+            format_percentiles(latencies)
+        );
     }
 }
 
 #[tokio::main]
 async fn main() {
     let mut arguments = std::env::args().skip(1);
-    let how = arguments.next().unwrap_or_default();
-    if how == apart::MEMBER {
+    let mode = arguments.next().unwrap_or_default();
+    if mode == multi_process::MEMBER_ARG {
         let id = arguments.next().unwrap().parse().unwrap();
         let folder = PathBuf::from(arguments.next().unwrap());
-        let (node, _group) = member(id, apart::join(id, &folder).await, &folder).await;
-        apart::dismissed().await;
+        let (node, _group) = member(id, multi_process::join(id, &folder).await, &folder).await;
+        multi_process::wait_for_parent().await;
         return node.shutdown().await.unwrap();
     }
-    let mut number = |otherwise| arguments.next().and_then(|n| n.parse().ok()).unwrap_or(otherwise);
+    let mut number = |default| arguments.next().and_then(|n| n.parse().ok()).unwrap_or(default);
     let (nodes, seconds, rounds) = (number(3), number(3), number(20));
     let folder = arguments.next().map_or_else(std::env::temp_dir, PathBuf::from);
     let folder = folder.join("posthouse-cluster-rate");
     let _ = fs::remove_dir_all(&folder);
-    if how == "processes" {
-        apart(nodes, Duration::from_secs(seconds), &folder).await;
+    if mode == "processes" {
+        run_multi_process(nodes, Duration::from_secs(seconds), &folder).await;
         let _ = fs::remove_dir_all(&folder);
         return;
     }
     let switch = Switch::default();
-    let by_links = how == "links";
+    let by_links = mode == "links";
     let networks = match by_links {
         true => links(nodes).await,
         false => (1..=nodes).map(|id| switch.port(id)).collect(),
     };
     let members = start(&networks, &folder).await;
     for proposers in PROPOSERS {
-        commits(&members[leader(&members).await].1, proposers, Duration::from_secs(seconds)).await;
+        measure_commits(
+            &members[leader(&members).await].1,
+            proposers,
+            Duration::from_secs(seconds),
+        )
+        .await;
     }
     if nodes > 2 {
         gaps(&members, (!by_links).then_some(&switch), rounds as usize).await;

@@ -5,29 +5,34 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    Applied, Command, CopyWork, Environment, MachineError, NodeId, Schema, StateMachine,
-    authority::{Authority, NodeKey, VALIDITY},
-    link::{LinkOptions, Links, Peer, Timing},
+    AppliedPosition, Command, Environment, MachineError, NodeId, SchemaVersion, SnapshotJob,
+    StateMachine,
+    ca::{CertificateAuthority, NodeKey, VALIDITY},
+    link::{LinkOptions, LinkTiming, Links, Peer},
     network::Network,
     sqlite::{Database, Migration},
 };
 
 /// The schema of [`RowMachine`].
-pub(crate) const STEPS: &[Migration] = &[Migration::Changes(
+pub(crate) const MIGRATIONS: &[Migration] = &[Migration::Breaking(
     "CREATE TABLE entry (key INTEGER PRIMARY KEY, data BLOB NOT NULL) STRICT",
 )];
 /// The number of keys that the commands cycle through.
 const KEYS: u64 = 10_000;
 
 /// A state machine that writes each command into a row, as etcd writes it into a key.
-pub(crate) struct Rows(pub(crate) Database);
+pub(crate) struct RowMachine(pub(crate) Database);
 
-impl StateMachine for Rows {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+impl StateMachine for RowMachine {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.0.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         let transaction = self.0.connection().transaction()?;
         for command in batch {
             let sql = "INSERT INTO entry (key, data) VALUES (?1, ?2)
@@ -40,7 +45,7 @@ impl StateMachine for Rows {
         Ok(vec![Bytes::new(); batch.len()])
     }
 
-    fn schema(&self) -> Schema {
+    fn schema(&self) -> SchemaVersion {
         self.0.schema()
     }
 
@@ -48,7 +53,7 @@ impl StateMachine for Rows {
         self.0.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
         self.0.snapshot(&into.join("rows"))
     }
 
@@ -60,22 +65,22 @@ impl StateMachine for Rows {
 /// Returns the networks of `count` nodes that are connected by mutual TLS on loopback.
 pub(crate) async fn links(count: u64) -> Vec<Arc<dyn Network>> {
     let env = Environment::real();
-    let authority = Authority::generate("rate", env.clock.now()).unwrap();
+    let ca = CertificateAuthority::generate("rate", env.clock.now()).unwrap();
     let (mut all, mut peers) = (Vec::new(), Vec::new());
     for number in 1..=count {
         let (id, key) = (NodeId(number), NodeKey::generate().unwrap());
         let now = env.clock.now();
-        let certificate = authority.certify(key.public_key(), id, now, VALIDITY).unwrap();
+        let certificate = ca.issue_certificate(key.public_key(), id, now, VALIDITY).unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let hash = key.public_key_hash();
         let options = LinkOptions {
             id,
             key,
             certificate,
-            authorities: vec![authority.certificate_der().to_vec()],
+            ca_certificates: vec![ca.certificate_der().to_vec()],
             listener,
             level: posthouse_cluster::LEVEL,
-            timing: Timing::default(),
+            timing: LinkTiming::default(),
         };
         let links = Links::start(env.clone(), options).unwrap();
         let addresses = vec![links.local_addr().to_string()];

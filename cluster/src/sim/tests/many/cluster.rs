@@ -11,23 +11,24 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::{
-    checks::Checks,
-    registers::{Registers, View},
+    invariants::InvariantChecker,
+    registers::{Registers, ReplicaView},
 };
 use crate::{
     Group, GroupId, GroupSpec, Node, NodeId, NodeOptions,
     log::LogOptions,
-    sim::{Boot, Crash, SimDisk, World},
+    sim::{CrashKind, ProcessContext, SimDisk, World},
 };
 
 pub(super) const GROUP: GroupId = GroupId(1);
 /// The segments and the cache are small, so that a short run fills several segments and reads from
 /// files.
-pub(super) const LOG: LogOptions = LogOptions { segment: 16384, min_free: 32768, cache: 4096 };
+pub(super) const LOG: LogOptions =
+    LogOptions { segment_size: 16384, min_free: 32768, cache_size: 4096 };
 /// How often failed nodes are restarted and the membership is reconciled.
-const CARE: u64 = 100;
+const SUPERVISE_INTERVAL_MS: u64 = 100;
 /// How often the logs are compared.
-const COMPARE: u64 = 20;
+const COMPARE_INTERVAL_MS: u64 = 20;
 
 pub(super) fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
@@ -35,60 +36,65 @@ pub(super) fn ms(milliseconds: u64) -> Duration {
 
 /// The components of a running node.
 #[derive(Clone)]
-pub(super) struct Running {
+pub(super) struct RunningNode {
     pub node: Node,
     pub group: Group,
-    pub view: Arc<Mutex<View>>,
+    pub view: Arc<Mutex<ReplicaView>>,
 }
 
 /// The result of starting a node.
 #[derive(Default)]
-pub(super) struct Started {
-    running: Option<Running>,
+pub(super) struct StartResult {
+    running: Option<RunningNode>,
     failed: Option<String>,
 }
 
 /// One node across its restarts.
 struct Member {
-    life: u64,
-    started: Arc<Mutex<Started>>,
+    incarnation: u64,
+    started: Arc<Mutex<StartResult>>,
     /// The time at which the node is restarted, if it is down.
-    due: Option<Duration>,
+    restart_at: Option<Duration>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct DesiredMembership {
     pub voters: BTreeSet<NodeId>,
     pub learners: BTreeSet<NodeId>,
 }
 
-pub(super) struct Cluster {
+pub(super) struct SimCluster {
     pub world: World,
-    pub checks: Checks,
+    pub checks: InvariantChecker,
     pub random: ChaCha12Rng,
-    pub wanted: Wanted,
+    pub wanted: DesiredMembership,
     /// The number of injected faults, by kind.
     pub counts: BTreeMap<&'static str, u64>,
     members: BTreeMap<NodeId, Member>,
-    caring: Arc<Mutex<bool>>,
+    reconciling: Arc<Mutex<bool>>,
     _scratch: tempfile::TempDir,
 }
 
-async fn start(boot: Boot, id: NodeId, disk: SimDisk, checks: Checks) -> Result<Running, String> {
-    let Boot { environment, network, folder } = boot;
-    let options = NodeOptions { id, log: folder.join("log"), network, level: crate::LEVEL };
+async fn start(
+    boot: ProcessContext,
+    id: NodeId,
+    disk: SimDisk,
+    checks: InvariantChecker,
+) -> Result<RunningNode, String> {
+    let ProcessContext { environment, network, dir } = boot;
+    let options = NodeOptions { id, log: dir.join("log"), network, level: crate::LEVEL };
     let node = Node::open_with(environment, options, LOG).await.map_err(|e| e.to_string())?;
-    let opened = Registers::open(&disk, id, &folder.join("state"), &checks);
+    let opened = Registers::open(&disk, id, &dir.join("state"), &checks);
     let (machine, view) = opened.map_err(|error| error.to_string())?;
     let spec = GroupSpec { id: GROUP, name: "registers".into(), bootstrap: id == NodeId(1) };
     let group = node.start_group(spec, Box::new(machine)).await.map_err(|e| e.to_string())?;
-    checks.started(id, group.inner.engine.as_ref(), GROUP);
-    Ok(Running { node, group, view })
+    checks.check_restart(id, group.inner.engine.as_ref(), GROUP);
+    Ok(RunningNode { node, group, view })
 }
 
 /// Moves the membership towards the desired one. Errors are ignored, because the supervisor
 /// retries.
-async fn change(group: Group, wanted: Wanted) {
+async fn reconcile_members(group: Group, wanted: DesiredMembership) {
     let members = group.members();
     let all = wanted.voters.iter().chain(&wanted.learners);
     for node in all.clone().filter(|node| !members.contains(**node)) {
@@ -106,30 +112,30 @@ async fn change(group: Group, wanted: Wanted) {
     }
 }
 
-impl Cluster {
+impl SimCluster {
     /// Creates `size` stopped nodes. The first bootstraps the group, and all become voters.
     pub(super) fn new(seed: u64, size: u64) -> Self {
         let scratch = tempfile::tempdir().unwrap();
         let mut random = ChaCha12Rng::seed_from_u64(seed);
         let mut world = World::new(random.random(), scratch.path());
-        let checks = Checks::default();
+        let checks = InvariantChecker::default();
         let watching = checks.clone();
-        world.wires().watch(move |exchange| watching.answered(exchange));
+        world.fabric().watch(move |exchange| watching.record_response(exchange));
         let nodes: BTreeSet<_> = (1..=size).map(NodeId).collect();
         let mut members = BTreeMap::new();
         for node in &nodes {
             world.add(*node);
-            let due = Some(ms(random.random_range(1..50)));
-            members.insert(*node, Member { life: 0, started: Arc::default(), due });
+            let restart_at = Some(ms(random.random_range(1..50)));
+            members.insert(*node, Member { incarnation: 0, started: Arc::default(), restart_at });
         }
         Self {
             world,
             checks,
             random,
-            wanted: Wanted { voters: nodes, learners: BTreeSet::new() },
+            wanted: DesiredMembership { voters: nodes, learners: BTreeSet::new() },
             counts: BTreeMap::new(),
             members,
-            caring: Arc::default(),
+            reconciling: Arc::default(),
             _scratch: scratch,
         }
     }
@@ -148,18 +154,18 @@ impl Cluster {
     }
 
     /// Returns a running node and its incarnation number.
-    pub(super) fn running(&self, node: NodeId) -> Option<(u64, Running)> {
+    pub(super) fn running(&self, node: NodeId) -> Option<(u64, RunningNode)> {
         let member = &self.members[&node];
-        member.started.lock().running.clone().map(|running| (member.life, running))
+        member.started.lock().running.clone().map(|running| (member.incarnation, running))
     }
 
-    pub(super) fn life(&self, node: NodeId) -> u64 {
-        self.members[&node].life
+    pub(super) fn incarnation(&self, node: NodeId) -> u64 {
+        self.members[&node].incarnation
     }
 
     /// Returns a node that considers itself the leader.
-    pub(super) fn leader(&self) -> Option<(NodeId, Running)> {
-        let leads = |running: &Running| running.group.inner.raft().is_leader();
+    pub(super) fn leader(&self) -> Option<(NodeId, RunningNode)> {
+        let leads = |running: &RunningNode| running.group.inner.raft().is_leader();
         let running =
             self.nodes().into_iter().filter_map(|node| Some((node, self.running(node)?.1)));
         // A deposed leader may not know it yet, so the highest term wins.
@@ -169,11 +175,11 @@ impl Cluster {
     }
 
     /// Crashes a node's process, and schedules its restart after `downtime`.
-    pub(super) fn crash(&mut self, node: NodeId, how: Crash, pause: Duration) {
-        let due = Some(self.world.now() + pause);
+    pub(super) fn crash(&mut self, node: NodeId, how: CrashKind, downtime: Duration) {
+        let due = Some(self.world.now() + downtime);
         let Some(member) = self.members.get_mut(&node) else { return };
-        member.due = due;
-        member.life += 1;
+        member.restart_at = due;
+        member.incarnation += 1;
         let old = std::mem::take(&mut member.started);
         self.world.crash(node, how);
         old.lock().running = None;
@@ -194,7 +200,7 @@ impl Cluster {
     fn boot(&mut self, node: NodeId) {
         let (Ok(boot), Some(disk)) = (self.world.boot(node), self.world.disk(node)) else { return };
         let Some(member) = self.members.get_mut(&node) else { return };
-        member.due = None;
+        member.restart_at = None;
         let (started, checks) = (member.started.clone(), self.checks.clone());
         self.world.spawn(node, async move {
             let outcome = start(boot, node, disk, checks).await;
@@ -210,24 +216,24 @@ impl Cluster {
     pub(super) fn step(&mut self) {
         for node in self.world.step() {
             self.count("power cut at a disk operation");
-            let pause = ms(self.random.random_range(5..1500));
-            self.crash(node, Crash::Power, pause);
+            let downtime = ms(self.random.random_range(5..1500));
+            self.crash(node, CrashKind::Power, downtime);
         }
         let now = self.world.now();
         for node in self.nodes() {
-            if self.members[&node].due.is_some_and(|due| due <= now) {
+            if self.members[&node].restart_at.is_some_and(|due| due <= now) {
                 self.boot(node);
             }
         }
-        self.look();
-        if (now.as_millis() as u64).is_multiple_of(CARE) {
-            self.care();
+        self.check_invariants();
+        if (now.as_millis() as u64).is_multiple_of(SUPERVISE_INTERVAL_MS) {
+            self.supervise();
         }
     }
 
     /// Checks the externally observable invariants.
-    fn look(&mut self) {
-        let compare = (self.world.now().as_millis() as u64).is_multiple_of(COMPARE);
+    fn check_invariants(&mut self) {
+        let compare = (self.world.now().as_millis() as u64).is_multiple_of(COMPARE_INTERVAL_MS);
         for node in self.nodes() {
             let Some((_, running)) = self.running(node) else { continue };
             let raft = running.group.inner.raft();
@@ -238,16 +244,16 @@ impl Cluster {
                 (server.state.is_leader(), server.vote.leader_id.term)
             };
             if leads {
-                self.checks.leads(node, (term, node.0), &running.group);
+                self.checks.check_leader(node, (term, node.0), &running.group);
             }
             if compare {
-                self.checks.log(node, &running.group, 30);
+                self.checks.check_log_matching(node, &running.group, 30);
             }
         }
     }
 
     /// Restarts failed nodes and reconciles the membership, as an administrator or systemd would.
-    fn care(&mut self) {
+    fn supervise(&mut self) {
         for node in self.nodes() {
             let (failed, running) = {
                 let started = self.members[&node].started.lock();
@@ -256,33 +262,34 @@ impl Cluster {
             let failed = failed.or_else(|| running.and_then(|r| r.group.status().failed));
             let Some(reason) = failed else { continue };
             if reason.contains("panick") || reason.contains("damaged") {
-                self.checks.violated(format!("{node}: {reason}"));
+                self.checks.report_violation(format!("{node}: {reason}"));
             }
             if reason != "stopped" {
                 self.count("node failed and was started again");
             }
-            let pause = ms(self.random.random_range(50..1000));
-            self.crash(node, Crash::Process, pause);
+            let downtime = ms(self.random.random_range(50..1000));
+            self.crash(node, CrashKind::Process, downtime);
         }
         if let Some((node, running)) = self.leader()
-            && !std::mem::replace(&mut *self.caring.lock(), true)
+            && !std::mem::replace(&mut *self.reconciling.lock(), true)
         {
-            let (wanted, caring) = (self.wanted.clone(), Caring(self.caring.clone()));
+            let (wanted, reconciling) =
+                (self.wanted.clone(), ReconcileGuard(self.reconciling.clone()));
             self.world.spawn(node, async move {
-                change(running.group, wanted).await;
-                drop(caring);
+                reconcile_members(running.group, wanted).await;
+                drop(reconciling);
             });
         }
     }
 
     /// Describes a difference between the replicas, or returns `None` if all are complete and
     /// identical.
-    pub(super) fn differs(&self) -> Option<String> {
+    pub(super) fn find_difference(&self) -> Option<String> {
         let mut first: Option<(NodeId, u64, Vec<u64>)> = None;
         for node in self.nodes() {
             let Some((_, running)) = self.running(node) else {
-                let why = self.members[&node].started.lock().failed.clone();
-                return Some(format!("{node} does not run: {why:?}"));
+                let reason = self.members[&node].started.lock().failed.clone();
+                return Some(format!("{node} does not run: {reason:?}"));
             };
             let members = running.group.members();
             if members.voters != self.wanted.voters || !members.learners.is_empty() {
@@ -314,10 +321,10 @@ impl Cluster {
         let mut text = String::new();
         for node in self.nodes() {
             let state = match self.running(node) {
-                Some((life, running)) => {
+                Some((incarnation, running)) => {
                     let status = running.group.status();
                     format!(
-                        "life {life}, term {}, leader {:?}, log {}, applied {}, members {:?}",
+                        "life {incarnation}, term {}, leader {:?}, log {}, applied {}, members {:?}",
                         status.term,
                         status.leader,
                         status.last_log,
@@ -334,9 +341,9 @@ impl Cluster {
 }
 
 /// Clears the reconciliation flag on drop, even if the node crashes.
-struct Caring(Arc<Mutex<bool>>);
+struct ReconcileGuard(Arc<Mutex<bool>>);
 
-impl Drop for Caring {
+impl Drop for ReconcileGuard {
     fn drop(&mut self) {
         *self.0.lock() = false;
     }

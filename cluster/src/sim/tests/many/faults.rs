@@ -4,15 +4,15 @@ use std::{io::ErrorKind, path::Path, time::Duration};
 
 use rand::{Rng, seq::SliceRandom};
 
-use super::cluster::{Cluster, ms};
+use super::cluster::{SimCluster, ms};
 use crate::{
     NodeId,
     env::Disk,
-    sim::{Crash, Link},
+    sim::{CrashKind, LinkConditions},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum FaultKind {
     Kill,
     PowerCut,
     PowerCutInDiskOperation,
@@ -23,10 +23,10 @@ pub(super) enum Kind {
     Partition,
     OneWay,
     Bridge,
-    LeaderAlone,
+    LeaderIsolated,
     SwizzleClog,
     Lossy,
-    FarAway,
+    HighLatency,
     SlowDisk,
     DiskError,
     DiskFull,
@@ -39,34 +39,34 @@ pub(super) enum Kind {
 }
 
 /// All fault kinds, with their names in the report.
-pub(super) const KINDS: [(Kind, &str); 23] = [
-    (Kind::Kill, "process killed"),
-    (Kind::PowerCut, "power cut"),
-    (Kind::PowerCutInDiskOperation, "power cut at the nth disk operation, armed"),
-    (Kind::PowerCutOfAll, "power cut of all nodes"),
-    (Kind::KillOfLeader, "leader killed"),
-    (Kind::Pause, "pause of a node"),
-    (Kind::PauseOfLeader, "pause of the leader"),
-    (Kind::Partition, "partition"),
-    (Kind::OneWay, "one-way partition"),
-    (Kind::Bridge, "bridge"),
-    (Kind::LeaderAlone, "leader cut off"),
-    (Kind::SwizzleClog, "swizzle-clog"),
-    (Kind::Lossy, "lossy network"),
-    (Kind::FarAway, "slow network"),
-    (Kind::SlowDisk, "slow disk"),
-    (Kind::DiskError, "disk error"),
-    (Kind::DiskFull, "disk full"),
-    (Kind::ClockJump, "clock jump"),
-    (Kind::Drift, "clock drift"),
-    (Kind::Transfer, "leadership handed over"),
-    (Kind::Members, "members changed"),
-    (Kind::Checkpoint, "checkpoint"),
-    (Kind::Restart, "restart in order"),
+pub(super) const FAULT_KINDS: [(FaultKind, &str); 23] = [
+    (FaultKind::Kill, "process killed"),
+    (FaultKind::PowerCut, "power cut"),
+    (FaultKind::PowerCutInDiskOperation, "power cut at the nth disk operation, armed"),
+    (FaultKind::PowerCutOfAll, "power cut of all nodes"),
+    (FaultKind::KillOfLeader, "leader killed"),
+    (FaultKind::Pause, "pause of a node"),
+    (FaultKind::PauseOfLeader, "pause of the leader"),
+    (FaultKind::Partition, "partition"),
+    (FaultKind::OneWay, "one-way partition"),
+    (FaultKind::Bridge, "bridge"),
+    (FaultKind::LeaderIsolated, "leader cut off"),
+    (FaultKind::SwizzleClog, "swizzle-clog"),
+    (FaultKind::Lossy, "lossy network"),
+    (FaultKind::HighLatency, "slow network"),
+    (FaultKind::SlowDisk, "slow disk"),
+    (FaultKind::DiskError, "disk error"),
+    (FaultKind::DiskFull, "disk full"),
+    (FaultKind::ClockJump, "clock jump"),
+    (FaultKind::Drift, "clock drift"),
+    (FaultKind::Transfer, "leadership handed over"),
+    (FaultKind::Members, "members changed"),
+    (FaultKind::Checkpoint, "checkpoint"),
+    (FaultKind::Restart, "restart in order"),
 ];
 
 /// A scheduled action, which usually ends a fault.
-enum Heal {
+enum ScheduledAction {
     Open(NodeId, NodeId),
     Clog(NodeId, NodeId),
     Unclog(NodeId, NodeId),
@@ -77,162 +77,173 @@ enum Heal {
 }
 
 /// Injects the faults of one run.
-pub(super) struct Faults {
-    kinds: Vec<(Kind, &'static str)>,
-    every: (u64, u64),
+pub(super) struct FaultInjector {
+    kinds: Vec<(FaultKind, &'static str)>,
+    interval: (u64, u64),
     next: Duration,
-    healing: Vec<(Duration, Heal)>,
+    scheduled: Vec<(Duration, ScheduledAction)>,
 }
 
-fn usual() -> Link {
-    Link { delay: (ms(1), ms(4)), ..Link::default() }
+fn default_link() -> LinkConditions {
+    LinkConditions { delay: (ms(1), ms(4)), ..LinkConditions::default() }
 }
 
-impl Faults {
+impl FaultInjector {
     /// Chooses random fault kinds and a random frequency.
-    pub(super) fn new(cluster: &mut Cluster) -> Self {
-        cluster.world.wires().set_usual(usual());
+    pub(super) fn new(cluster: &mut SimCluster) -> Self {
+        cluster.world.fabric().set_default_link(default_link());
         let random = &mut cluster.random;
-        let mut kinds = KINDS.to_vec();
+        let mut kinds = FAULT_KINDS.to_vec();
         // Some runs use all kinds, and others concentrate on a few.
         if random.random_bool(0.7) {
             kinds.shuffle(random);
             kinds.truncate(random.random_range(2..10));
         }
         let longest = random.random_range(200..3000);
-        Self { kinds, every: (20, longest), next: ms(1500), healing: Vec::new() }
+        Self { kinds, interval: (20, longest), next: ms(1500), scheduled: Vec::new() }
     }
 
     /// Injects only the given kinds.
-    pub(super) fn of(cluster: &mut Cluster, kinds: &[Kind], every: (u64, u64)) -> Self {
-        cluster.world.wires().set_usual(usual());
-        let kinds = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).copied().collect();
-        Self { kinds, every, next: ms(1500), healing: Vec::new() }
+    pub(super) fn with_kinds(
+        cluster: &mut SimCluster,
+        kinds: &[FaultKind],
+        interval: (u64, u64),
+    ) -> Self {
+        cluster.world.fabric().set_default_link(default_link());
+        let kinds = FAULT_KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).copied().collect();
+        Self { kinds, interval, next: ms(1500), scheduled: Vec::new() }
     }
 
     /// Advances by one millisecond.
-    pub(super) fn step(&mut self, cluster: &mut Cluster) {
+    pub(super) fn step(&mut self, cluster: &mut SimCluster) {
         let now = cluster.world.now();
         let (due, rest) =
-            std::mem::take(&mut self.healing).into_iter().partition(|(at, _)| *at <= now);
-        self.healing = rest;
+            std::mem::take(&mut self.scheduled).into_iter().partition(|(at, _)| *at <= now);
+        self.scheduled = rest;
         let due: Vec<_> = due;
         for (_, heal) in due {
             apply(cluster, heal);
         }
         if now >= self.next && !self.kinds.is_empty() {
-            self.next = now + ms(cluster.random.random_range(self.every.0..self.every.1));
+            self.next = now + ms(cluster.random.random_range(self.interval.0..self.interval.1));
             let (kind, name) = self.kinds[cluster.random.random_range(0..self.kinds.len())];
-            if self.strike(cluster, kind).is_some() {
+            if self.inject(cluster, kind).is_some() {
                 cluster.count(name);
             }
         }
     }
 
     /// Ends all faults, and makes all nodes desired voters again.
-    pub(super) fn end(&mut self, cluster: &mut Cluster) {
+    pub(super) fn end(&mut self, cluster: &mut SimCluster) {
         self.kinds.clear();
-        self.healing.clear();
+        self.scheduled.clear();
         cluster.wanted.voters = cluster.nodes().into_iter().collect();
         cluster.wanted.learners.clear();
-        apply(cluster, Heal::Network);
+        apply(cluster, ScheduledAction::Network);
         for node in cluster.nodes() {
             if let Some(disk) = cluster.world.disk(node) {
                 disk.disarm();
             }
-            for heal in [Heal::Resume(node), Heal::Disk(node), Heal::Clock(node)] {
+            for heal in [
+                ScheduledAction::Resume(node),
+                ScheduledAction::Disk(node),
+                ScheduledAction::Clock(node),
+            ] {
                 apply(cluster, heal);
             }
         }
     }
 
     /// Returns a random time in the future, usually soon.
-    fn later(&self, cluster: &mut Cluster) -> Duration {
+    fn random_end_time(&self, cluster: &mut SimCluster) -> Duration {
         let longest = [200, 800, 3000, 8000][cluster.random.random_range(0..4)];
         cluster.world.now() + ms(cluster.random.random_range(20..longest))
     }
 
-    fn cut(&mut self, cluster: &mut Cluster, ways: &[(NodeId, NodeId)]) {
-        let end = self.later(cluster);
-        for (from, to) in ways {
-            cluster.world.wires().change(*from, *to, |link| link.open = false);
-            self.healing.push((end, Heal::Open(*from, *to)));
+    fn cut(&mut self, cluster: &mut SimCluster, links: &[(NodeId, NodeId)]) {
+        let end = self.random_end_time(cluster);
+        for (from, to) in links {
+            cluster.world.fabric().change(*from, *to, |link| link.open = false);
+            self.scheduled.push((end, ScheduledAction::Open(*from, *to)));
         }
     }
 
-    fn strike(&mut self, cluster: &mut Cluster, kind: Kind) -> Option<()> {
+    fn inject(&mut self, cluster: &mut SimCluster, kind: FaultKind) -> Option<()> {
         match kind {
-            Kind::Kill
-            | Kind::PowerCut
-            | Kind::PowerCutInDiskOperation
-            | Kind::PowerCutOfAll
-            | Kind::KillOfLeader
-            | Kind::Restart => kill(cluster, kind),
-            Kind::Pause | Kind::PauseOfLeader => {
+            FaultKind::Kill
+            | FaultKind::PowerCut
+            | FaultKind::PowerCutInDiskOperation
+            | FaultKind::PowerCutOfAll
+            | FaultKind::KillOfLeader
+            | FaultKind::Restart => kill(cluster, kind),
+            FaultKind::Pause | FaultKind::PauseOfLeader => {
                 let any = cluster.any_node();
                 let node = match kind {
-                    Kind::Pause => any,
+                    FaultKind::Pause => any,
                     _ => cluster.leader()?.0,
                 };
-                let end = self.later(cluster);
-                cluster.world.stop(node, true);
-                self.healing.push((end, Heal::Resume(node)));
+                let end = self.random_end_time(cluster);
+                cluster.world.set_suspended(node, true);
+                self.scheduled.push((end, ScheduledAction::Resume(node)));
                 Some(())
             }
-            Kind::Partition | Kind::OneWay | Kind::Bridge | Kind::LeaderAlone => {
-                let ways = ways(cluster, kind)?;
-                self.cut(cluster, &ways);
+            FaultKind::Partition
+            | FaultKind::OneWay
+            | FaultKind::Bridge
+            | FaultKind::LeaderIsolated => {
+                let links = partition_links(cluster, kind)?;
+                self.cut(cluster, &links);
                 Some(())
             }
-            Kind::SwizzleClog => self.swizzle(cluster),
-            Kind::Lossy | Kind::FarAway => {
-                let link = weather(cluster, kind);
-                cluster.world.wires().set_usual(link);
-                let end = self.later(cluster);
-                self.healing.push((end, Heal::Network));
+            FaultKind::SwizzleClog => self.swizzle(cluster),
+            FaultKind::Lossy | FaultKind::HighLatency => {
+                let link = degraded_link(cluster, kind);
+                cluster.world.fabric().set_default_link(link);
+                let end = self.random_end_time(cluster);
+                self.scheduled.push((end, ScheduledAction::Network));
                 Some(())
             }
-            Kind::SlowDisk | Kind::DiskError | Kind::DiskFull => {
+            FaultKind::SlowDisk | FaultKind::DiskError | FaultKind::DiskFull => {
                 let node = cluster.any_node();
-                trouble(cluster, node, kind)?;
-                let end = self.later(cluster);
-                self.healing.push((end, Heal::Disk(node)));
+                inject_disk_fault(cluster, node, kind)?;
+                let end = self.random_end_time(cluster);
+                self.scheduled.push((end, ScheduledAction::Disk(node)));
                 Some(())
             }
-            Kind::ClockJump => {
+            FaultKind::ClockJump => {
                 let node = cluster.any_node();
                 const HOUR: i64 = 3_600_000;
                 let by = [HOUR, -HOUR, 365 * 24 * HOUR, -200, 200];
-                cluster.world.jump(node, by[cluster.random.random_range(0..by.len())]);
+                cluster.world.jump_clock(node, by[cluster.random.random_range(0..by.len())]);
                 Some(())
             }
-            Kind::Drift => {
+            FaultKind::Drift => {
                 let node = cluster.any_node();
                 // Two clocks drift apart by at most 10%.
                 let rate = cluster.random.random_range(0.955..1.045);
-                cluster.world.set_rate(node, rate);
-                let end = self.later(cluster);
-                self.healing.push((end, Heal::Clock(node)));
+                cluster.world.set_clock_rate(node, rate);
+                let end = self.random_end_time(cluster);
+                self.scheduled.push((end, ScheduledAction::Clock(node)));
                 Some(())
             }
-            Kind::Transfer | Kind::Checkpoint => ask(cluster, kind),
-            Kind::Members => members(cluster),
+            FaultKind::Transfer | FaultKind::Checkpoint => run_admin_action(cluster, kind),
+            FaultKind::Members => change_members(cluster),
         }
     }
 
     /// Clogs the links of several nodes one after another, and unclogs them in a different order.
-    fn swizzle(&mut self, cluster: &mut Cluster) -> Option<()> {
+    fn swizzle(&mut self, cluster: &mut SimCluster) -> Option<()> {
         let mut nodes = cluster.nodes();
         nodes.shuffle(&mut cluster.random);
         nodes.truncate(cluster.random.random_range(1..=nodes.len()));
         let mut at = cluster.world.now();
-        for heal in [Heal::Clog as fn(_, _) -> _, Heal::Unclog] {
+        for heal in [ScheduledAction::Clog as fn(_, _) -> _, ScheduledAction::Unclog] {
             nodes.shuffle(&mut cluster.random);
             for node in &nodes {
                 at += ms(cluster.random.random_range(1..700));
                 for other in cluster.nodes().into_iter().filter(|other| other != node) {
-                    self.healing.push((at, heal(*node, other)));
-                    self.healing.push((at, heal(other, *node)));
+                    self.scheduled.push((at, heal(*node, other)));
+                    self.scheduled.push((at, heal(other, *node)));
                 }
             }
         }
@@ -240,45 +251,47 @@ impl Faults {
     }
 }
 
-fn apply(cluster: &mut Cluster, heal: Heal) {
-    let wires = cluster.world.wires().clone();
+fn apply(cluster: &mut SimCluster, heal: ScheduledAction) {
+    let fabric = cluster.world.fabric().clone();
     match heal {
-        Heal::Open(from, to) => wires.change(from, to, |link| link.open = true),
-        Heal::Clog(from, to) => wires.change(from, to, |link| link.clogged = true),
-        Heal::Unclog(from, to) => wires.change(from, to, |link| link.clogged = false),
-        Heal::Network => {
-            wires.set_usual(usual());
-            wires.heal();
+        ScheduledAction::Open(from, to) => fabric.change(from, to, |link| link.open = true),
+        ScheduledAction::Clog(from, to) => fabric.change(from, to, |link| link.clogged = true),
+        ScheduledAction::Unclog(from, to) => fabric.change(from, to, |link| link.clogged = false),
+        ScheduledAction::Network => {
+            fabric.set_default_link(default_link());
+            fabric.heal();
         }
-        Heal::Resume(node) => cluster.world.stop(node, false),
-        Heal::Disk(node) => {
-            cluster.world.set_slow(node, Duration::ZERO);
+        ScheduledAction::Resume(node) => cluster.world.set_suspended(node, false),
+        ScheduledAction::Disk(node) => {
+            cluster.world.set_disk_delay(node, Duration::ZERO);
             if let Some(disk) = cluster.world.disk(node) {
                 disk.set_capacity(u64::MAX);
             }
         }
-        Heal::Clock(node) => cluster.world.set_rate(node, 1.0),
+        ScheduledAction::Clock(node) => cluster.world.set_clock_rate(node, 1.0),
     }
 }
 
-fn kill(cluster: &mut Cluster, kind: Kind) -> Option<()> {
+fn kill(cluster: &mut SimCluster, kind: FaultKind) -> Option<()> {
     let node = match kind {
-        Kind::KillOfLeader => cluster.leader()?.0,
+        FaultKind::KillOfLeader => cluster.leader()?.0,
         _ => cluster.any_node(),
     };
     // Some nodes restart before their absence is detected.
     let longest = [20, 300, 4000][cluster.random.random_range(0..3)];
-    let pause = ms(cluster.random.random_range(1..longest));
+    let downtime = ms(cluster.random.random_range(1..longest));
     match kind {
-        Kind::Kill | Kind::KillOfLeader => cluster.crash(node, Crash::Process, pause),
-        Kind::PowerCut => cluster.crash(node, Crash::Power, pause),
-        Kind::PowerCutOfAll => {
+        FaultKind::Kill | FaultKind::KillOfLeader => {
+            cluster.crash(node, CrashKind::Process, downtime)
+        }
+        FaultKind::PowerCut => cluster.crash(node, CrashKind::Power, downtime),
+        FaultKind::PowerCutOfAll => {
             for node in cluster.nodes() {
-                let pause = ms(cluster.random.random_range(1..longest));
-                cluster.crash(node, Crash::Power, pause);
+                let downtime = ms(cluster.random.random_range(1..longest));
+                cluster.crash(node, CrashKind::Power, downtime);
             }
         }
-        Kind::Restart => cluster.restart(node),
+        FaultKind::Restart => cluster.restart(node),
         _ => {
             let disk = cluster.world.disk(node)?;
             disk.crash_at(disk.operations() + cluster.random.random_range(1..40));
@@ -288,18 +301,18 @@ fn kill(cluster: &mut Cluster, kind: Kind) -> Option<()> {
 }
 
 /// Returns the link directions that a partition cuts.
-fn ways(cluster: &mut Cluster, kind: Kind) -> Option<Vec<(NodeId, NodeId)>> {
+fn partition_links(cluster: &mut SimCluster, kind: FaultKind) -> Option<Vec<(NodeId, NodeId)>> {
     let mut nodes = cluster.nodes();
     nodes.shuffle(&mut cluster.random);
     let at = cluster.random.random_range(1..nodes.len().max(2));
     let (left, right) = match kind {
-        Kind::LeaderAlone => {
+        FaultKind::LeaderIsolated => {
             let leader = cluster.leader()?.0;
             nodes.retain(|node| *node != leader);
             (vec![leader], nodes)
         }
         // The last node stays connected to both sides.
-        Kind::Bridge if nodes.len() > 2 => {
+        FaultKind::Bridge if nodes.len() > 2 => {
             nodes.pop();
             let right = nodes.split_off(at.min(nodes.len() - 1));
             (nodes, right)
@@ -310,36 +323,36 @@ fn ways(cluster: &mut Cluster, kind: Kind) -> Option<Vec<(NodeId, NodeId)>> {
         }
     };
     let one = left.iter().flat_map(|a| right.iter().map(move |b| (*a, *b)));
-    let there: Vec<_> = one.collect();
-    let both = there.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
-    Some(if kind == Kind::OneWay { there } else { both.collect() })
+    let forward: Vec<_> = one.collect();
+    let both = forward.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
+    Some(if kind == FaultKind::OneWay { forward } else { both.collect() })
 }
 
-fn weather(cluster: &mut Cluster, kind: Kind) -> Link {
+fn degraded_link(cluster: &mut SimCluster, kind: FaultKind) -> LinkConditions {
     let random = &mut cluster.random;
     match kind {
-        Kind::Lossy => Link {
+        FaultKind::Lossy => LinkConditions {
             loss: random.random_range(0.0..0.3),
-            twice: random.random_range(0.0..0.3),
+            duplication: random.random_range(0.0..0.3),
             late: random.random_range(0.0..0.3),
-            ..usual()
+            ..default_link()
         },
         _ => {
             let longest = [20, 75, 200][random.random_range(0..3)];
             let shortest = random.random_range(1..longest);
-            Link { delay: (ms(shortest), ms(longest)), ..usual() }
+            LinkConditions { delay: (ms(shortest), ms(longest)), ..default_link() }
         }
     }
 }
 
-fn trouble(cluster: &mut Cluster, node: NodeId, kind: Kind) -> Option<()> {
+fn inject_disk_fault(cluster: &mut SimCluster, node: NodeId, kind: FaultKind) -> Option<()> {
     let disk = cluster.world.disk(node)?;
     match kind {
-        Kind::SlowDisk => {
+        FaultKind::SlowDisk => {
             let longest = [10, 100, 600][cluster.random.random_range(0..3)];
-            cluster.world.set_slow(node, ms(longest));
+            cluster.world.set_disk_delay(node, ms(longest));
         }
-        Kind::DiskError => {
+        FaultKind::DiskError => {
             let at = disk.operations() + cluster.random.random_range(1..40);
             disk.fail_at(at, ErrorKind::Other);
         }
@@ -353,9 +366,9 @@ fn trouble(cluster: &mut Cluster, node: NodeId, kind: Kind) -> Option<()> {
 }
 
 /// Requests a leadership transfer or a checkpoint, as an administrator would.
-fn ask(cluster: &mut Cluster, kind: Kind) -> Option<()> {
+fn run_admin_action(cluster: &mut SimCluster, kind: FaultKind) -> Option<()> {
     let (node, running) = match kind {
-        Kind::Transfer => cluster.leader()?,
+        FaultKind::Transfer => cluster.leader()?,
         _ => {
             let node = cluster.any_node();
             (node, cluster.running(node)?.1)
@@ -364,7 +377,7 @@ fn ask(cluster: &mut Cluster, kind: Kind) -> Option<()> {
     let to = cluster.any_node();
     cluster.world.spawn(node, async move {
         match kind {
-            Kind::Transfer => drop(running.group.transfer(to).await),
+            FaultKind::Transfer => drop(running.group.transfer_leadership(to).await),
             _ => drop(running.group.checkpoint().await),
         }
     });
@@ -372,7 +385,7 @@ fn ask(cluster: &mut Cluster, kind: Kind) -> Option<()> {
 }
 
 /// Chooses a new desired membership with at least one voter.
-fn members(cluster: &mut Cluster) -> Option<()> {
+fn change_members(cluster: &mut SimCluster) -> Option<()> {
     let mut wanted = cluster.wanted.clone();
     for node in cluster.nodes() {
         let (voters, learners) = (&mut wanted.voters, &mut wanted.learners);

@@ -9,12 +9,12 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::checks::Checks;
+use super::invariants::InvariantChecker;
 use crate::{
-    Applied, Command, CopyWork, MachineError, NodeId, StateMachine,
+    AppliedPosition, Command, MachineError, NodeId, SnapshotJob, StateMachine,
     sim::{
         SimDisk,
-        plant::{self, Plant},
+        injected_bug::{self, InjectedBug},
         tests::machine::Journal,
     },
 };
@@ -43,7 +43,7 @@ impl Write {
 
 /// The visible state of a replica.
 #[derive(Clone, Debug, Default)]
-pub(super) struct View {
+pub(super) struct ReplicaView {
     pub values: BTreeMap<u8, u64>,
     /// The write ids, in the order in which they took effect.
     pub effects: Vec<u64>,
@@ -51,10 +51,10 @@ pub(super) struct View {
     pub applied: u64,
 }
 
-impl View {
+impl ReplicaView {
     fn apply(&mut self, bytes: &[u8]) {
         let Some(write) = Write::decode(bytes) else { return };
-        if self.seen.insert(write.id) || plant::is(Plant::NoRequestCheck) {
+        if self.seen.insert(write.id) || injected_bug::is_active(InjectedBug::NoRequestCheck) {
             self.values.insert(write.key, write.id);
             self.effects.push(write.id);
         }
@@ -65,19 +65,19 @@ impl View {
 pub(super) struct Registers {
     journal: Journal,
     node: NodeId,
-    view: Arc<Mutex<View>>,
-    checks: Checks,
+    view: Arc<Mutex<ReplicaView>>,
+    checks: InvariantChecker,
 }
 
 impl Registers {
     pub(super) fn open(
         disk: &SimDisk,
         node: NodeId,
-        folder: &Path,
-        checks: &Checks,
-    ) -> std::io::Result<(Self, Arc<Mutex<View>>)> {
-        let journal = Journal::open(disk, folder)?;
-        let view = Arc::new(Mutex::new(View::default()));
+        dir: &Path,
+        checks: &InvariantChecker,
+    ) -> std::io::Result<(Self, Arc<Mutex<ReplicaView>>)> {
+        let journal = Journal::open(disk, dir)?;
+        let view = Arc::new(Mutex::new(ReplicaView::default()));
         let machine = Self { journal, node, view: view.clone(), checks: checks.clone() };
         machine.rebuild();
         Ok((machine, view))
@@ -85,31 +85,35 @@ impl Registers {
 
     /// Computes the view from the journal.
     fn rebuild(&self) {
-        let mut view = View::default();
+        let mut view = ReplicaView::default();
         for (index, bytes) in &self.journal.content.entries {
-            self.checks.applied(self.node, *index, bytes);
+            self.checks.check_applied(self.node, *index, bytes);
             view.apply(bytes);
         }
         view.applied = self.journal.content.applied.as_ref().map_or(0, |applied| applied.index);
-        self.checks.effects(self.node, view.applied, &view.effects);
+        self.checks.check_effects(self.node, view.applied, &view.effects);
         *self.view.lock() = view;
     }
 }
 
 impl StateMachine for Registers {
-    fn applied(&mut self) -> Result<Option<Applied>, MachineError> {
+    fn applied(&mut self) -> Result<Option<AppliedPosition>, MachineError> {
         self.journal.applied()
     }
 
-    fn apply(&mut self, batch: &[Command], applied: &Applied) -> Result<Vec<Bytes>, MachineError> {
+    fn apply(
+        &mut self,
+        batch: &[Command],
+        applied: &AppliedPosition,
+    ) -> Result<Vec<Bytes>, MachineError> {
         let answers = self.journal.apply(batch, applied)?;
         let mut view = self.view.lock();
         for command in batch {
-            self.checks.applied(self.node, command.index, &command.data);
+            self.checks.check_applied(self.node, command.index, &command.data);
             view.apply(&command.data);
         }
         view.applied = applied.index;
-        self.checks.effects(self.node, view.applied, &view.effects);
+        self.checks.check_effects(self.node, view.applied, &view.effects);
         Ok(answers)
     }
 
@@ -117,13 +121,13 @@ impl StateMachine for Registers {
         self.journal.checkpoint()
     }
 
-    fn snapshot(&mut self, into: &Path) -> Result<CopyWork, MachineError> {
+    fn snapshot(&mut self, into: &Path) -> Result<SnapshotJob, MachineError> {
         self.journal.snapshot(into)
     }
 
     fn install(&mut self, from: &Path) -> Result<(), MachineError> {
         self.journal.install(from)?;
-        self.checks.installed(self.node);
+        self.checks.count_install(self.node);
         self.rebuild();
         Ok(())
     }

@@ -16,18 +16,18 @@ pub(super) fn to_disk() -> Result<()> {
         "there is no disk of 3 GiB or more besides the medium that was started: connect one, or look at its controller in the firmware"
     );
     for (position, disk) in disks.iter().enumerate() {
-        println!("  {}  {}", position + 1, line(disk));
+        println!("  {}  {}", position + 1, describe_disk(disk));
     }
     let chosen =
         |answer: &str| answer.parse::<usize>().ok()?.checked_sub(1).filter(|n| *n < disks.len());
-    let good = |answer: &str| {
+    let validate = |answer: &str| {
         (!answer.is_empty() && chosen(answer).is_none()).then_some("one of the numbers")
     };
-    let answer = terminal::ask("\nNumber of the disk (empty: back)", "", good)?;
+    let answer = terminal::ask("\nNumber of the disk (empty: back)", "", validate)?;
     let Some(disk) = chosen(&answer).and_then(|position| disks.get(position)) else {
         return Ok(());
     };
-    println!("\nEverything that is on this disk will be lost:\n  {}\n", line(disk));
+    println!("\nEverything that is on this disk will be lost:\n  {}\n", describe_disk(disk));
     let phrase = format!("erase {}", disk.name);
     if terminal::ask(&format!("Type \"{phrase}\" to go on"), "", |_| None)? != phrase {
         println!("\nNothing was changed.");
@@ -37,11 +37,11 @@ pub(super) fn to_disk() -> Result<()> {
     installer::install(disk, &mut |line| println!("{line}"))?;
     println!("\nPosthouse is on the disk. Take the stick or CD out now.");
     terminal::ask("Then press Return: the machine starts from its disk", "", |_| None)?;
-    system::end("reboot")
+    system::shut_down("reboot")
 }
 
 /// Returns a line that distinguishes a disk from the others.
-fn line(disk: &installer::Disk) -> String {
+fn describe_disk(disk: &installer::Disk) -> String {
     let content = match disk.partitions {
         0 => "empty".to_owned(),
         1 => "1 partition".to_owned(),

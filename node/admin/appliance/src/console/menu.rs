@@ -4,29 +4,30 @@ use std::{fs, path::Path};
 
 use anyhow::{Context, Result, bail};
 
-use super::{encrypt, install, repair, setup, terminal, view::Phase};
+use super::{encrypt, install, repair, setup, terminal, view::NodePhase};
 use crate::{
-    NODE, PROGRAM, STATE, encryption, installer, node_config, system, system::Search, update,
+    NODE_UNIT, SERVER_BINARY, STATE_DIR, encryption, installer, node_config, system,
+    system::VolumeScanner, update,
 };
 
 /// The label of the volume from which updates are read and to which support bundles are written.
-const VOLUME: &str = "POSTHOUSE";
+const VOLUME_LABEL: &str = "POSTHOUSE";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Entry {
+pub(super) enum MenuEntry {
     Install,
     SetUp,
     Status,
     Invite,
-    Lost,
-    Again,
+    RecoverCluster,
+    Rejoin,
     Password,
     Encryption,
     Network,
     Ports,
     KeyboardAndTime,
     Update,
-    Rescue,
+    Rollback,
     Support,
     Reset,
     Restart,
@@ -34,34 +35,34 @@ pub(super) enum Entry {
 }
 
 /// Returns the menu entries of a phase in display order.
-pub(super) fn entries(phase: Phase) -> &'static [Entry] {
-    use Entry::*;
+pub(super) fn entries(phase: NodePhase) -> &'static [MenuEntry] {
+    use MenuEntry::*;
     match phase {
-        Phase::Medium => &[Install, Support, Restart, PowerOff],
-        Phase::Unset => &[
+        NodePhase::Installer => &[Install, Support, Restart, PowerOff],
+        NodePhase::AwaitingSetup => &[
             SetUp,
             Install,
             Encryption,
             Network,
             KeyboardAndTime,
             Update,
-            Rescue,
+            Rollback,
             Support,
             Restart,
             PowerOff,
         ],
-        Phase::SetUp => &[
+        NodePhase::Configured => &[
             Status,
             Invite,
-            Lost,
-            Again,
+            RecoverCluster,
+            Rejoin,
             Password,
             Encryption,
             Network,
             Ports,
             KeyboardAndTime,
             Update,
-            Rescue,
+            Rollback,
             Support,
             Reset,
             Restart,
@@ -69,27 +70,29 @@ pub(super) fn entries(phase: Phase) -> &'static [Entry] {
         ],
         // The administrator needs a way out if the answers file waits for a cluster that never
         // responds.
-        Phase::Starting => &[SetUp, Network, Update, Rescue, Support, Reset, Restart, PowerOff],
-        Phase::NoData => &[Rescue, Support, Reset, Restart, PowerOff],
+        NodePhase::Starting => {
+            &[SetUp, Network, Update, Rollback, Support, Reset, Restart, PowerOff]
+        }
+        NodePhase::NoData => &[Rollback, Support, Reset, Restart, PowerOff],
     }
 }
 
 /// Returns the entries that are currently usable. Installation needs another disk, and encryption
 /// can be enabled only before set-up.
-pub(super) fn offered(phase: Phase) -> Vec<Entry> {
+pub(super) fn available_entries(phase: NodePhase) -> Vec<MenuEntry> {
     let mut all = entries(phase).to_vec();
-    if phase != Phase::Medium && installer::disks().is_empty() {
-        all.retain(|entry| *entry != Entry::Install);
+    if phase != NodePhase::Installer && installer::disks().is_empty() {
+        all.retain(|entry| *entry != MenuEntry::Install);
     }
-    if phase == Phase::SetUp && encryption::device().is_none() {
-        all.retain(|entry| *entry != Entry::Encryption);
+    if phase == NodePhase::Configured && encryption::device().is_none() {
+        all.retain(|entry| *entry != MenuEntry::Encryption);
     }
     all
 }
 
 /// Formats the entries in two columns. A BIOS screen has 25 lines, and the status above the menu
 /// needs most of them.
-pub(super) fn rows(entries: &[Entry]) -> Vec<String> {
+pub(super) fn rows(entries: &[MenuEntry]) -> Vec<String> {
     const WIDTH: usize = 38;
     let height = entries.len().div_ceil(2);
     let cell = |position: usize| {
@@ -106,22 +109,22 @@ pub(super) fn rows(entries: &[Entry]) -> Vec<String> {
     (0..height).map(row).collect()
 }
 
-impl Entry {
+impl MenuEntry {
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Install => "Install on a disk",
             Self::SetUp => "Set up here",
             Self::Status => "Status",
             Self::Invite => "Invite another node",
-            Self::Lost => "Go on without lost nodes",
-            Self::Again => "Let this node in again by a code",
+            Self::RecoverCluster => "Go on without lost nodes",
+            Self::Rejoin => "Let this node in again by a code",
             Self::Password => "New password for a user",
             Self::Encryption => "Disk encryption",
             Self::Network => "Network",
             Self::Ports => "Ports of the services",
             Self::KeyboardAndTime => "Keyboard and time",
             Self::Update => "Update",
-            Self::Rescue => "Go back to the other release",
+            Self::Rollback => "Go back to the other release",
             Self::Support => "Support bundle",
             Self::Reset => "Reset to factory state",
             Self::Restart => "Restart",
@@ -129,35 +132,35 @@ impl Entry {
         }
     }
 
-    pub(super) fn act(self, data: &Path) -> Result<()> {
+    pub(super) fn run(self, data: &Path) -> Result<()> {
         match self {
             Self::Install => install::to_disk(),
-            Self::SetUp => setup::everything(data),
-            Self::Status => status(data),
-            Self::Invite => repair::command(data, &["cluster", "invite"]).map(drop),
-            Self::Lost => repair::without_lost(data),
-            Self::Again => repair::again(data),
-            Self::Password => repair::password(data),
-            Self::Encryption => encrypt::choose(data),
-            Self::Network => setup::network(data),
-            Self::Ports => ports(data),
-            Self::KeyboardAndTime => setup::keyboard_and_time(data),
-            Self::Update => install(data),
-            Self::Rescue => rescue(data),
-            Self::Support => support(data),
-            Self::Reset => reset(data),
-            Self::Restart => end("reboot", "Restart now?"),
-            Self::PowerOff => end("poweroff", "Power off now?"),
+            Self::SetUp => setup::run_setup(data),
+            Self::Status => show_status(data),
+            Self::Invite => repair::run_command(data, &["cluster", "invite"]).map(drop),
+            Self::RecoverCluster => repair::recover_cluster(data),
+            Self::Rejoin => repair::rejoin(data),
+            Self::Password => repair::reset_password(data),
+            Self::Encryption => encrypt::configure(data),
+            Self::Network => setup::configure_network(data),
+            Self::Ports => configure_ports(data),
+            Self::KeyboardAndTime => setup::configure_keyboard_and_time(data),
+            Self::Update => install_update(data),
+            Self::Rollback => roll_back(data),
+            Self::Support => write_support_bundle(data),
+            Self::Reset => factory_reset(data),
+            Self::Restart => confirm_shutdown("reboot", "Restart now?"),
+            Self::PowerOff => confirm_shutdown("poweroff", "Power off now?"),
         }
     }
 }
 
-fn status(data: &Path) -> Result<()> {
-    repair::command(data, &["status"])?;
+fn show_status(data: &Path) -> Result<()> {
+    repair::run_command(data, &["status"])?;
     println!();
-    repair::command(data, &["cluster", "status"])?;
+    repair::run_command(data, &["cluster", "status"])?;
     println!();
-    for line in update::describe() {
+    for line in update::status_lines() {
         println!("{line}");
     }
     println!(
@@ -170,32 +173,32 @@ fn status(data: &Path) -> Result<()> {
 }
 
 /// Changes service ports or disables services. The firewall is updated when the node starts.
-fn ports(data: &Path) -> Result<()> {
-    repair::command(data, &["ports"])?;
+fn configure_ports(data: &Path) -> Result<()> {
+    repair::run_command(data, &["ports"])?;
     let question = "\nChanges, such as pop3=off smtp=2525 imap=usual (empty: back)";
     let changes = terminal::ask(question, "", |_| None)?;
     let changes: Vec<&str> = changes.split([' ', ',']).filter(|one| !one.is_empty()).collect();
     println!();
-    if changes.is_empty() || !repair::command(data, &[&["ports"], &changes[..]].concat())? {
+    if changes.is_empty() || !repair::run_command(data, &[&["ports"], &changes[..]].concat())? {
         return Ok(());
     }
     println!("\nStarting the node.");
-    system::run("systemctl", &["restart", NODE])
+    system::run("systemctl", &["restart", NODE_UNIT])
 }
 
-fn install(data: &Path) -> Result<()> {
-    for line in update::describe() {
+fn install_update(data: &Path) -> Result<()> {
+    for line in update::status_lines() {
         println!("{line}");
     }
-    let volume = Search::default().find(&[VOLUME]);
+    let volume = VolumeScanner::default().find(&[VOLUME_LABEL]);
     let mut found: Vec<String> = Vec::new();
     if let Some(volume) = &volume {
         let entries = fs::read_dir(volume.folder())?.flatten().map(|entry| entry.path());
-        let updates = entries.filter(|path| path.to_string_lossy().ends_with(update::SUFFIX));
+        let updates = entries.filter(|path| path.to_string_lossy().ends_with(update::FILE_SUFFIX));
         found.extend(updates.map(|path| path.to_string_lossy().into_owned()));
         found.sort();
     }
-    println!("\nOn the volume {VOLUME}:{}", if found.is_empty() { " nothing" } else { "" });
+    println!("\nOn the volume {VOLUME_LABEL}:{}", if found.is_empty() { " nothing" } else { "" });
     for (position, path) in found.iter().enumerate() {
         println!("  {}  {}", position + 1, path.rsplit('/').next().unwrap_or_default());
     }
@@ -209,23 +212,23 @@ fn install(data: &Path) -> Result<()> {
         None if choice.contains("://") => &choice,
         None => bail!("a number from the list or a URL is needed"),
     };
-    let done = repair::command(data, &["update", "install", source])?;
+    let done = repair::run_command(data, &["update", "install", source])?;
     drop(volume);
-    if done { end("reboot", "Restart now?") } else { Ok(()) }
+    if done { confirm_shutdown("reboot", "Restart now?") } else { Ok(()) }
 }
 
-fn rescue(data: &Path) -> Result<()> {
-    for line in update::describe() {
+fn roll_back(data: &Path) -> Result<()> {
+    for line in update::status_lines() {
         println!("{line}");
     }
-    if !terminal::yes("\nGo back to the other release and restart", false)? {
+    if !terminal::confirm("\nGo back to the other release and restart", false)? {
         return Ok(());
     }
     println!("{} is started now.", update::revert(data)?);
-    system::end("reboot")
+    system::shut_down("reboot")
 }
 
-fn reset(data: &Path) -> Result<()> {
+fn factory_reset(data: &Path) -> Result<()> {
     let host = node_config(data).unwrap_or_default().host;
     let phrase = format!("delete {}", if host.is_empty() { "everything" } else { &host });
     println!(
@@ -236,23 +239,23 @@ fn reset(data: &Path) -> Result<()> {
         println!("\nNothing was changed.");
         return Ok(());
     }
-    system::renew_data("plain")?;
+    system::recreate_data_partition("plain")?;
     println!("\nThe node is deleted at the next start, which is now.");
     Ok(())
 }
 
-fn end(verb: &str, question: &str) -> Result<()> {
-    if terminal::yes(question, true)? { system::end(verb) } else { Ok(()) }
+fn confirm_shutdown(verb: &str, question: &str) -> Result<()> {
+    if terminal::confirm(question, true)? { system::shut_down(verb) } else { Ok(()) }
 }
 
 /// Writes logs and status information, without mail or secrets, to a removable volume.
-fn support(data: &Path) -> Result<()> {
-    let volume = Search::default().find(&[VOLUME]);
+fn write_support_bundle(data: &Path) -> Result<()> {
+    let volume = VolumeScanner::default().find(&[VOLUME_LABEL]);
     let volume = volume.with_context(|| {
-        format!("connect a USB stick with a FAT file system that is labelled {VOLUME}")
+        format!("connect a USB stick with a FAT file system that is labelled {VOLUME_LABEL}")
     })?;
     volume.make_writable()?;
-    let folder = Path::new(STATE).join("support");
+    let folder = Path::new(STATE_DIR).join("support");
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder)?;
     let data_folder = data.to_str().unwrap_or_default();
@@ -263,9 +266,9 @@ fn support(data: &Path) -> Result<()> {
         ("network.txt", "ip", &["address"]),
         ("routes.txt", "ip", &["route"]),
         ("disk.txt", "df", &["-a"]),
-        ("status.json", PROGRAM, &["status", "--json", "--data", data_folder]),
-        ("cluster.json", PROGRAM, &["cluster", "status", "--json", "--data", data_folder]),
-        ("update.txt", PROGRAM, &["update", "status"]),
+        ("status.json", SERVER_BINARY, &["status", "--json", "--data", data_folder]),
+        ("cluster.json", SERVER_BINARY, &["cluster", "status", "--json", "--data", data_folder]),
+        ("update.txt", SERVER_BINARY, &["update", "status"]),
     ];
     for (name, tool, arguments) in parts {
         let text = system::output(tool, arguments).unwrap_or_else(|error| format!("{error:#}\n"));
@@ -279,7 +282,7 @@ fn support(data: &Path) -> Result<()> {
     let _ = fs::remove_dir_all(&folder);
     nix::unistd::sync();
     println!(
-        "Written to the volume {VOLUME}: {}",
+        "Written to the volume {VOLUME_LABEL}: {}",
         file.file_name().unwrap_or_default().to_string_lossy()
     );
     Ok(())
@@ -290,8 +293,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_menu_shows_every_choice_once_and_fits_below_what_a_browser_needs() {
-        let all = entries(Phase::Unset);
+    fn menu_lists_each_entry_once_and_fits_below_setup_details() {
+        let all = entries(NodePhase::AwaitingSetup);
         let rows = rows(all);
         assert!(rows.len() <= 5 && rows.iter().all(|row| row.len() < 80), "{rows:?}");
         let text = rows.join("\n");
@@ -302,33 +305,52 @@ mod tests {
     }
 
     #[test]
-    fn numbers_and_titles_stand_below_each_other() {
-        let all = entries(Phase::SetUp);
+    fn menu_numbers_and_titles_are_aligned() {
+        let all = entries(NodePhase::Configured);
         assert!(all.len() > 9, "a number of two digits is what this is about");
         let rows = rows(all);
         for column in [&all[..rows.len()], &all[rows.len()..]] {
-            let places = rows.iter().zip(column).map(|(row, entry)| row.find(entry.title()));
-            let places: Vec<_> = places.collect();
-            assert!(places.iter().all(|place| place.is_some() && *place == places[0]), "{rows:#?}");
+            let offsets = rows.iter().zip(column).map(|(row, entry)| row.find(entry.title()));
+            let offsets: Vec<_> = offsets.collect();
+            assert!(
+                offsets.iter().all(|offset| offset.is_some() && *offset == offsets[0]),
+                "{rows:#?}"
+            );
         }
     }
 
     #[test]
-    fn only_a_node_without_settings_is_copied_to_another_disk() {
-        for phase in [Phase::NoData, Phase::Starting, Phase::Unset, Phase::SetUp, Phase::Medium] {
-            let copied = matches!(phase, Phase::Unset | Phase::Medium);
-            assert_eq!(entries(phase).contains(&Entry::Install), copied, "{phase:?}");
+    fn install_is_offered_only_before_setup() {
+        for phase in [
+            NodePhase::NoData,
+            NodePhase::Starting,
+            NodePhase::AwaitingSetup,
+            NodePhase::Configured,
+            NodePhase::Installer,
+        ] {
+            let copied = matches!(phase, NodePhase::AwaitingSetup | NodePhase::Installer);
+            assert_eq!(entries(phase).contains(&MenuEntry::Install), copied, "{phase:?}");
         }
-        assert!(!entries(Phase::Medium).contains(&Entry::SetUp), "there is nowhere to keep it");
+        assert!(
+            !entries(NodePhase::Installer).contains(&MenuEntry::SetUp),
+            "there is nowhere to keep it"
+        );
     }
 
     #[test]
-    fn a_node_that_is_set_up_is_never_set_up_again_and_every_phase_has_a_way_out() {
-        for phase in [Phase::NoData, Phase::Starting, Phase::Unset, Phase::SetUp] {
+    fn setup_is_offered_only_once_and_every_phase_offers_recovery() {
+        for phase in [
+            NodePhase::NoData,
+            NodePhase::Starting,
+            NodePhase::AwaitingSetup,
+            NodePhase::Configured,
+        ] {
             let all = entries(phase);
-            let unset = matches!(phase, Phase::Starting | Phase::Unset);
-            assert_eq!(all.contains(&Entry::SetUp), unset, "{phase:?}");
-            for entry in [Entry::Rescue, Entry::Support, Entry::Restart, Entry::PowerOff] {
+            let unset = matches!(phase, NodePhase::Starting | NodePhase::AwaitingSetup);
+            assert_eq!(all.contains(&MenuEntry::SetUp), unset, "{phase:?}");
+            for entry in
+                [MenuEntry::Rollback, MenuEntry::Support, MenuEntry::Restart, MenuEntry::PowerOff]
+            {
                 assert!(all.contains(&entry), "{entry:?} in {phase:?}");
             }
         }

@@ -7,33 +7,35 @@ use anyhow::{Context, Result};
 use posthouse_http::{ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore};
 
 use super::terminal;
-use crate::{NODE, PROGRAM, system};
+use crate::{NODE_UNIT, SERVER_BINARY, system};
 
 /// Recovers the cluster from the data on the surviving nodes after other nodes are permanently
 /// lost.
-pub(super) fn without_lost(data: &Path) -> Result<()> {
+pub(super) fn recover_cluster(data: &Path) -> Result<()> {
     println!(
         "For nodes that will never come back. What may be missing is said before anything is done.\n\
          Turn them off first: whatever such a node still takes would be lost.\n"
     );
     let status = status(data)?;
     members(&status).iter().for_each(|line| println!("{line}"));
-    let orphans = orphans(&status);
-    let wrong = |text: &str| numbers(text).is_none().then_some("numbers such as 1 3");
+    let orphans = has_orphaned_store(&status);
+    let validate = |text: &str| parse_node_ids(text).is_none().then_some("numbers such as 1 3");
     let none = if orphans { "all are removed" } else { "back" };
     let question = format!("\nNumbers of the lost nodes (empty: {none})");
-    let lost = numbers(&terminal::ask(&question, "", wrong)?).unwrap_or_default();
+    let lost = parse_node_ids(&terminal::ask(&question, "", validate)?).unwrap_or_default();
     println!();
     let lost: Vec<String> = lost.iter().map(u64::to_string).collect();
     match (lost.is_empty(), orphans) {
         (true, false) => Ok(()),
-        (true, true) => command(data, &["cluster", "recover"]).map(drop),
-        (false, _) => command(data, &["cluster", "recover", "--lost", &lost.join(",")]).map(drop),
+        (true, true) => run_command(data, &["cluster", "recover"]).map(drop),
+        (false, _) => {
+            run_command(data, &["cluster", "recover", "--lost", &lost.join(",")]).map(drop)
+        }
     }
 }
 
 /// Rejoins a node that was offline for too long, using a join code.
-pub(super) fn again(data: &Path) -> Result<()> {
+pub(super) fn rejoin(data: &Path) -> Result<()> {
     println!(
         "For a member whose certificate has ended, or that missed a new authority. It keeps everything.\n\
          Make a code on another node: page Cluster, or the console there.\n"
@@ -42,31 +44,31 @@ pub(super) fn again(data: &Path) -> Result<()> {
     if code.is_empty() {
         return Ok(());
     }
-    stopped(|| command(data, &["join", "--again", &code])).map(drop)
+    with_node_stopped(|| run_command(data, &["join", "--again", &code])).map(drop)
 }
 
 /// Sets a new password for a user who has lost it, in particular for the last administrator.
-pub(super) fn password(data: &Path) -> Result<()> {
+pub(super) fn reset_password(data: &Path) -> Result<()> {
     let name = terminal::ask("Login name (empty: back)", "", |_| None)?;
     if name.is_empty() {
         return Ok(());
     }
-    command(data, &["user", "password", &name]).map(drop)
+    run_command(data, &["user", "password", &name]).map(drop)
 }
 
 /// Runs an action while the node is stopped, and restarts the node whatever the outcome. A result
 /// of false means that the action failed and has printed the reason.
-fn stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {
-    system::run("systemctl", &["stop", NODE])?;
+fn with_node_stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {
+    system::run("systemctl", &["stop", NODE_UNIT])?;
     let done = action();
     println!("\nStarting the node.");
-    system::run("systemctl", &["start", NODE])?;
+    system::run("systemctl", &["start", NODE_UNIT])?;
     done
 }
 
 /// Runs a `posthouse` command on this terminal and returns whether it succeeded.
-pub(super) fn command(data: &Path, words: &[&str]) -> Result<bool> {
-    system::interactive(PROGRAM, &arguments(data, words)?)
+pub(super) fn run_command(data: &Path, words: &[&str]) -> Result<bool> {
+    system::interactive(SERVER_BINARY, &arguments(data, words)?)
 }
 
 fn arguments<'a>(data: &'a Path, words: &[&'a str]) -> Result<Vec<&'a str>> {
@@ -75,17 +77,17 @@ fn arguments<'a>(data: &'a Path, words: &[&'a str]) -> Result<Vec<&'a str>> {
 }
 
 fn status(data: &Path) -> Result<ClusterStatus> {
-    let text = system::output(PROGRAM, &arguments(data, &["cluster", "status", "--json"])?)?;
+    let text = system::output(SERVER_BINARY, &arguments(data, &["cluster", "status", "--json"])?)?;
     serde_json::from_str(&text).context("the node's answer is not the one of this version")
 }
 
 /// Returns whether a store has no leader and no replica except on this node. This happens if the
 /// other nodes were removed and the recovery was not completed.
-fn orphans(status: &ClusterStatus) -> bool {
-    let here = |one: &ClusterReplica| one.node == status.this_node;
+fn has_orphaned_store(status: &ClusterStatus) -> bool {
+    let is_local = |one: &ClusterReplica| one.node == status.this_node;
     let orphan = |store: &ClusterStore| {
         let mut left = store.replicas.iter().filter(|one| !is_removed(status, one.node)).peekable();
-        store.leader.is_none() && left.peek().is_some() && left.all(here)
+        store.leader.is_none() && left.peek().is_some() && left.all(is_local)
     };
     status.stores.iter().any(orphan)
 }
@@ -107,7 +109,7 @@ fn is_removed(status: &ClusterStatus, node: u64) -> bool {
 }
 
 /// Parses numbers separated by spaces or commas. Returns `None` for any other input.
-fn numbers(text: &str) -> Option<Vec<u64>> {
+fn parse_node_ids(text: &str) -> Option<Vec<u64>> {
     let parts = text.split([' ', ',']).filter(|part| !part.is_empty());
     parts.map(|part| part.parse().ok()).collect()
 }
@@ -117,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lost_nodes_are_named_by_number() {
+    fn parses_lost_node_ids() {
         for (text, found) in [
             ("", Some(vec![])),
             ("3", Some(vec![3])),
@@ -125,12 +127,12 @@ mod tests {
             ("n3", None),
             ("1 -2", None),
         ] {
-            assert_eq!(numbers(text), found, "{text:?}");
+            assert_eq!(parse_node_ids(text), found, "{text:?}");
         }
     }
 
     #[test]
-    fn a_store_whose_only_copy_lies_here_without_a_leader_is_noticed() {
+    fn detects_leaderless_store_with_only_a_local_replica() {
         let store = |id, leader, nodes: &[u64]| ClusterStore {
             id,
             leader,
@@ -156,8 +158,8 @@ mod tests {
             }],
             ..ClusterStatus::default()
         };
-        assert!(orphans(&status), "store 4 has no replica elsewhere");
+        assert!(has_orphaned_store(&status), "store 4 has no replica elsewhere");
         status.stores.retain(|store| store.id != 4);
-        assert!(!orphans(&status), "the other replicas may come back");
+        assert!(!has_orphaned_store(&status), "the other replicas may come back");
     }
 }

@@ -7,13 +7,13 @@ use anyhow::{Context, Result, bail, ensure};
 use nix::fcntl::Flock;
 use posthouse_datadir::{
     addresses, erase,
-    notice::{ANSWERS_FILE, ANSWERS_PROBLEM},
+    notice::{ANSWERS_ERROR_FILE, ANSWERS_FILE},
 };
 
 use super::{encrypt, terminal};
 use crate::{
-    NODE, PROGRAM, RUNTIME, host,
-    machine::{self, Machine, Network},
+    NODE_UNIT, RUNTIME_DIR, SERVER_BINARY, host,
+    machine::{self, MachineSettings, NetworkSettings},
     node_config, system,
 };
 
@@ -38,146 +38,153 @@ const KEYBOARDS: [(&str, &str); 16] = [
     ("Finnish", "fi-latin1"),
 ];
 /// The lock that prevents two consoles from running the set-up at the same time.
-const LOCK: &str = "setup.lock";
+const LOCK_FILE: &str = "setup.lock";
 
 fn lock() -> Result<Flock<fs::File>> {
     let held = "the node is being set up at another console";
-    crate::lock(&Path::new(RUNTIME).join(LOCK), held)
+    crate::lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), held)
 }
 
 /// Restarts the node if an interrupted set-up left it stopped.
-pub(super) fn resume(data: &Path) {
+pub(super) fn restart_after_aborted_setup(data: &Path) {
     let set_up = node_config(data).is_ok_and(|config| !config.host.is_empty());
     if !set_up && lock().is_ok() {
-        let _ = system::run("systemctl", &["--no-block", "start", NODE]);
+        let _ = system::run("systemctl", &["--no-block", "start", NODE_UNIT]);
     }
 }
 
 /// Configures the keyboard, network and time, and then sets up the node.
-pub(super) fn everything(data: &Path) -> Result<()> {
+pub(super) fn run_setup(data: &Path) -> Result<()> {
     let _lock = lock()?;
     println!("Return takes what stands in brackets. Ctrl-C breaks off; then nothing is set up.\n");
-    encrypt::recovery_key_if_missing()?;
-    let mut machine = Machine::load();
+    encrypt::ensure_recovery_key()?;
+    let mut machine = MachineSettings::load();
     ask_keyboard(&mut machine)?;
     ask_network(&mut machine)?;
     ask_time(&mut machine)?;
-    host::change(&machine, data)?;
+    host::reconfigure(&machine, data)?;
     wait_for_address(&machine);
     println!();
-    node(data)
+    set_up_node(data)
 }
 
-fn node(data: &Path) -> Result<()> {
+fn set_up_node(data: &Path) -> Result<()> {
     // Only one set-up method may be active. The web set-up returns if the console set-up is
     // abandoned.
-    system::run("systemctl", &["stop", NODE])?;
-    for name in [ANSWERS_FILE, ANSWERS_PROBLEM] {
+    system::run("systemctl", &["stop", NODE_UNIT])?;
+    for name in [ANSWERS_FILE, ANSWERS_ERROR_FILE] {
         let _ = erase(&data.join(name));
     }
     let folder = data.to_str().context("the data folder has a strange name")?;
     let user = ["--reuid=posthouse", "--regid=posthouse", "--clear-groups"];
-    let rights =
+    let capabilities =
         ["--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service", "--no-new-privs"];
-    let setup = [PROGRAM, "setup", "--data", folder];
-    let done = system::interactive("setpriv", &[&user[..], &rights, &setup].concat());
+    let setup = [SERVER_BINARY, "setup", "--data", folder];
+    let done = system::interactive("setpriv", &[&user[..], &capabilities, &setup].concat());
     println!("\nStarting the node.");
-    system::run("systemctl", &["start", NODE])?;
+    system::run("systemctl", &["start", NODE_UNIT])?;
     ensure!(done?, "the node is not set up");
     // The settings are applied again to set the host name.
-    host::apply(&Machine::load(), data)
+    host::apply(&MachineSettings::load(), data)
 }
 
 /// Prompts for the network settings and applies them.
-pub(super) fn network(data: &Path) -> Result<()> {
-    let mut machine = Machine::load();
+pub(super) fn configure_network(data: &Path) -> Result<()> {
+    let mut machine = MachineSettings::load();
     ask_network(&mut machine)?;
-    host::change(&machine, data)?;
+    host::reconfigure(&machine, data)?;
     wait_for_address(&machine);
     Ok(())
 }
 
 /// Prompts for the keyboard and time settings and applies them.
-pub(super) fn keyboard_and_time(data: &Path) -> Result<()> {
-    let mut machine = Machine::load();
+pub(super) fn configure_keyboard_and_time(data: &Path) -> Result<()> {
+    let mut machine = MachineSettings::load();
     ask_keyboard(&mut machine)?;
     ask_time(&mut machine)?;
-    host::change(&machine, data)?;
+    host::reconfigure(&machine, data)?;
     println!("The clock shows {}", system::output("date", &[])?.trim());
     Ok(())
 }
 
-fn ask_keyboard(machine: &mut Machine) -> Result<()> {
-    let present = if machine.keyboard.is_empty() { "us" } else { &machine.keyboard };
-    for row in keyboards() {
+fn ask_keyboard(machine: &mut MachineSettings) -> Result<()> {
+    let current = if machine.keyboard.is_empty() { "us" } else { &machine.keyboard };
+    for row in layout_rows() {
         println!("{row}");
     }
-    let good = |answer: &str| {
-        (!host::is_keyboard(keyboard(answer))).then_some("a number, or the name of a layout,")
+    let validate = |answer: &str| {
+        (!host::is_known_layout(resolve_layout(answer)))
+            .then_some("a number, or the name of a layout,")
     };
-    let answer = terminal::ask("Keyboard (number, or another layout's name)", present, good)?;
-    machine.keyboard = keyboard(&answer).to_owned();
+    let answer = terminal::ask("Keyboard (number, or another layout's name)", current, validate)?;
+    machine.keyboard = resolve_layout(&answer).to_owned();
     // The layout is loaded immediately, because the next answers contain layout-dependent
     // characters.
-    host::keyboard(&machine.keyboard);
+    host::load_keymap(&machine.keyboard);
     Ok(())
 }
 
 /// Returns the layout for a menu number or a layout name.
-fn keyboard(answer: &str) -> &str {
+fn resolve_layout(answer: &str) -> &str {
     let number = answer.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
     number.and_then(|position| KEYBOARDS.get(position)).map_or(answer, |known| known.1)
 }
 
 /// Formats the common layouts with their numbers in aligned columns.
-fn keyboards() -> Vec<String> {
+fn layout_rows() -> Vec<String> {
     let cell =
         |(position, known): (usize, &(&str, _))| format!("  {:2}  {:13}", position + 1, known.0);
     let cells: Vec<String> = KEYBOARDS.iter().enumerate().map(cell).collect();
     cells.chunks(4).map(|row| row.concat().trim_end().to_owned()).collect()
 }
 
-fn ask_time(machine: &mut Machine) -> Result<()> {
-    let present = if machine.time_zone.is_empty() { "UTC" } else { &machine.time_zone };
-    let good = |answer: &str| {
-        let probe = Machine { time_zone: answer.to_owned(), ..Machine::default() };
+fn ask_time(machine: &mut MachineSettings) -> Result<()> {
+    let current = if machine.time_zone.is_empty() { "UTC" } else { &machine.time_zone };
+    let validate = |answer: &str| {
+        let probe = MachineSettings { time_zone: answer.to_owned(), ..MachineSettings::default() };
         let known = Path::new("/usr/share/zoneinfo").join(answer).is_file();
         (probe.problem().is_some() || !known).then_some("a time zone such as Europe/Berlin")
     };
-    machine.time_zone = terminal::ask("Time zone", present, good)?;
-    let good = |answer: &str| {
-        let probe = Machine { time_servers: listed(answer), ..Machine::default() };
+    machine.time_zone = terminal::ask("Time zone", current, validate)?;
+    let validate = |answer: &str| {
+        let probe =
+            MachineSettings { time_servers: split_list(answer), ..MachineSettings::default() };
         probe.problem().map(|problem| problem.1)
     };
-    let present = machine.time_servers.join(", ");
-    machine.time_servers = listed(&or_word("Time servers", "dhcp", &present, good)?);
+    let current = machine.time_servers.join(", ");
+    machine.time_servers =
+        split_list(&ask_with_keyword("Time servers", "dhcp", &current, validate)?);
     Ok(())
 }
 
-fn ask_network(machine: &mut Machine) -> Result<()> {
+fn ask_network(machine: &mut MachineSettings) -> Result<()> {
     let before = machine.network.clone();
-    let mut network =
-        Network { interface: ask_interface(&before.interface)?, ..Network::default() };
+    let mut network = NetworkSettings {
+        interface: ask_interface(&before.interface)?,
+        ..NetworkSettings::default()
+    };
     let vlan = before.vlan.map(|id| id.to_string()).unwrap_or_default();
-    let vlan = or_word("VLAN", "none", &vlan, |answer| {
-        let good = answer.parse().is_ok_and(|id: u16| (1..=4094).contains(&id));
-        (!good).then_some("none, or a number from 1 to 4094,")
+    let vlan = ask_with_keyword("VLAN", "none", &vlan, |answer| {
+        let validate = answer.parse().is_ok_and(|id: u16| (1..=4094).contains(&id));
+        (!validate).then_some("none, or a number from 1 to 4094,")
     })?;
     network.vlan = vlan.parse().ok();
-    let present = before.addresses.join(", ");
-    let address = or_word("Address with prefix (192.0.2.10/24)", "dhcp", &present, |answer| {
-        (!listed(answer).iter().all(|one| machine::is_network(one)))
-            .then_some("dhcp, or an address with a prefix such as 192.0.2.10/24,")
-    })?;
-    network.addresses = listed(&address);
+    let current = before.addresses.join(", ");
+    let address =
+        ask_with_keyword("Address with prefix (192.0.2.10/24)", "dhcp", &current, |answer| {
+            (!split_list(answer).iter().all(|one| machine::is_cidr(one)))
+                .then_some("dhcp, or an address with a prefix such as 192.0.2.10/24,")
+        })?;
+    network.addresses = split_list(&address);
     if !network.addresses.is_empty() {
         let one = |answer: &str| (!machine::is_address(answer)).then_some("none, or an address,");
-        network.gateway = or_word("Gateway", "none", &before.gateway, one)?;
+        network.gateway = ask_with_keyword("Gateway", "none", &before.gateway, one)?;
         let all = |answer: &str| {
-            (!listed(answer).iter().all(|one| machine::is_address(one)))
+            (!split_list(answer).iter().all(|one| machine::is_address(one)))
                 .then_some("none, or addresses")
         };
-        network.dns = listed(&or_word("DNS servers", "none", &before.dns.join(", "), all)?);
+        network.dns =
+            split_list(&ask_with_keyword("DNS servers", "none", &before.dns.join(", "), all)?);
     } else if before.addresses.is_empty() {
         // DNS servers from an answers file are kept, because the dialogue does not ask for them
         // with DHCP.
@@ -185,34 +192,34 @@ fn ask_network(machine: &mut Machine) -> Result<()> {
     }
     machine.network = network;
     match machine.problem() {
-        Some((field, right)) => bail!("{field}: {right} is needed"),
+        Some((field, expected)) => bail!("{field}: {expected} is needed"),
         None => Ok(()),
     }
 }
 
 /// Prompts for a value that may also be the keyword `word` (such as `none` or `dhcp`), which is the
 /// default if nothing is set. Returns an empty string for the keyword.
-fn or_word(
+fn ask_with_keyword(
     question: &str,
     word: &str,
-    present: &str,
-    good: impl Fn(&str) -> Option<&'static str>,
+    current: &str,
+    validate: impl Fn(&str) -> Option<&'static str>,
 ) -> Result<String> {
-    let present = if present.is_empty() { word } else { present };
-    let good = |answer: &str| if answer == word { None } else { good(answer) };
-    let answer = terminal::ask(&format!("{question}, or {word}"), present, good)?;
+    let current = if current.is_empty() { word } else { current };
+    let validate = |answer: &str| if answer == word { None } else { validate(answer) };
+    let answer = terminal::ask(&format!("{question}, or {word}"), current, validate)?;
     Ok(if answer == word { String::new() } else { answer })
 }
 
 /// Prompts for the interface if there are several. Returns its MAC address, because interface names
 /// can change with the hardware.
-fn ask_interface(present: &str) -> Result<String> {
+fn ask_interface(current: &str) -> Result<String> {
     let all = system::interfaces();
     // An answers file may have specified either the name or the MAC address.
-    let present = all.iter().position(|one| one.0 == present || one.1 == present);
+    let current = all.iter().position(|one| one.0 == current || one.1 == current);
     let hardware = |position: usize| all.get(position).map(|one| one.1.clone());
     if all.len() < 2 {
-        return Ok(present.and_then(hardware).unwrap_or_default());
+        return Ok(current.and_then(hardware).unwrap_or_default());
     }
     println!("  0  every interface");
     for (position, (name, address)) in all.iter().enumerate() {
@@ -221,32 +228,32 @@ fn ask_interface(present: &str) -> Result<String> {
         let cable = if carrier.trim() == "1" { "connected" } else { "no cable" };
         println!("  {}  {name} {address} ({cable})", position + 1);
     }
-    let good = |answer: &str| {
+    let validate = |answer: &str| {
         (!answer.parse::<usize>().is_ok_and(|number| number <= all.len()))
             .then_some("one of the numbers")
     };
-    let present = present.map_or(0, |position| position + 1).to_string();
-    let chosen: usize = terminal::ask("Interface", &present, good)?.parse().unwrap_or(0);
+    let current = current.map_or(0, |position| position + 1).to_string();
+    let chosen: usize = terminal::ask("Interface", &current, validate)?.parse().unwrap_or(0);
     Ok(chosen.checked_sub(1).and_then(hardware).unwrap_or_default())
 }
 
 /// Waits for the network settings to take effect and prints the resulting addresses.
-fn wait_for_address(machine: &Machine) {
-    const TRIES: u32 = 30;
+fn wait_for_address(machine: &MachineSettings) {
+    const MAX_ATTEMPTS: u32 = 30;
     let wanted: Vec<_> = machine
         .network
         .addresses
         .iter()
         .filter_map(|one| one.split('/').next()?.parse().ok())
         .collect();
-    for _ in 0..TRIES {
+    for _ in 0..MAX_ATTEMPTS {
         let found = addresses();
-        let there = if wanted.is_empty() {
+        let is_configured = if wanted.is_empty() {
             !found.is_empty()
         } else {
             wanted.iter().all(|one| found.contains(one))
         };
-        if there {
+        if is_configured {
             let found: Vec<_> = found.iter().map(ToString::to_string).collect();
             println!("This machine has {}", found.join(", "));
             return;
@@ -257,7 +264,7 @@ fn wait_for_address(machine: &Machine) {
 }
 
 /// Splits text at commas and spaces.
-fn listed(text: &str) -> Vec<String> {
+fn split_list(text: &str) -> Vec<String> {
     text.split([',', ' ']).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
@@ -275,9 +282,9 @@ mod tests {
             ("0", "0"),
             ("trq", "trq"),
         ] {
-            assert_eq!(keyboard(answer), layout);
+            assert_eq!(resolve_layout(answer), layout);
         }
-        let rows = keyboards();
+        let rows = layout_rows();
         assert!(rows.len() == 4 && rows.iter().all(|row| row.len() < 80), "{rows:#?}");
         assert!(rows[0].starts_with("   1  English (US)"), "{rows:#?}");
     }

@@ -13,13 +13,13 @@ use crate::system;
 
 /// The result of reading from the terminal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Line {
+pub(super) enum TerminalInput {
     /// A line without its line ending.
     Text(String),
     /// No input arrived before the timeout.
-    None,
+    Timeout,
     /// The terminal was closed.
-    End,
+    Closed,
 }
 
 /// Sets the size to 80×24 if the terminal reports none. Serial terminals have no size, and programs
@@ -42,50 +42,52 @@ pub(super) fn prompt(text: &str) {
 }
 
 /// Reads the next line, waiting at most `timeout` if one is given.
-pub(super) fn line(patience: Option<Duration>) -> Result<Line> {
+pub(super) fn read_line(timeout: Option<Duration>) -> Result<TerminalInput> {
     let stdin = io::stdin();
-    if let Some(patience) = patience {
-        let wait = PollTimeout::try_from(patience).unwrap_or(PollTimeout::MAX);
+    if let Some(timeout) = timeout {
+        let wait = PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX);
         let mut wanted = [PollFd::new(stdin.as_fd(), PollFlags::POLLIN)];
         match poll(&mut wanted, wait) {
-            Ok(0) | Err(nix::errno::Errno::EINTR) => return Ok(Line::None),
+            Ok(0) | Err(nix::errno::Errno::EINTR) => return Ok(TerminalInput::Timeout),
             Ok(_) => {}
             Err(error) => return Err(error).context("the terminal failed"),
         }
     }
     let mut text = String::new();
     match stdin.lock().read_line(&mut text)? {
-        0 => Ok(Line::End),
-        _ => Ok(Line::Text(text.trim().to_owned())),
+        0 => Ok(TerminalInput::Closed),
+        _ => Ok(TerminalInput::Text(text.trim().to_owned())),
     }
 }
 
 /// Prompts until the answer is valid. An empty answer selects the default.
 pub(super) fn ask(
     question: &str,
-    suggestion: &str,
-    good: impl Fn(&str) -> Option<&'static str>,
+    default: &str,
+    validate: impl Fn(&str) -> Option<&'static str>,
 ) -> Result<String> {
     loop {
-        match suggestion {
+        match default {
             "" => prompt(&format!("{question}: ")),
-            suggestion => prompt(&format!("{question} [{suggestion}]: ")),
+            default => prompt(&format!("{question} [{default}]: ")),
         }
-        let Line::Text(answer) = line(None)? else { anyhow::bail!("the terminal went away") };
-        let answer = if answer.is_empty() { suggestion.to_owned() } else { answer };
-        match good(&answer) {
+        let TerminalInput::Text(answer) = read_line(None)? else {
+            anyhow::bail!("the terminal went away")
+        };
+        let answer = if answer.is_empty() { default.to_owned() } else { answer };
+        match validate(&answer) {
             None => return Ok(answer),
-            Some(right) => println!("  {right} is needed"),
+            Some(expected) => println!("  {expected} is needed"),
         }
     }
 }
 
 /// Asks a yes/no question.
-pub(super) fn yes(question: &str, suggestion: bool) -> Result<bool> {
-    let hint = if suggestion { "yes" } else { "no" };
-    let good = |answer: &str| {
+pub(super) fn confirm(question: &str, default: bool) -> Result<bool> {
+    let hint = if default { "yes" } else { "no" };
+    let validate = |answer: &str| {
         (!"yn".contains(answer.chars().next().unwrap_or('?').to_ascii_lowercase()))
             .then_some("yes or no")
     };
-    Ok(ask(question, hint, good)?.to_ascii_lowercase().starts_with('y'))
+    Ok(ask(question, hint, validate)?.to_ascii_lowercase().starts_with('y'))
 }

@@ -3,57 +3,57 @@
 use std::{net::IpAddr, path::Path};
 
 use nix::sys::statvfs::statvfs;
-use posthouse_cluster::placement::Rules;
+use posthouse_cluster::placement::PlacementRules;
 use posthouse_datadir::{
-    Layout, Port, addresses, nearly_full,
-    notice::{self, ANSWERS_FILE, ANSWERS_PROBLEM, SetupNotice},
+    DataDirectory, Port, addresses, nearly_full,
+    notice::{self, ANSWERS_ERROR_FILE, ANSWERS_FILE, SetupNotice},
     read_untrusted, tls, url,
 };
 use ring::digest;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
-use crate::{NO_DATA, encryption, installer, node_config, problem_file, qr, update};
+use crate::{NO_DATA_MARKER, encryption, installer, node_config, problem_file, qr, update};
 
 /// The life-cycle phase of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum NodePhase {
     /// The machine was booted from an installation medium.
-    Medium,
+    Installer,
     /// The data partition cannot be used.
     NoData,
     /// The node is starting.
     Starting,
     /// The node is waiting to be set up.
-    Unset,
+    AwaitingSetup,
     /// The node has been set up.
-    SetUp,
+    Configured,
 }
 
 /// The information on the status screen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct View {
-    pub(super) phase: Phase,
+pub(super) struct StatusScreen {
+    pub(super) phase: NodePhase,
     host: String,
-    serves: bool,
+    is_serving: bool,
     addresses: Vec<IpAddr>,
     notice: Option<SetupNotice>,
     fingerprint: String,
     warnings: Vec<String>,
 }
 
-impl View {
+impl StatusScreen {
     /// Collects the current status.
-    pub(super) fn now(data: &Path) -> Self {
+    pub(super) fn capture(data: &Path) -> Self {
         let config = node_config(data).unwrap_or_default();
         let notice = SetupNotice::read();
         let phase = match () {
-            () if installer::on_medium() => Phase::Medium,
-            () if Path::new(NO_DATA).exists() => Phase::NoData,
-            () if notice.is_some() => Phase::Unset,
-            () if !config.host.is_empty() => Phase::SetUp,
-            () => Phase::Starting,
+            () if installer::is_install_medium() => NodePhase::Installer,
+            () if Path::new(NO_DATA_MARKER).exists() => NodePhase::NoData,
+            () if notice.is_some() => NodePhase::AwaitingSetup,
+            () if !config.host.is_empty() => NodePhase::Configured,
+            () => NodePhase::Starting,
         };
-        let serves = Layout { data: data.to_owned() }.addresses().exists();
+        let is_serving = DataDirectory { data: data.to_owned() }.addresses().exists();
         let port = config.addresses().into_iter().find(|(port, _)| *port == Port::Admin);
         let notice = notice.or_else(|| {
             port.map(|(_, address)| SetupNotice { code: String::new(), port: address.port() })
@@ -61,7 +61,7 @@ impl View {
         Self {
             phase,
             host: config.host,
-            serves,
+            is_serving,
             addresses: addresses(),
             notice,
             fingerprint: fingerprint(data).unwrap_or_default(),
@@ -71,90 +71,93 @@ impl View {
 
     /// Renders the status as lines of text.
     pub(super) fn lines(&self) -> Vec<String> {
-        let version = update::running().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned());
+        let version =
+            update::running_version().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned());
         let mut lines = vec![format!("Posthouse {version}   {}", self.host)];
         lines.push(
-            match (self.phase, self.serves) {
-                (Phase::Medium, _) => "This medium installs Posthouse on a disk of this machine.",
-                (Phase::NoData, _) => "The data partition cannot be used.",
-                (Phase::Starting, _) => "The node is starting.",
-                (Phase::Unset, _) => "This node is not set up yet. In a browser, open",
-                (Phase::SetUp, true) => "This node serves. Administration in a browser:",
-                (Phase::SetUp, false) => "The node is set up and starting.",
+            match (self.phase, self.is_serving) {
+                (NodePhase::Installer, _) => {
+                    "This medium installs Posthouse on a disk of this machine."
+                }
+                (NodePhase::NoData, _) => "The data partition cannot be used.",
+                (NodePhase::Starting, _) => "The node is starting.",
+                (NodePhase::AwaitingSetup, _) => "This node is not set up yet. In a browser, open",
+                (NodePhase::Configured, true) => "This node serves. Administration in a browser:",
+                (NodePhase::Configured, false) => "The node is set up and starting.",
             }
             .to_owned(),
         );
         lines.extend(self.warnings.iter().map(|warning| format!("! {warning}")));
-        if matches!(self.phase, Phase::Unset | Phase::SetUp) {
-            self.ways(&mut lines);
+        if matches!(self.phase, NodePhase::AwaitingSetup | NodePhase::Configured) {
+            self.add_access_details(&mut lines);
         }
         lines
     }
 
-    fn ways(&self, lines: &mut Vec<String>) {
+    fn add_access_details(&self, lines: &mut Vec<String>) {
         let Some(notice) = &self.notice else { return };
         let urls: Vec<String> =
             self.addresses.iter().map(|address| url(*address, notice.port)).collect();
         // The QR code has its own margin.
-        if self.phase != Phase::Unset {
+        if self.phase != NodePhase::AwaitingSetup {
             lines.push(String::new());
         }
         if urls.is_empty() {
             lines.push("  (no address yet: connect a cable, or choose Network below)".to_owned());
         }
-        let mut facts: Vec<String> = urls.iter().take(4).map(|url| format!("  {url}")).collect();
+        let mut details: Vec<String> = urls.iter().take(4).map(|url| format!("  {url}")).collect();
         if !notice.code.is_empty() {
-            facts.push(String::new());
-            facts.push(format!("  Set-up code:  {}", notice.code));
+            details.push(String::new());
+            details.push(format!("  Set-up code:  {}", notice.code));
         }
         if !self.fingerprint.is_empty() {
-            facts.push(String::new());
-            facts.push("  Fingerprint of its certificate (SHA-256):".to_owned());
-            facts.extend(grouped(&self.fingerprint).map(|line| format!("    {line}")));
+            details.push(String::new());
+            details.push("  Fingerprint of its certificate (SHA-256):".to_owned());
+            details.extend(fingerprint_lines(&self.fingerprint).map(|line| format!("    {line}")));
         }
         // The details and the QR code are placed side by side to fit a 24-line screen.
         let code = match (self.phase, urls.first()) {
-            (Phase::Unset, Some(url)) => qr::lines(url),
+            (NodePhase::AwaitingSetup, Some(url)) => qr::lines(url),
             _ => Vec::new(),
         };
         const WIDTH: usize = 48;
-        for row in 0..facts.len().max(code.len()) {
-            let fact = facts.get(row).map_or("", String::as_str);
+        for row in 0..details.len().max(code.len()) {
+            let fact = details.get(row).map_or("", String::as_str);
             let code = code.get(row).map_or("", String::as_str);
             lines.push(format!("{fact:WIDTH$}{code}").trim_end().to_owned());
         }
     }
 }
 
-fn warnings(data: &Path, phase: Phase) -> Vec<String> {
+fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
     let mut all = Vec::new();
-    all.extend(update::warning());
-    let about_disk = match phase {
-        Phase::NoData if encryption::device().is_some() => {
+    all.extend(update::rollback_warning());
+    let disk_warning = match phase {
+        NodePhase::NoData if encryption::device().is_some() => {
             Some("It is encrypted. Restart to type its recovery key.")
         }
-        Phase::NoData if installer::too_small() => Some(
+        NodePhase::NoData if installer::is_boot_disk_too_small() => Some(
             "The disk has no room for it: make the disk 4 GiB or larger, for instance in the hypervisor, and restart.",
         ),
-        Phase::NoData => Some("See the support bundle, or reset to factory state."),
-        Phase::Unset | Phase::SetUp if encryption::lacks_recovery_key() => {
+        NodePhase::NoData => Some("See the support bundle, or reset to factory state."),
+        NodePhase::AwaitingSetup | NodePhase::Configured if encryption::lacks_recovery_key() => {
             Some("Nobody has the recovery key of the disk: choose Disk encryption.")
         }
         _ => None,
     };
-    all.extend(about_disk.map(str::to_owned));
+    all.extend(disk_warning.map(str::to_owned));
     // On an installation medium, or without a data partition, the data directory is in memory.
-    if !matches!(phase, Phase::Medium | Phase::NoData)
+    if !matches!(phase, NodePhase::Installer | NodePhase::NoData)
         && let Ok(disk) = statvfs(data)
     {
         let size = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
-        let told = about_room(size(disk.blocks_available()), size(disk.blocks()));
-        all.extend(told.map(str::to_owned));
+        let warning = disk_space_warning(size(disk.blocks_available()), size(disk.blocks()));
+        all.extend(warning.map(str::to_owned));
     }
     // These files explain why the provided answers were rejected.
-    let problems = [problem_file(), data.join(ANSWERS_PROBLEM)];
-    all.extend(problems.iter().flat_map(|path| told(read_untrusted(path))));
-    let reasons = told(notice::not_ready());
+    let problems = [problem_file(), data.join(ANSWERS_ERROR_FILE)];
+    all.extend(problems.iter().flat_map(|path| sanitise_lines(read_untrusted(path))));
+    let reasons = sanitise_lines(notice::read_not_ready());
     all.extend(reasons.iter().map(|reason| format!("The node is not ready: {reason}")));
     if data.join(ANSWERS_FILE).exists() {
         all.push("Answers wait to be applied; setting up by hand throws them away.".to_owned());
@@ -163,7 +166,7 @@ fn warnings(data: &Path, phase: Phase) -> Vec<String> {
 }
 
 /// Truncates text that another process wrote for the console, and removes control characters.
-fn told(bytes: Option<Vec<u8>>) -> Vec<String> {
+fn sanitise_lines(bytes: Option<Vec<u8>>) -> Vec<String> {
     let bytes = bytes.unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let lines = text.lines().take(3);
@@ -172,9 +175,9 @@ fn told(bytes: Option<Vec<u8>>) -> Vec<String> {
 
 /// Returns a warning about the free space on the data partition, given in bytes. The text contains
 /// no numbers, because every change redraws the screen and would make it unreadable.
-fn about_room(free: u64, total: u64) -> Option<&'static str> {
+fn disk_space_warning(free: u64, total: u64) -> Option<&'static str> {
     match () {
-        () if free < Rules::default().low_disk => Some(
+        () if free < PlacementRules::default().low_disk => Some(
             "The disk is full: new mail waits at its senders. Make the disk larger and restart.",
         ),
         () if nearly_full(free, total) => {
@@ -186,8 +189,8 @@ fn about_room(free: u64, total: u64) -> Option<&'static str> {
 
 /// Returns the SHA-256 fingerprint of the certificate that browsers see.
 fn fingerprint(data: &Path) -> Option<String> {
-    let folder = Layout { data: data.to_owned() }.tls();
-    let pem = read_untrusted(&tls::in_use(&folder).0)?;
+    let folder = DataDirectory { data: data.to_owned() }.tls();
+    let pem = read_untrusted(&tls::active_certificate(&folder).0)?;
     let certificate = CertificateDer::pem_slice_iter(&pem).next()?.ok()?;
     let hash = digest::digest(&digest::SHA256, &certificate);
     let pairs: Vec<String> = hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
@@ -195,7 +198,7 @@ fn fingerprint(data: &Path) -> Option<String> {
 }
 
 /// Splits a fingerprint into lines of eight bytes, as browsers display it.
-fn grouped(fingerprint: &str) -> impl Iterator<Item = String> {
+fn fingerprint_lines(fingerprint: &str) -> impl Iterator<Item = String> {
     let pairs: Vec<&str> = fingerprint.split(':').collect();
     pairs.chunks(8).map(|line| line.join(":")).collect::<Vec<_>>().into_iter()
 }
@@ -205,11 +208,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_waits_shows_all_that_a_browser_needs_on_one_screen() {
-        let view = View {
-            phase: Phase::Unset,
+    fn setup_details_fit_on_one_screen() {
+        let view = StatusScreen {
+            phase: NodePhase::AwaitingSetup,
             host: String::new(),
-            serves: true,
+            is_serving: true,
             addresses: vec!["192.168.100.200".parse().unwrap(), "fd00::2".parse().unwrap()],
             notice: Some(SetupNotice { code: "ABCD-EFGH".into(), port: 4040 }),
             fingerprint: ["AB"; 32].join(":"),
@@ -228,30 +231,30 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_fills_is_named_before_it_is_full() {
+    fn warns_before_the_disk_is_full() {
         const MIB: u64 = 1 << 20;
-        for (free, total, told) in [
+        for (free, total, expected) in [
             (2000, 4000, None),
             (1000, 16_000, Some("nearly full")),
             (130, 2000, Some("nearly full")),
             (100, 2000, Some("The disk is full")),
             (0, 16_000, Some("The disk is full")),
         ] {
-            let found = about_room(free * MIB, total * MIB);
-            let fits = match (found, told) {
-                (Some(found), Some(told)) => found.contains(told),
-                (found, told) => found == told,
+            let found = disk_space_warning(free * MIB, total * MIB);
+            let fits = match (found, expected) {
+                (Some(found), Some(expected)) => found.contains(expected),
+                (found, expected) => found == expected,
             };
             assert!(fits, "{free} of {total} MiB: {found:?}");
         }
     }
 
     #[test]
-    fn without_an_address_the_way_on_is_told() {
-        let view = View {
-            phase: Phase::Unset,
+    fn missing_address_shows_a_network_hint() {
+        let view = StatusScreen {
+            phase: NodePhase::AwaitingSetup,
             host: String::new(),
-            serves: true,
+            is_serving: true,
             addresses: vec![],
             notice: Some(SetupNotice::default()),
             fingerprint: String::new(),

@@ -3,19 +3,19 @@
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-use super::key::{KeyFile, RecoveryKey};
+use super::recovery_key::{KeyFile, RecoveryKey};
 use crate::{system, update};
 
 /// The name of the unlocked partition in `/dev/mapper`.
-const NAME: &str = "posthouse-data";
+const MAPPER_NAME: &str = "posthouse-data";
 /// All keys are random and have 128 bits, so a slow key derivation would add no security.
-const QUICK: [&str; 4] = ["--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"];
+const FAST_PBKDF_ARGS: [&str; 4] = ["--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"];
 /// The type of the LUKS token in which systemd stores the TPM data.
 const TPM_TOKEN: &str = "systemd-tpm2";
-const BY_TPM: [&str; 3] = ["--token-only", "--token-type", TPM_TOKEN];
+const TPM_TOKEN_ARGS: [&str; 3] = ["--token-only", "--token-type", TPM_TOKEN];
 /// The TPM releases the key while PCR 7 is unchanged. That register depends on the Secure Boot
 /// state and keys, but not on the release.
-const REGISTERS: &str = "--tpm2-pcrs=7";
+const TPM_PCRS_ARG: &str = "--tpm2-pcrs=7";
 /// Kernel modules are not loaded automatically during early boot. The modules for AES instructions
 /// may be unavailable.
 const DRIVERS: [&str; 5] = ["dm-crypt", "xts", "ecb", "aesni-intel", "algif_skcipher"];
@@ -36,24 +36,24 @@ pub(super) fn format(device: &str) -> Result<()> {
     // This temporary key is used only until the TPM has been enrolled.
     let first = KeyFile::new(&RecoveryKey::generate()?)?;
     let kind = ["luksFormat", "--batch-mode", "--type", "luks2", "--key-file", first.path()];
-    cryptsetup(&[&kind, &QUICK, &[device]])?;
-    seal(device, &first)?;
-    forget(device, "password")?;
-    open_by_tpm(device)?;
-    let options = ["-q", "-L", NAME, "-m", "0", "-E", "lazy_itable_init=1"];
-    let made = system::run("mkfs.ext4", &[&options[..], &[&opened()]].concat());
-    cryptsetup(&[&["close", NAME]])?;
+    cryptsetup(&[&kind, &FAST_PBKDF_ARGS, &[device]])?;
+    enrol_tpm(device, &first)?;
+    wipe_slots(device, "password")?;
+    open_with_tpm(device)?;
+    let options = ["-q", "-L", MAPPER_NAME, "-m", "0", "-E", "lazy_itable_init=1"];
+    let made = system::run("mkfs.ext4", &[&options[..], &[&mapper_path()]].concat());
+    cryptsetup(&[&["close", MAPPER_NAME]])?;
     made
 }
 
 /// Returns the device path of the unlocked partition.
-fn opened() -> String {
-    format!("/dev/mapper/{NAME}")
+fn mapper_path() -> String {
+    format!("/dev/mapper/{MAPPER_NAME}")
 }
 
 /// Unlocks the partition with the key that the TPM holds.
-pub(super) fn open_by_tpm(device: &str) -> Result<()> {
-    cryptsetup(&[&["open"], &BY_TPM, &[device, NAME]]).map(drop)
+pub(super) fn open_with_tpm(device: &str) -> Result<()> {
+    cryptsetup(&[&["open"], &TPM_TOKEN_ARGS, &[device, MAPPER_NAME]]).map(drop)
 }
 
 /// Unlocks the partition with a recovery key and enrols this machine's TPM. The inner error is the
@@ -62,7 +62,7 @@ pub(super) fn open(device: &str, key: &RecoveryKey) -> Result<Result<()>> {
     let file = KeyFile::new(key)?;
     // Without this option, cryptsetup would try the TPM first.
     let by_key = ["open", "--disable-external-tokens", "--key-file", file.path()];
-    cryptsetup(&[&by_key, &[device, NAME]])?;
+    cryptsetup(&[&by_key, &[device, MAPPER_NAME]])?;
     if update::on_trial() {
         // If the release on trial is the reason why the TPM fails, the previous release must still
         // find its key there.
@@ -70,29 +70,34 @@ pub(super) fn open(device: &str, key: &RecoveryKey) -> Result<Result<()>> {
     }
     // The old slot is wiped first, because `systemd-cryptenroll` does nothing while a key for the
     // same PCRs exists, even one from another TPM.
-    Ok(forget(device, "tpm2").and_then(|()| seal(device, &file)))
+    Ok(wipe_slots(device, "tpm2").and_then(|()| enrol_tpm(device, &file)))
 }
 
 /// Enrols the TPM with a key of its own.
-fn seal(device: &str, authority: &KeyFile) -> Result<()> {
-    let unlock = format!("--unlock-key-file={}", authority.path());
-    system::run("systemd-cryptenroll", &["--tpm2-device=auto", REGISTERS, &unlock, device])
+fn enrol_tpm(device: &str, unlock_key: &KeyFile) -> Result<()> {
+    let unlock = format!("--unlock-key-file={}", unlock_key.path());
+    system::run("systemd-cryptenroll", &["--tpm2-device=auto", TPM_PCRS_ARG, &unlock, device])
 }
 
 /// Wipes the key slots of one kind: `tpm2`, or `password` for all others. The last key of a disk is
 /// never wiped.
-fn forget(device: &str, kind: &str) -> Result<()> {
+fn wipe_slots(device: &str, kind: &str) -> Result<()> {
     system::run("systemd-cryptenroll", &[&format!("--wipe-slot={kind}"), device])
 }
 
 /// Adds a recovery key and removes the previous ones. The TPM must be able to release its key.
 pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()> {
-    let before = Slots::of(device)?;
+    let before = KeySlots::read(device)?;
     let file = KeyFile::new(key)?;
-    cryptsetup(&[&["luksAddKey", "--batch-mode"], &BY_TPM, &QUICK, &[device, file.path()]])
-        .context("the TPM of this machine does not give its key")?;
+    cryptsetup(&[
+        &["luksAddKey", "--batch-mode"],
+        &TPM_TOKEN_ARGS,
+        &FAST_PBKDF_ARGS,
+        &[device, file.path()],
+    ])
+    .context("the TPM of this machine does not give its key")?;
     // The new slot is verified first, because cryptsetup would remove even the last key.
-    let after = Slots::of(device)?;
+    let after = KeySlots::read(device)?;
     let added = after.others.iter().any(|slot| !before.others.contains(slot));
     ensure!(added, "the new key was not added");
     for slot in before.others {
@@ -103,31 +108,32 @@ pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()
 
 /// The key slots in use, excluding the TPM's.
 #[derive(Debug, PartialEq, Eq)]
-struct Slots {
+struct KeySlots {
     others: Vec<String>,
 }
 
 /// The relevant parts of the LUKS2 header.
 #[derive(Deserialize)]
-struct Header {
+struct LuksHeader {
     keyslots: std::collections::BTreeMap<String, serde::de::IgnoredAny>,
-    tokens: std::collections::BTreeMap<String, Token>,
+    tokens: std::collections::BTreeMap<String, LuksToken>,
 }
 
 #[derive(Deserialize)]
-struct Token {
+struct LuksToken {
     #[serde(rename = "type")]
     kind: String,
     keyslots: Vec<String>,
 }
 
-impl Slots {
-    fn of(device: &str) -> Result<Self> {
+impl KeySlots {
+    fn read(device: &str) -> Result<Self> {
         Self::parse(&cryptsetup(&[&["luksDump", "--dump-json-metadata", device]])?)
     }
 
     fn parse(text: &str) -> Result<Self> {
-        let header: Header = serde_json::from_str(text).context("the disk's header is damaged")?;
+        let header: LuksHeader =
+            serde_json::from_str(text).context("the disk's header is damaged")?;
         let by_tpm = |slot: &String| {
             header.tokens.values().any(|one| one.kind == TPM_TOKEN && one.keyslots.contains(slot))
         };
@@ -140,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_on_paper_are_told_from_that_of_the_tpm() {
+    fn recovery_slots_are_distinguished_from_the_tpm_slot() {
         let token =
             r#"{"0":{"type":"systemd-tpm2","keyslots":["1"],"tpm2-pcrs":[7],"tpm2-pin":false}}"#;
         for (slots, tokens, others) in [
@@ -149,8 +155,8 @@ mod tests {
             (r#"{"0":{}}"#, "{}", vec!["0"]),
         ] {
             let text = format!(r#"{{"keyslots":{slots},"tokens":{tokens},"config":{{}}}}"#);
-            assert_eq!(Slots::parse(&text).unwrap().others, others, "{text}");
+            assert_eq!(KeySlots::parse(&text).unwrap().others, others, "{text}");
         }
-        assert!(Slots::parse("{}").is_err());
+        assert!(KeySlots::parse("{}").is_err());
     }
 }

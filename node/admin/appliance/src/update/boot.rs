@@ -14,40 +14,40 @@ use std::{
 use anyhow::{Context, Result, bail};
 
 /// The number of boot attempts for a release on trial. The GRUB script supports at most three.
-pub(super) const TRIES: u32 = 3;
+pub(super) const MAX_BOOT_ATTEMPTS: u32 = 3;
 /// The fixed size of GRUB's environment block.
-const ENVIRONMENT: usize = 1024;
-const HEAD: &str = "# GRUB Environment Block\n";
+const GRUB_ENV_SIZE: usize = 1024;
+const GRUB_ENV_HEADER: &str = "# GRUB Environment Block\n";
 
-pub(super) struct Boot {
+pub(super) struct BootPartition {
     esp: PathBuf,
     uefi: bool,
 }
 
 /// A release on the boot partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Release {
+pub(super) struct InstalledRelease {
     pub(super) version: String,
     /// The remaining boot attempts: `None` for a good release, and zero for one that has failed or
     /// was set aside.
-    pub(super) tries: Option<u32>,
+    pub(super) attempts_left: Option<u32>,
     /// Whether the release was good but is not booted because an administrator rolled back from it.
-    pub(super) aside: bool,
+    pub(super) is_set_aside: bool,
 }
 
-impl Release {
+impl InstalledRelease {
     /// Describes the state of the release.
-    pub(super) fn in_words(&self) -> String {
-        match self.tries {
+    pub(super) fn status_text(&self) -> String {
+        match self.attempts_left {
             None => "good".to_owned(),
-            Some(0) if self.aside => "good, set aside".to_owned(),
+            Some(0) if self.is_set_aside => "good, set aside".to_owned(),
             Some(0) => "given up".to_owned(),
-            Some(tries) => format!("on trial, {tries} more tries"),
+            Some(attempts_left) => format!("on trial, {attempts_left} more tries"),
         }
     }
 }
 
-impl Boot {
+impl BootPartition {
     /// Opens the boot partition mounted at `esp`. `uefi` selects which boot loader's state is
     /// authoritative.
     pub(super) fn new(esp: &Path, uefi: bool) -> Self {
@@ -55,28 +55,29 @@ impl Boot {
     }
 
     /// Opens this machine's boot partition.
-    pub(super) fn of_machine() -> Self {
+    pub(super) fn system() -> Self {
         Self::new(Path::new(crate::ESP), Path::new("/sys/firmware/efi").exists())
     }
 
     /// Returns all releases, newest first.
-    pub(super) fn releases(&self) -> Vec<Release> {
+    pub(super) fn releases(&self) -> Vec<InstalledRelease> {
         let environment = self.environment();
         let mut all: Vec<_> = self.entries().into_iter().map(|entry| entry.1).collect();
         if !self.uefi {
             let next = environment.get("next").map(String::as_str);
             for release in &mut all {
                 let good = environment.get("good") == Some(&release.version);
-                let tries = environment.get("tries").and_then(|tries| tries.parse().ok());
-                release.tries = match (good, next == Some(&release.version)) {
+                let attempts_left =
+                    environment.get("tries").and_then(|attempts_left| attempts_left.parse().ok());
+                release.attempts_left = match (good, next == Some(&release.version)) {
                     (true, _) => None,
-                    (false, true) => Some(tries.unwrap_or(0)),
+                    (false, true) => Some(attempts_left.unwrap_or(0)),
                     // GRUB does not rename files, so a release that was never confirmed has failed.
-                    (false, false) => release.tries.map(|_| 0),
+                    (false, false) => release.attempts_left.map(|_| 0),
                 };
             }
         }
-        all.sort_by(|a, b| compare(&b.version, &a.version));
+        all.sort_by(|a, b| compare_versions(&b.version, &a.version));
         all
     }
 
@@ -85,7 +86,10 @@ impl Boot {
     pub(super) fn on_trial(&self, version: &str) -> Option<bool> {
         if self.uefi {
             let all = self.releases();
-            return all.iter().find(|one| one.version == version).map(|one| one.tries.is_some());
+            return all
+                .iter()
+                .find(|one| one.version == version)
+                .map(|one| one.attempts_left.is_some());
         }
         let environment = self.environment();
         let known = environment.contains_key("good") || environment.contains_key("next");
@@ -94,13 +98,15 @@ impl Boot {
 
     /// Returns the release to roll back to, which must have been good. A failed or untested release
     /// does not qualify.
-    pub(super) fn other(&self, running: &str) -> Option<String> {
-        let good = |one: &Release| one.version != running && (one.tries.is_none() || one.aside);
+    pub(super) fn fallback(&self, running: &str) -> Option<String> {
+        let good = |one: &InstalledRelease| {
+            one.version != running && (one.attempts_left.is_none() || one.is_set_aside)
+        };
         self.releases().into_iter().find(good).map(|one| one.version)
     }
 
     /// Returns the directory with a release's files for GRUB.
-    pub(super) fn folder(&self, version: &str) -> PathBuf {
+    pub(super) fn release_folder(&self, version: &str) -> PathBuf {
         self.esp.join("posthouse").join(version)
     }
 
@@ -124,14 +130,14 @@ impl Boot {
 
     /// Puts a fully written release on trial. `kernel` is its unified kernel image, which is moved
     /// into place.
-    pub(super) fn try_next(&self, version: &str, program: &Path) -> Result<()> {
+    pub(super) fn start_trial(&self, version: &str, kernel: &Path) -> Result<()> {
         let entries = self.entries_folder();
         fs::create_dir_all(&entries)?;
         sync(&self.esp)?;
         // This rename is the commit point for UEFI: the boot loader cannot see the release before
         // it.
-        fs::rename(program, entries.join(format!("posthouse_{version}+{TRIES}.efi")))?;
-        self.set_environment(&[("next", version), ("tries", &TRIES.to_string())])?;
+        fs::rename(kernel, entries.join(format!("posthouse_{version}+{MAX_BOOT_ATTEMPTS}.efi")))?;
+        self.set_environment(&[("next", version), ("tries", &MAX_BOOT_ATTEMPTS.to_string())])?;
         sync(&self.esp)
     }
 
@@ -143,14 +149,15 @@ impl Boot {
     }
 
     /// Disables booting `version` and makes `other` the default.
-    pub(super) fn give_up(&self, version: &str, other: &str) -> Result<()> {
+    pub(super) fn roll_back(&self, version: &str, other: &str) -> Result<()> {
         if !self.entries().iter().any(|(_, release)| release.version == other) {
             bail!("there is no other release on this machine");
         }
-        let good = self.releases().iter().any(|one| one.version == version && one.tries.is_none());
+        let good =
+            self.releases().iter().any(|one| one.version == version && one.attempts_left.is_none());
         // No attempts are left in either case. The number of used attempts distinguishes a good
         // release from a failed one.
-        let used = if good { String::new() } else { format!("-{TRIES}") };
+        let used = if good { String::new() } else { format!("-{MAX_BOOT_ATTEMPTS}") };
         self.rename(version, &format!("posthouse_{version}+0{used}.efi"))?;
         self.rename(other, &format!("posthouse_{other}.efi"))?;
         self.set_environment(&[("good", other), ("next", ""), ("tries", "")])?;
@@ -170,10 +177,12 @@ impl Boot {
         self.esp.join("EFI/Linux")
     }
 
-    fn entries(&self) -> Vec<(PathBuf, Release)> {
+    fn entries(&self) -> Vec<(PathBuf, InstalledRelease)> {
         let files = fs::read_dir(self.entries_folder()).into_iter().flatten().flatten();
         files
-            .filter_map(|entry| Some((entry.path(), parse(entry.file_name().to_str()?)?)))
+            .filter_map(|entry| {
+                Some((entry.path(), parse_entry_name(entry.file_name().to_str()?)?))
+            })
             .collect()
     }
 
@@ -192,8 +201,8 @@ impl Boot {
         }
         values.retain(|_, value| !value.is_empty());
         let lines = values.iter().map(|(name, value)| format!("{name}={value}\n"));
-        let mut block = HEAD.to_owned() + &lines.collect::<String>();
-        block.extend(std::iter::repeat_n('#', ENVIRONMENT.saturating_sub(block.len())));
+        let mut block = GRUB_ENV_HEADER.to_owned() + &lines.collect::<String>();
+        block.extend(std::iter::repeat_n('#', GRUB_ENV_SIZE.saturating_sub(block.len())));
         let path = self.environment_file();
         let file = fs::OpenOptions::new().write(true).create(true).truncate(false).open(&path);
         let mut file = file.with_context(|| format!("{} cannot be written", path.display()))?;
@@ -209,16 +218,16 @@ impl Boot {
     }
 }
 
-fn parse(name: &str) -> Option<Release> {
+fn parse_entry_name(name: &str) -> Option<InstalledRelease> {
     let name = name.strip_prefix("posthouse_")?.strip_suffix(".efi")?;
-    let (version, tries, aside) = match name.split_once('+') {
+    let (version, attempts_left, is_set_aside) = match name.split_once('+') {
         Some((version, count)) => {
             let left = count.split('-').next()?;
             (version, Some(left.parse().ok()?), count == "0")
         }
         None => (name, None, false),
     };
-    Some(Release { version: version.to_owned(), tries, aside })
+    Some(InstalledRelease { version: version.to_owned(), attempts_left, is_set_aside })
 }
 
 /// Flushes all writes to the boot partition.
@@ -230,7 +239,7 @@ fn sync(folder: &Path) -> Result<()> {
 
 /// Compares versions: digit runs numerically, and other text lexically. `~` sorts before the end of
 /// the string.
-pub(super) fn compare(a: &str, b: &str) -> std::cmp::Ordering {
+pub(super) fn compare_versions(a: &str, b: &str) -> std::cmp::Ordering {
     let key = |text: &str| -> Vec<(u8, u64, String)> {
         let mut parts = Vec::new();
         let mut rest = text;
@@ -260,51 +269,52 @@ mod tests {
 
     use super::*;
 
-    fn machine(uefi: bool) -> (tempfile::TempDir, Boot) {
+    fn boot_partition(uefi: bool) -> (tempfile::TempDir, BootPartition) {
         let folder = tempfile::tempdir().unwrap();
         for name in ["EFI/Linux", "grub", "posthouse/1.0.0"] {
             fs::create_dir_all(folder.path().join(name)).unwrap();
         }
         fs::write(folder.path().join("EFI/Linux/posthouse_1.0.0.efi"), "old").unwrap();
         fs::write(folder.path().join("posthouse/1.0.0/release.cfg"), "old").unwrap();
-        let boot = Boot::new(folder.path(), uefi);
+        let boot = BootPartition::new(folder.path(), uefi);
         boot.set_environment(&[("good", "1.0.0")]).unwrap();
         (folder, boot)
     }
 
-    fn offered(folder: &Path, boot: &Boot) {
-        fs::create_dir_all(boot.folder("1.1.0")).unwrap();
-        fs::write(boot.folder("1.1.0").join("release.cfg"), "new").unwrap();
+    fn install_trial_release(folder: &Path, boot: &BootPartition) {
+        fs::create_dir_all(boot.release_folder("1.1.0")).unwrap();
+        fs::write(boot.release_folder("1.1.0").join("release.cfg"), "new").unwrap();
         fs::write(folder.join("new.efi"), "new").unwrap();
-        boot.try_next("1.1.0", &folder.join("new.efi")).unwrap();
+        boot.start_trial("1.1.0", &folder.join("new.efi")).unwrap();
     }
 
     #[test]
-    fn a_release_goes_on_trial_and_is_kept_or_given_up_under_both_firmwares() {
+    fn trial_release_is_confirmed_or_rolled_back_on_uefi_and_bios() {
         for uefi in [true, false] {
             for good in [true, false] {
-                let (folder, boot) = machine(uefi);
+                let (folder, boot) = boot_partition(uefi);
                 assert_eq!(boot.on_trial("1.0.0"), Some(false));
-                offered(folder.path(), &boot);
+                install_trial_release(folder.path(), &boot);
                 let trial = ["1.1.0", "1.0.0"].map(|version| boot.on_trial(version));
                 assert_eq!(trial, [Some(true), Some(false)], "uefi {uefi}");
-                let tries: Vec<_> = boot.releases().into_iter().map(|one| one.tries).collect();
-                assert_eq!(tries, [Some(TRIES), None], "uefi {uefi}");
+                let attempts_left: Vec<_> =
+                    boot.releases().into_iter().map(|one| one.attempts_left).collect();
+                assert_eq!(attempts_left, [Some(MAX_BOOT_ATTEMPTS), None], "uefi {uefi}");
                 if good {
                     boot.confirm("1.1.0").unwrap();
                 } else {
-                    boot.give_up("1.1.0", "1.0.0").unwrap();
+                    boot.roll_back("1.1.0", "1.0.0").unwrap();
                 }
                 // The state of both boot loaders must agree.
                 for uefi in [true, false] {
-                    let other = Boot::new(folder.path(), uefi);
+                    let other = BootPartition::new(folder.path(), uefi);
                     let left = |version: &str| {
                         other
                             .releases()
                             .into_iter()
                             .find(|one| one.version == version)
                             .unwrap()
-                            .tries
+                            .attempts_left
                     };
                     assert_eq!(left(if good { "1.1.0" } else { "1.0.0" }), None);
                     assert_eq!(left("1.1.0"), if good { None } else { Some(0) });
@@ -315,36 +325,36 @@ mod tests {
     }
 
     #[test]
-    fn only_a_release_that_was_good_is_gone_back_to() {
+    fn only_a_confirmed_release_is_a_fallback() {
         for uefi in [true, false] {
-            let (folder, boot) = machine(uefi);
-            assert_eq!(boot.other("1.0.0"), None);
-            offered(folder.path(), &boot);
-            assert_eq!(boot.other("1.0.0"), None, "never tried, uefi {uefi}");
-            assert_eq!(boot.other("1.1.0").as_deref(), Some("1.0.0"), "uefi {uefi}");
-            boot.give_up("1.1.0", "1.0.0").unwrap();
-            assert_eq!(boot.other("1.0.0"), None, "it failed, uefi {uefi}");
+            let (folder, boot) = boot_partition(uefi);
+            assert_eq!(boot.fallback("1.0.0"), None);
+            install_trial_release(folder.path(), &boot);
+            assert_eq!(boot.fallback("1.0.0"), None, "never tried, uefi {uefi}");
+            assert_eq!(boot.fallback("1.1.0").as_deref(), Some("1.0.0"), "uefi {uefi}");
+            boot.roll_back("1.1.0", "1.0.0").unwrap();
+            assert_eq!(boot.fallback("1.0.0"), None, "it failed, uefi {uefi}");
             // A good release remains a fallback after a manual rollback from it.
             boot.confirm("1.1.0").unwrap();
-            boot.give_up("1.1.0", "1.0.0").unwrap();
-            assert_eq!(boot.releases()[0].tries, Some(0), "uefi {uefi}");
-            assert_eq!(boot.other("1.0.0").as_deref(), Some("1.1.0"), "uefi {uefi}");
-            boot.give_up("1.0.0", "1.1.0").unwrap();
+            boot.roll_back("1.1.0", "1.0.0").unwrap();
+            assert_eq!(boot.releases()[0].attempts_left, Some(0), "uefi {uefi}");
+            assert_eq!(boot.fallback("1.0.0").as_deref(), Some("1.1.0"), "uefi {uefi}");
+            boot.roll_back("1.0.0", "1.1.0").unwrap();
             assert_eq!(boot.on_trial("1.1.0"), Some(false), "uefi {uefi}");
-            assert_eq!(boot.other("1.1.0").as_deref(), Some("1.0.0"), "uefi {uefi}");
+            assert_eq!(boot.fallback("1.1.0").as_deref(), Some("1.0.0"), "uefi {uefi}");
         }
     }
 
     #[test]
-    fn without_the_boot_partition_nothing_is_known_about_a_trial() {
+    fn trial_state_is_unknown_without_boot_partition() {
         let folder = tempfile::tempdir().unwrap();
         for uefi in [true, false] {
-            assert_eq!(Boot::new(folder.path(), uefi).on_trial("1.0.0"), None);
+            assert_eq!(BootPartition::new(folder.path(), uefi).on_trial("1.0.0"), None);
         }
     }
 
     #[test]
-    fn names_that_the_loader_has_counted_are_read() {
+    fn parses_boot_counters_in_file_names() {
         let cases = [
             ("posthouse_1.0.efi", Some(("1.0", None))),
             ("posthouse_1.0+3.efi", Some(("1.0", Some(3)))),
@@ -353,10 +363,10 @@ mod tests {
             ("other.efi", None),
         ];
         for (name, expected) in cases {
-            let found = parse(name).map(|one| (one.version, one.tries));
+            let found = parse_entry_name(name).map(|one| (one.version, one.attempts_left));
             assert_eq!(
                 found,
-                expected.map(|(version, tries)| (version.to_owned(), tries)),
+                expected.map(|(version, attempts_left)| (version.to_owned(), attempts_left)),
                 "{name}"
             );
         }
@@ -364,13 +374,13 @@ mod tests {
 
     #[test]
     fn only_the_running_release_is_kept_when_a_slot_is_needed() {
-        let (folder, boot) = machine(true);
-        offered(folder.path(), &boot);
+        let (folder, boot) = boot_partition(true);
+        install_trial_release(folder.path(), &boot);
         boot.keep_only("1.0.0").unwrap();
         assert_eq!(boot.releases().len(), 1);
-        assert!(!boot.folder("1.1.0").exists() && boot.folder("1.0.0").exists());
-        assert_eq!(fs::metadata(boot.environment_file()).unwrap().len() as usize, ENVIRONMENT);
-        assert!(boot.give_up("1.0.0", "1.1.0").is_err(), "there is nothing to go back to");
+        assert!(!boot.release_folder("1.1.0").exists() && boot.release_folder("1.0.0").exists());
+        assert_eq!(fs::metadata(boot.environment_file()).unwrap().len() as usize, GRUB_ENV_SIZE);
+        assert!(boot.roll_back("1.0.0", "1.1.0").is_err(), "there is nothing to go back to");
     }
 
     #[test]
@@ -383,8 +393,8 @@ mod tests {
             ("1.0-2", "1.0-10", Ordering::Less),
         ];
         for (a, b, expected) in cases {
-            assert_eq!(compare(a, b), expected, "{a} {b}");
-            assert_eq!(compare(b, a), expected.reverse(), "{b} {a}");
+            assert_eq!(compare_versions(a, b), expected, "{a} {b}");
+            assert_eq!(compare_versions(b, a), expected.reverse(), "{b} {a}");
         }
     }
 }

@@ -28,13 +28,13 @@ use serde::{Deserialize, Serialize};
 const MAGIC: &[u8] = b"posthouse-update 1\n";
 /// The domain separation prefix of the signed data, so that a signature made for another purpose is
 /// not valid for an update.
-const CONTEXT: &[u8] = b"posthouse update manifest 1\0";
+const SIGNATURE_CONTEXT: &[u8] = b"posthouse update manifest 1\0";
 /// The maximum size of a manifest in bytes.
 const MAX_MANIFEST: u32 = 64 << 10;
 /// The maximum size of a part in bytes.
 const MAX_PART: u64 = 1 << 30;
-const SIGNATURE: usize = 64;
-const CHUNK: usize = 1 << 20;
+const SIGNATURE_LEN: usize = 64;
+const BUFFER_SIZE: usize = 1 << 20;
 
 /// The parts of a release in bundle order, with the root image last because it is the largest. A
 /// later release may add parts, which this release verifies and skips.
@@ -52,11 +52,11 @@ pub(super) struct Manifest {
     #[serde(default)]
     pub(super) readable_since: u32,
     /// The parts in bundle order.
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<BundlePart>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Part {
+pub(super) struct BundlePart {
     /// One of [`PARTS`], or a name that only later releases know.
     pub(super) name: String,
     /// The size in bytes.
@@ -65,7 +65,7 @@ pub(super) struct Part {
     pub(super) sha256: String,
 }
 
-impl Part {
+impl BundlePart {
     /// Returns whether this release can install the part.
     pub(super) fn is_known(&self) -> bool {
         PARTS.contains(&self.name.as_str())
@@ -87,7 +87,7 @@ impl TrustedKey {
     }
 
     /// Loads all `*.pub` keys in a directory.
-    pub(super) fn folder(folder: &Path) -> Vec<Self> {
+    pub(super) fn load_all(folder: &Path) -> Vec<Self> {
         let entries =
             fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         let keys = entries.filter(|path| path.extension().is_some_and(|end| end == "pub"));
@@ -97,7 +97,7 @@ impl TrustedKey {
 
 /// Reads and verifies the manifest of an update. The error explains why the update cannot be
 /// trusted.
-pub(super) fn open(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
+pub(super) fn read_manifest(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
     let mut magic = [0; MAGIC.len()];
     input.read_exact(&mut magic).context("it is too short to be an update")?;
     ensure!(magic == MAGIC, "this is not an update of Posthouse");
@@ -107,19 +107,19 @@ pub(super) fn open(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Mani
     ensure!(length <= MAX_MANIFEST, "this is not an update of Posthouse");
     let mut manifest = vec![0; usize::try_from(length)?];
     input.read_exact(&mut manifest).context("the file is cut off")?;
-    let mut signature = [0; SIGNATURE];
+    let mut signature = [0; SIGNATURE_LEN];
     input.read_exact(&mut signature).context("the file is cut off")?;
-    let signed = [CONTEXT, &manifest].concat();
+    let signed = [SIGNATURE_CONTEXT, &manifest].concat();
     let good = |key: &TrustedKey| {
         UnparsedPublicKey::new(&ED25519, &key.0).verify(&signed, &signature).is_ok()
     };
     ensure!(trusted.iter().any(good), "it is not signed by a key that this node trusts");
     let manifest: Manifest = serde_json::from_slice(&manifest).context("its list is damaged")?;
-    check(&manifest)?;
+    validate(&manifest)?;
     Ok(manifest)
 }
 
-fn check(manifest: &Manifest) -> Result<()> {
+fn validate(manifest: &Manifest) -> Result<()> {
     let word = |c: char| c.is_ascii_alphanumeric() || ".-~".contains(c);
     let version = &manifest.version;
     ensure!(
@@ -142,15 +142,15 @@ fn check(manifest: &Manifest) -> Result<()> {
 /// Copies one part out of the update. Fails if it does not match the manifest.
 pub(super) fn copy_part(
     input: &mut impl Read,
-    part: &Part,
+    part: &BundlePart,
     output: &mut impl Write,
     mut progress: impl FnMut(u64),
 ) -> Result<()> {
     let mut hash = digest::Context::new(&digest::SHA256);
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; BUFFER_SIZE];
     let mut left = part.size;
     while left > 0 {
-        let want = usize::try_from(left)?.min(CHUNK);
+        let want = usize::try_from(left)?.min(BUFFER_SIZE);
         let count = input.read(&mut buffer[..want])?;
         if count == 0 {
             bail!("the update is cut off in {}", part.name);
@@ -167,10 +167,10 @@ pub(super) fn copy_part(
 }
 
 /// Computes the hash and size of at most `limit` bytes of input.
-pub(super) fn sum(name: &str, input: &mut impl Read, most: u64) -> Result<Part> {
+pub(super) fn hash_part(name: &str, input: &mut impl Read, limit: u64) -> Result<BundlePart> {
     let mut hash = digest::Context::new(&digest::SHA256);
-    let mut buffer = vec![0; CHUNK];
-    let mut input = input.take(most);
+    let mut buffer = vec![0; BUFFER_SIZE];
+    let mut input = input.take(limit);
     let mut size = 0;
     loop {
         let count = input.read(&mut buffer)?;
@@ -180,7 +180,7 @@ pub(super) fn sum(name: &str, input: &mut impl Read, most: u64) -> Result<Part> 
         size += count as u64;
         hash.update(&buffer[..count]);
     }
-    Ok(Part { name: name.to_owned(), size, sha256: hex(hash.finish().as_ref()) })
+    Ok(BundlePart { name: name.to_owned(), size, sha256: hex(hash.finish().as_ref()) })
 }
 
 /// Builds an update from a directory that contains the parts.
@@ -206,16 +206,16 @@ fn pack_parts(
     let mut parts = Vec::new();
     for name in names {
         let mut file = fs::File::open(folder.join(name)).with_context(|| (*name).to_owned())?;
-        parts.push(sum(name, &mut file, MAX_PART)?);
+        parts.push(hash_part(name, &mut file, MAX_PART)?);
     }
     let readable_since = format::READABLE_SINCE;
     let manifest = Manifest { version: version.to_owned(), built, readable_since, parts };
-    check(&manifest)?;
+    validate(&manifest)?;
     let manifest = serde_json::to_vec(&manifest)?;
     output.write_all(MAGIC)?;
     output.write_all(&u32::try_from(manifest.len())?.to_be_bytes())?;
     output.write_all(&manifest)?;
-    output.write_all(key.sign(&[CONTEXT, &manifest].concat()).as_ref())?;
+    output.write_all(key.sign(&[SIGNATURE_CONTEXT, &manifest].concat()).as_ref())?;
     for name in names {
         std::io::copy(&mut fs::File::open(folder.join(name))?, output)?;
     }
@@ -230,14 +230,14 @@ fn read_key(path: &Path) -> Result<Ed25519KeyPair> {
 
 /// Writes a raw 64-byte Ed25519 signature of a file to `FILE.sig`.
 pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".sig");
+    let mut sibling = path.as_os_str().to_owned();
+    sibling.push(".sig");
     let signature = read_key(key)?.sign(&fs::read(path)?);
-    write_file(Path::new(&beside), signature.as_ref(), false)
+    write_file(Path::new(&sibling), signature.as_ref(), false)
 }
 
 /// Generates a signing key. The private key is written to `path`, and the public key next to it.
-pub(super) fn new_key(path: &Path) -> Result<()> {
+pub(super) fn generate_key(path: &Path) -> Result<()> {
     let secret = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new())
         .map_err(|_| anyhow::anyhow!("no key can be made"))?;
     let pair = Ed25519KeyPair::from_pkcs8(secret.as_ref())
@@ -249,9 +249,9 @@ pub(super) fn new_key(path: &Path) -> Result<()> {
     let mut file = file.with_context(|| format!("{} cannot be made", path.display()))?;
     file.write_all(secret.as_ref())?;
     file.sync_all()?;
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".pub");
-    write_file(Path::new(&beside), public.as_bytes(), false)
+    let mut sibling = path.as_os_str().to_owned();
+    sibling.push(".pub");
+    write_file(Path::new(&sibling), public.as_bytes(), false)
 }
 
 pub(super) fn hex(bytes: &[u8]) -> String {
@@ -266,15 +266,15 @@ mod tests {
         for name in PARTS {
             fs::write(folder.join(name), format!("content of {name}")).unwrap();
         }
-        new_key(&folder.join("key")).unwrap();
+        generate_key(&folder.join("key")).unwrap();
         let mut bundle = Vec::new();
         pack(folder, "1.2.3", 5, &folder.join("key"), &mut bundle).unwrap();
-        (bundle, TrustedKey::folder(folder))
+        (bundle, TrustedKey::load_all(folder))
     }
 
     fn read(bundle: &[u8], trusted: &[TrustedKey]) -> Result<Vec<String>> {
         let mut input = bundle;
-        let manifest = open(&mut input, trusted)?;
+        let manifest = read_manifest(&mut input, trusted)?;
         let mut parts = Vec::new();
         for part in &manifest.parts {
             let mut content = Vec::new();
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_packed_is_read_and_any_changed_byte_is_noticed() {
+    fn bundle_round_trips_and_any_changed_byte_is_detected() {
         let folder = tempfile::tempdir().unwrap();
         let (bundle, trusted) = packed(folder.path());
         assert_eq!(
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_release_may_hold_parts_that_this_one_does_not_know_but_lacks_none() {
+    fn unknown_parts_are_allowed_and_missing_parts_are_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let (_, trusted) = packed(folder.path());
         fs::write(folder.path().join("firmware"), "content of firmware").unwrap();
@@ -316,7 +316,7 @@ mod tests {
         pack(&all, &mut bundle).unwrap();
         let names: Vec<_> = all.iter().map(|name| format!("content of {name}")).collect();
         assert_eq!(read(&bundle, &trusted).unwrap(), names);
-        let manifest = open(&mut bundle.as_slice(), &trusted).unwrap();
+        let manifest = read_manifest(&mut bundle.as_slice(), &trusted).unwrap();
         let known = manifest.parts.iter().filter(|part| part.is_known());
         assert_eq!(known.count(), PARTS.len());
         for wrong in [&PARTS[1..], &[PARTS[0], PARTS[0]], &[&PARTS[..], &["root.img"]].concat()] {
@@ -325,29 +325,29 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_s_key_is_not_trusted_nor_is_no_key() {
+    fn bundle_without_a_trusted_signature_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let (bundle, _) = packed(folder.path());
         let other = tempfile::tempdir().unwrap();
-        new_key(&other.path().join("key")).unwrap();
-        for trusted in [TrustedKey::folder(other.path()), Vec::new()] {
+        generate_key(&other.path().join("key")).unwrap();
+        for trusted in [TrustedKey::load_all(other.path()), Vec::new()] {
             let error = read(&bundle, &trusted).unwrap_err();
             assert!(error.to_string().contains("not signed by a key"), "{error:#}");
         }
     }
 
     #[test]
-    fn a_new_key_never_replaces_one() {
+    fn generate_key_never_overwrites_a_key() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
-        new_key(&path).unwrap();
+        generate_key(&path).unwrap();
         let first = fs::read(&path).unwrap();
-        assert!(new_key(&path).is_err());
+        assert!(generate_key(&path).is_err());
         assert_eq!(fs::read(&path).unwrap(), first);
     }
 
     #[test]
-    fn a_version_that_would_be_a_path_is_refused() {
+    fn version_with_path_characters_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         packed(folder.path());
         let mut bundle = Vec::new();

@@ -11,70 +11,71 @@ use posthouse_datadir::format;
 use posthouse_http::NoUpdates;
 
 use super::{
-    KEYS,
-    boot::{Boot, compare},
+    TRUSTED_KEYS_DIR,
+    boot::{BootPartition, compare_versions},
     bundle::{self, Manifest, TrustedKey},
-    trial::{Baseline, Pending, State},
+    trial::{NetworkBaseline, PendingUpdate, UpdateState},
 };
-use crate::{RUNTIME, lock, system};
+use crate::{RUNTIME_DIR, lock, system};
 
 /// The lock that is held while an update is being written.
-const LOCK: &str = "update.lock";
+const LOCK_FILE: &str = "update.lock";
 
 /// Installs an update from a stream. `on_progress` receives progress messages.
-pub(super) fn install(input: &mut impl Read, tell: &mut dyn FnMut(&str)) -> Result<String> {
-    let running = super::running().context(NoUpdates::BY_HAND)?;
+pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) -> Result<String> {
+    let running = super::running_version().context(NoUpdates::MANUAL_UPDATE_NOTE)?;
     // Two consoles would otherwise write to the same slot.
-    let _lock = lock(&Path::new(RUNTIME).join(LOCK), "another update is being installed")?;
-    let boot = Boot::of_machine();
+    let _lock = lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), "another update is being installed")?;
+    let boot = BootPartition::system();
     match boot.on_trial(&running) {
         Some(false) => {}
         Some(true) => bail!("{running} is on trial itself: wait until it is confirmed"),
         None => bail!("the boot partition cannot be read"),
     }
-    let manifest = bundle::open(input, &TrustedKey::folder(Path::new(KEYS)))?;
+    let manifest =
+        bundle::read_manifest(input, &TrustedKey::load_all(Path::new(TRUSTED_KEYS_DIR)))?;
     let version = manifest.version.clone();
     // Downgrades are refused because an old release may have known vulnerabilities.
     // `posthouse update revert` returns to the previous release.
     ensure!(
-        compare(&version, &running).is_gt(),
+        compare_versions(&version, &running).is_gt(),
         "{version} is not newer than {running}, which runs here"
     );
     ensure!(
-        format::can_follow(manifest.readable_since),
+        format::can_read(manifest.readable_since),
         "{running} could not go on with the data that {version} writes, so a failed update could not be taken back; install a release between the two first"
     );
-    let slot = idle_slot()?;
-    tell(&format!(
+    let slot = inactive_slot()?;
+    on_progress(&format!(
         "{version} is signed and newer than {running}; writing it to {}",
         slot.display()
     ));
     boot.keep_only(&running)?;
-    State::default().save()?;
-    let program = write(input, &manifest, &boot, &slot, tell)?;
-    let pending = Pending {
+    UpdateState::default().save()?;
+    let kernel = write_parts(input, &manifest, &boot, &slot, on_progress)?;
+    let pending = PendingUpdate {
         from: running,
         to: version.clone(),
         level: posthouse_cluster::LEVEL,
-        baseline: Baseline::now(),
+        baseline: NetworkBaseline::probe(),
         reason: String::new(),
     };
-    State { pending: Some(pending), ..State::default() }.save()?;
-    boot.try_next(&version, &program)?;
-    tell(&format!("{version} is tried at the next start, and kept only if it works"));
+    UpdateState { pending: Some(pending), ..UpdateState::default() }.save()?;
+    boot.start_trial(&version, &kernel)?;
+    on_progress(&format!("{version} is tried at the next start, and kept only if it works"));
     Ok(version)
 }
 
 /// Writes all parts and returns the path of the unified kernel image, which no boot loader can see
 /// yet.
-fn write(
+fn write_parts(
     input: &mut impl Read,
     manifest: &Manifest,
-    boot: &Boot,
+    boot: &BootPartition,
     slot: &Path,
-    tell: &mut dyn FnMut(&str),
+    on_progress: &mut dyn FnMut(&str),
 ) -> Result<PathBuf> {
-    let folder = boot.folder(&manifest.version);
+    let folder = boot.release_folder(&manifest.version);
     fs::create_dir_all(&folder)?;
     // This marker lets the next attempt find and remove an incomplete installation.
     fs::write(folder.join("new"), "")?;
@@ -85,12 +86,12 @@ fn write(
         }
         let target =
             if part.name == "root.img" { slot.to_owned() } else { folder.join(&part.name) };
-        let mut shown = 0;
+        let mut reported = 0;
         let mut progress = |done: u64| {
             let percent = done * 100 / part.size.max(1);
-            if percent >= shown + 20 {
-                shown = percent;
-                tell(&format!("  {}: {percent} %", part.name));
+            if percent >= reported + 20 {
+                reported = percent;
+                on_progress(&format!("  {}: {percent} %", part.name));
             }
         };
         let is_slot = part.name == "root.img";
@@ -101,33 +102,33 @@ fn write(
         file.flush()?;
         file.sync_all().with_context(|| format!("{} cannot be written", target.display()))?;
         drop(file);
-        compare_written(&target, part)?;
+        verify_written(&target, part)?;
     }
     fs::remove_file(folder.join("new"))?;
     Ok(folder.join(bundle::PARTS[0]))
 }
 
 /// Verifies a part by reading it back from the disk.
-fn compare_written(path: &Path, part: &bundle::Part) -> Result<()> {
+fn verify_written(path: &Path, part: &bundle::BundlePart) -> Result<()> {
     let mut file = fs::File::open(path)?;
     // The page cache is dropped so that the data is really read from the disk.
     let _ =
         nix::fcntl::posix_fadvise(&file, 0, 0, nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED);
     file.seek(SeekFrom::Start(0))?;
-    let found = bundle::sum(&part.name, &mut file, part.size)?;
+    let found = bundle::hash_part(&part.name, &mut file, part.size)?;
     ensure!(found == *part, "{} was not written as it should: the disk may be broken", part.name);
     Ok(())
 }
 
 /// Returns the slot that this machine was not booted from.
-fn idle_slot() -> Result<PathBuf> {
-    let (disk, slot) = (system::boot_fact("disk"), system::boot_fact("slot"));
+fn inactive_slot() -> Result<PathBuf> {
+    let (disk, slot) = (system::boot_info("disk"), system::boot_info("slot"));
     let (Some(disk), Some(slot)) = (disk, slot) else {
-        bail!(NoUpdates::BY_HAND);
+        bail!(NoUpdates::MANUAL_UPDATE_NOTE);
     };
     let table = system::output("sfdisk", &["--dump", &disk])?;
     let slots = table.lines().filter(|line| line.contains("name=\"posthouse-root-"));
     let mut devices = slots.filter_map(|line| line.split_whitespace().next());
-    let idle = devices.find(|device| *device != slot);
-    idle.map(PathBuf::from).context("there is no second slot on this disk")
+    let inactive = devices.find(|device| *device != slot);
+    inactive.map(PathBuf::from).context("there is no second slot on this disk")
 }

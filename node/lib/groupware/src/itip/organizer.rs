@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    Method, Outgoing, Owner, Refused, Scheduled, is_ours,
-    meeting::{Item, Meeting},
+    CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult, is_server_scheduled,
+    meeting::{Meeting, MeetingItem},
     object::{
-        ANSWERED, exception, exclude, invitation, object, part_at, people_lines, recognised,
-        with_people,
+        REPLY_STAMP, add_exdates, build_object, component_at, create_override,
+        inherit_participants, minimal_component, participant_lines, request_component,
     },
 };
 use crate::{
     calendar::{Calendar, MAX_SIZE},
-    lines::{Edit, Property, put_parameter},
-    people,
+    calendar_user,
+    content_line::{EditProperties, Property, set_parameter},
 };
 
 /// The maximum number of distinct messages for one change. Attendees who are invited to the same
@@ -24,102 +24,111 @@ use crate::{
 pub(super) const MAX_MESSAGES: usize = 200;
 /// The maximum total size of those messages, which lowers their number for an event with large
 /// attachments.
-const MAX_BYTES: usize = 5 * MAX_SIZE;
+const MAX_TOTAL_BYTES: usize = 5 * MAX_SIZE;
 /// The maximum number of instances that one message cancels. The next REQUEST conveys the rest.
-const MAX_CALLED_OFF: usize = 100;
+const MAX_CANCELLED_INSTANCES: usize = 100;
 
 /// For each attendee, the indexes of the items that list the attendee.
-type Guests = BTreeMap<String, Vec<usize>>;
+type ItemsByAttendee = BTreeMap<String, Vec<usize>>;
 
 /// A change that a group of attendees must be notified of.
-enum News<'a> {
+enum AttendeeUpdate<'a> {
     /// A REQUEST for the whole event, without the overrides that do not list these attendees.
-    Whole(Vec<&'a Item<'a>>),
+    RequestAll(Vec<&'a MeetingItem<'a>>),
     /// A REQUEST for individual instances.
-    Dates(Vec<&'a Item<'a>>),
+    RequestInstances(Vec<&'a MeetingItem<'a>>),
     /// A CANCEL for these components, which are cancelled or do not include the attendees any more.
-    Off(Vec<&'a Item<'a>>),
+    CancelAll(Vec<&'a MeetingItem<'a>>),
     /// A CANCEL for the instances with these recurrence IDs.
-    DatesOff(Vec<i64>),
+    CancelInstances(Vec<i64>),
 }
 
-pub(super) fn stored(
+pub(super) fn on_store(
     old: Option<&Meeting<'_>>,
     new: &Meeting<'_>,
-    owner: Owner<'_>,
-) -> Result<Scheduled, Refused> {
+    owner: CalendarOwner<'_>,
+) -> Result<SchedulingResult, SchedulingError> {
     let mut changed = new.calendar.editable();
-    let is_changed = mend(old, new, &mut changed, owner);
-    let instead = is_changed.then(|| changed.to_bytes());
-    let messages = match old.is_none_or(|old| old.is_over(owner.now)) && new.is_over(owner.now) {
+    let is_changed = reconcile(old, new, &mut changed, owner);
+    let replacement = is_changed.then(|| changed.to_bytes());
+    let messages = match old.is_none_or(|old| old.has_ended(owner.now)) && new.has_ended(owner.now)
+    {
         true => Vec::new(),
-        false => messages(old, Some((new, &changed)), owner)?,
+        false => build_messages(old, Some((new, &changed)), owner)?,
     };
-    Ok(Scheduled { instead, messages, only_answers: false })
+    Ok(SchedulingResult { replacement, messages, only_replies: false })
 }
 
-pub(super) fn removed(old: &Meeting<'_>, owner: Owner<'_>) -> Result<Vec<Outgoing>, Refused> {
-    if old.is_over(owner.now) { Ok(Vec::new()) } else { messages(Some(old), None, owner) }
+pub(super) fn on_remove(
+    old: &Meeting<'_>,
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<ItipMessage>, SchedulingError> {
+    if old.has_ended(owner.now) { Ok(Vec::new()) } else { build_messages(Some(old), None, owner) }
 }
 
 /// Increments SEQUENCE if the time, location or recurrence rule has changed, resets PARTSTAT if the
 /// time has changed, and preserves replies that the client has not seen. Returns whether the object
 /// was modified.
-fn mend(
+fn reconcile(
     old: Option<&Meeting<'_>>,
     new: &Meeting<'_>,
     changed: &mut Calendar<'_>,
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> bool {
     let Some(old) = old else { return false };
     let mut is_changed = false;
     for item in &new.items {
-        let Some(before) = old.counterpart(item.id) else { continue };
-        let moves = match item.id {
-            Some(id) if before.id.is_none() => item.timing.is_moved(id, &before.timing),
-            _ => item.moves(before),
+        let Some(before) = old.counterpart(item.recurrence_id) else { continue };
+        let is_rescheduled = match item.recurrence_id {
+            Some(id) if before.recurrence_id.is_none() => {
+                item.timing.is_rescheduled(id, &before.timing)
+            }
+            _ => item.is_rescheduled(before),
         };
-        let Some(part) = part_at(&mut changed.tree, item.at) else { continue };
-        let named: HashSet<String> = part_people(item);
-        let answers: HashMap<String, Property<'_>> = (before.part.all("ATTENDEE"))
-            .filter_map(|line| Some((people::address(line)?, line)))
-            .collect();
+        let Some(part) = component_at(&mut changed.tree, item.index) else { continue };
+        let listed: HashSet<String> = attendee_addresses(item);
+        let previous_attendees: HashMap<String, Property<'_>> =
+            (before.part.properties_named("ATTENDEE"))
+                .filter_map(|line| Some((calendar_user::email_address(line)?, line)))
+                .collect();
         // SEQUENCE must not decrease, or attendees would treat the update as stale. It must also
         // keep up with the CANCEL that removed attendees receive, or they could not be invited
         // again.
-        let is_other =
-            moves || item.place != before.place || answers.keys().any(|one| !named.contains(one));
+        let is_significant = is_rescheduled
+            || item.location != before.location
+            || previous_attendees.keys().any(|one| !listed.contains(one));
         // The CANCEL carried the next SEQUENCE, so the REQUEST that revokes it must not have a lower one.
         let is_reinstated = before.is_cancelled && !item.is_cancelled;
-        let sequence = before.sequence.saturating_add(i64::from(is_other || is_reinstated));
+        let sequence = before.sequence.saturating_add(i64::from(is_significant || is_reinstated));
         if item.sequence < sequence {
-            part.put("SEQUENCE", &sequence.to_string());
+            part.set_property("SEQUENCE", &sequence.to_string());
             is_changed = true;
         }
-        for line in people_lines(part).filter(|line| Property(line).is("ATTENDEE")) {
-            let Some(address) = people::address(Property(line)) else { continue };
-            let Some(known) = answers.get(&address) else { continue };
+        for line in participant_lines(part).filter(|line| Property(line).is("ATTENDEE")) {
+            let Some(address) = calendar_user::email_address(Property(line)) else { continue };
+            let Some(previous) = previous_attendees.get(&address) else { continue };
             if owner.addresses.contains(&address) {
                 continue;
             }
-            let is_open = Property(line)
+            let needs_action = Property(line)
                 .parameter("PARTSTAT")
                 .is_none_or(|status| status.eq_ignore_ascii_case("NEEDS-ACTION"));
-            let answer = known
+            let partstat = previous
                 .parameter("PARTSTAT")
-                .filter(|answer| !answer.eq_ignore_ascii_case("NEEDS-ACTION"));
+                .filter(|partstat| !partstat.eq_ignore_ascii_case("NEEDS-ACTION"));
             // A client that saves a stale copy must not revert a newer reply.
-            let answered = known.parameter(ANSWERED);
-            let is_unseen = answered.is_some() && answered != Property(line).parameter(ANSWERED);
-            match answer {
-                _ if moves && !is_open => {
-                    put_parameter(line, "PARTSTAT", "NEEDS-ACTION");
-                    put_parameter(line, "RSVP", "TRUE");
+            let reply_stamp = previous.parameter(REPLY_STAMP);
+            let is_unseen =
+                reply_stamp.is_some() && reply_stamp != Property(line).parameter(REPLY_STAMP);
+            match partstat {
+                _ if is_rescheduled && !needs_action => {
+                    set_parameter(line, "PARTSTAT", "NEEDS-ACTION");
+                    set_parameter(line, "RSVP", "TRUE");
                     is_changed = true;
                 }
-                Some(answer) if !moves && (is_open || is_unseen) => {
-                    put_parameter(line, "PARTSTAT", &answer);
-                    put_parameter(line, ANSWERED, &answered.unwrap_or_default());
+                Some(partstat) if !is_rescheduled && (needs_action || is_unseen) => {
+                    set_parameter(line, "PARTSTAT", &partstat);
+                    set_parameter(line, REPLY_STAMP, &reply_stamp.unwrap_or_default());
                     is_changed = true;
                 }
                 _ => {}
@@ -129,66 +138,70 @@ fn mend(
     is_changed
 }
 
-fn part_people(item: &Item<'_>) -> HashSet<String> {
-    item.part.all("ATTENDEE").filter_map(people::address).collect()
+fn attendee_addresses(item: &MeetingItem<'_>) -> HashSet<String> {
+    item.part.properties_named("ATTENDEE").filter_map(calendar_user::email_address).collect()
 }
 
 /// Returns the attendees for whom the server is the scheduling agent.
-fn guests(meeting: &Meeting<'_>, owner: Owner<'_>) -> Guests {
-    let mut guests = Guests::new();
-    let series: Vec<Property<'_>> =
-        meeting.series().map(|item| item.part.all("ATTENDEE").collect()).unwrap_or_default();
+fn items_by_attendee(meeting: &Meeting<'_>, owner: CalendarOwner<'_>) -> ItemsByAttendee {
+    let mut by_attendee = ItemsByAttendee::new();
+    let series: Vec<Property<'_>> = meeting
+        .master()
+        .map(|item| item.part.properties_named("ATTENDEE").collect())
+        .unwrap_or_default();
     for (index, item) in meeting.items.iter().enumerate() {
-        let mut lines: Vec<Property<'_>> = item.part.all("ATTENDEE").collect();
+        let mut lines: Vec<Property<'_>> = item.part.properties_named("ATTENDEE").collect();
         if lines.is_empty() {
             // An override without attendees inherits those of the master component.
             lines.clone_from(&series);
         }
-        for line in lines.into_iter().filter(|line| is_ours(*line)) {
-            let Some(address) = people::address(line) else { continue };
+        for line in lines.into_iter().filter(|line| is_server_scheduled(*line)) {
+            let Some(address) = calendar_user::email_address(line) else { continue };
             if !owner.addresses.contains(&address) {
-                let items = guests.entry(address).or_default();
+                let items = by_attendee.entry(address).or_default();
                 if items.last() != Some(&index) {
                     items.push(index);
                 }
             }
         }
     }
-    guests
+    by_attendee
 }
 
 /// Builds the messages for all former and current attendees. Attendees of the same instances share
 /// a message.
-fn messages(
+fn build_messages(
     old: Option<&Meeting<'_>>,
-    new: New<'_>,
-    owner: Owner<'_>,
-) -> Result<Vec<Outgoing>, Refused> {
+    new: NewVersion<'_>,
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<ItipMessage>, SchedulingError> {
     let new_meeting = new.map(|(new, _)| new);
-    let before = old.map(|old| guests(old, owner)).unwrap_or_default();
-    let after = new_meeting.map(|new| guests(new, owner)).unwrap_or_default();
+    let before = old.map(|old| items_by_attendee(old, owner)).unwrap_or_default();
+    let after = new_meeting.map(|new| items_by_attendee(new, owner)).unwrap_or_default();
     // An attendee who remains but has another scheduling agent gets no message from the server.
     let others: HashSet<String> = (new_meeting.iter().flat_map(|new| &new.items))
-        .flat_map(|item| item.part.all("ATTENDEE").filter(|line| !is_ours(*line)))
-        .filter_map(people::address)
+        .flat_map(|item| {
+            item.part.properties_named("ATTENDEE").filter(|line| !is_server_scheduled(*line))
+        })
+        .filter_map(calendar_user::email_address)
         .collect();
     let all: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let mut alike: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    for guest in all.into_iter().filter(|guest| !others.contains(*guest)) {
-        let items = (before.get(guest), after.get(guest));
-        alike.entry(items).or_default().push(guest.clone());
+    let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for attendee in all.into_iter().filter(|attendee| !others.contains(*attendee)) {
+        let items = (before.get(attendee), after.get(attendee));
+        groups.entry(items).or_default().push(attendee.clone());
     }
     let mut messages = Vec::new();
-    for ((before, after), to) in alike {
-        let was = Invited::new(old, before);
-        let is = Invited::new(new_meeting, after);
-        for news in news(&was, &is, owner.now) {
+    for ((before, after), to) in groups {
+        let was = AttendeeView::new(old, before);
+        let is = AttendeeView::new(new_meeting, after);
+        for update in compute_updates(&was, &is, owner.now) {
             let is_update = !was.items.is_empty();
-            let message = message(old, new, news, &to, owner);
-            messages.extend(message.map(|message| Outgoing { is_update, ..message }));
+            let message = build_message(old, new, update, &to, owner);
+            messages.extend(message.map(|message| ItipMessage { is_update, ..message }));
             let size = messages.iter().map(|message| message.object.len()).sum::<usize>();
-            if messages.len() > MAX_MESSAGES || size > MAX_BYTES {
-                return Err(Refused::TooMany);
+            if messages.len() > MAX_MESSAGES || size > MAX_TOTAL_BYTES {
+                return Err(SchedulingError::TooManyMessages);
             }
         }
     }
@@ -196,155 +209,178 @@ fn messages(
 }
 
 /// The new version of the meeting, and its calendar object with the server's changes.
-type New<'a> = Option<(&'a Meeting<'a>, &'a Calendar<'a>)>;
+type NewVersion<'a> = Option<(&'a Meeting<'a>, &'a Calendar<'a>)>;
 
 /// The components to which a group of attendees is invited, without cancelled ones.
-struct Invited<'a> {
-    items: Vec<&'a Item<'a>>,
+struct AttendeeView<'a> {
+    items: Vec<&'a MeetingItem<'a>>,
     /// The recurrence IDs of the instances that do not take place for these attendees.
-    out: HashSet<i64>,
+    excluded: HashSet<i64>,
 }
 
-impl<'a> Invited<'a> {
+impl<'a> AttendeeView<'a> {
     fn new(meeting: Option<&'a Meeting<'a>>, items: Option<&Vec<usize>>) -> Self {
         let all = meeting.map(|meeting| &meeting.items[..]).unwrap_or_default();
         let items = items.into_iter().flatten().filter_map(|index| all.get(*index));
-        let items: Vec<&Item<'_>> = items.filter(|item| !item.is_cancelled).collect();
-        let named: HashSet<i64> = items.iter().filter_map(|item| item.id).collect();
-        let others = all.iter().filter_map(|item| item.id).filter(|id| !named.contains(id));
-        let series = items.iter().find(|item| item.id.is_none());
-        let excluded = series.iter().flat_map(|series| &series.timing.excluded).copied();
-        Self { out: others.chain(excluded).collect(), items }
+        let items: Vec<&MeetingItem<'_>> = items.filter(|item| !item.is_cancelled).collect();
+        let named: HashSet<i64> = items.iter().filter_map(|item| item.recurrence_id).collect();
+        let others =
+            all.iter().filter_map(|item| item.recurrence_id).filter(|id| !named.contains(id));
+        let series = items.iter().find(|item| item.recurrence_id.is_none());
+        let exdates = series.iter().flat_map(|series| &series.timing.excluded).copied();
+        Self { excluded: others.chain(exdates).collect(), items }
     }
 
-    fn series(&self) -> Option<&'a Item<'a>> {
-        self.items.iter().find(|item| item.id.is_none()).copied()
+    fn master(&self) -> Option<&'a MeetingItem<'a>> {
+        self.items.iter().find(|item| item.recurrence_id.is_none()).copied()
     }
 }
 
 /// Returns the updates for attendees whose invitation changes from `was` to `is`.
-fn news<'a>(was: &Invited<'a>, is: &Invited<'a>, now: i64) -> Vec<News<'a>> {
-    let before: HashMap<Option<i64>, &Item<'_>> =
-        was.items.iter().map(|item| (item.id, *item)).collect();
-    let after: HashSet<Option<i64>> = is.items.iter().map(|item| item.id).collect();
+fn compute_updates<'a>(
+    was: &AttendeeView<'a>,
+    is: &AttendeeView<'a>,
+    now: i64,
+) -> Vec<AttendeeUpdate<'a>> {
+    let before: HashMap<Option<i64>, &MeetingItem<'_>> =
+        was.items.iter().map(|item| (item.recurrence_id, *item)).collect();
+    let after: HashSet<Option<i64>> = is.items.iter().map(|item| item.recurrence_id).collect();
     let gone = || before.keys().filter(|id| !after.contains(id)).filter_map(|id| *id);
-    let is_known = |item: &Item<'_>| match (before.get(&item.id), was.series()) {
-        (Some(before), _) => before.is_like(item),
-        (None, Some(series)) => item.is_regular(series),
+    let is_known = |item: &MeetingItem<'_>| match (before.get(&item.recurrence_id), was.master()) {
+        (Some(before), _) => before.is_equivalent(item),
+        (None, Some(series)) => item.matches_master(series),
         (None, None) => false,
     };
-    let is_news = |item: &&&Item<'_>| item.timing.end >= now && !is_known(item);
-    let changed = || is.items.iter().filter(is_news).copied();
-    match (was.series(), is.series()) {
+    let is_changed = |item: &&&MeetingItem<'_>| item.timing.end >= now && !is_known(item);
+    let changed = || is.items.iter().filter(is_changed).copied();
+    match (was.master(), is.master()) {
         _ if is.items.is_empty() && was.items.is_empty() => Vec::new(),
-        _ if is.items.is_empty() => vec![News::Off(was.items.clone())],
-        (None, Some(_)) => vec![News::Whole(is.items.clone())],
-        (Some(series), None) => vec![News::Off(vec![series]), News::Dates(is.items.clone())],
+        _ if is.items.is_empty() => vec![AttendeeUpdate::CancelAll(was.items.clone())],
+        (None, Some(_)) => vec![AttendeeUpdate::RequestAll(is.items.clone())],
+        (Some(series), None) => vec![
+            AttendeeUpdate::CancelAll(vec![series]),
+            AttendeeUpdate::RequestInstances(is.items.clone()),
+        ],
         (None, None) => {
-            let off = gone().filter(|id| *id >= now);
-            vec![News::DatesOff(off.collect()), News::Dates(changed().collect())]
+            let cancelled = gone().filter(|id| *id >= now);
+            vec![
+                AttendeeUpdate::CancelInstances(cancelled.collect()),
+                AttendeeUpdate::RequestInstances(changed().collect()),
+            ]
         }
         (Some(before), Some(series)) => {
             // Only a REQUEST for the whole event can restore an excluded instance. Past instances
             // are ignored because clients discard old ones.
-            let mut were_out = was.out.iter().copied().chain(gone()).filter(|id| *id >= now);
-            if were_out.any(|id| !is.out.contains(&id)) || !before.is_like(series) {
-                return vec![News::Whole(is.items.clone())];
+            let mut were_excluded =
+                was.excluded.iter().copied().chain(gone()).filter(|id| *id >= now);
+            if were_excluded.any(|id| !is.excluded.contains(&id)) || !before.is_equivalent(series) {
+                return vec![AttendeeUpdate::RequestAll(is.items.clone())];
             }
-            let off = is.out.iter().filter(|id| !was.out.contains(id) && **id >= now);
-            vec![News::DatesOff(off.copied().collect()), News::Dates(changed().collect())]
+            let cancelled =
+                is.excluded.iter().filter(|id| !was.excluded.contains(id) && **id >= now);
+            vec![
+                AttendeeUpdate::CancelInstances(cancelled.copied().collect()),
+                AttendeeUpdate::RequestInstances(changed().collect()),
+            ]
         }
     }
 }
 
-fn message(
+fn build_message(
     old: Option<&Meeting<'_>>,
-    new: New<'_>,
-    news: News<'_>,
+    new: NewVersion<'_>,
+    update: AttendeeUpdate<'_>,
     to: &[String],
-    owner: Owner<'_>,
-) -> Option<Outgoing> {
+    owner: CalendarOwner<'_>,
+) -> Option<ItipMessage> {
     let from = new.and_then(|(new, _)| new.organizer.clone());
     let from = from.or_else(|| old.and_then(|old| old.organizer.clone()))?;
-    let (method, object) = match news {
-        News::Whole(items) => (Method::Request, invite(new?, &items, owner)?),
-        News::Dates(items) => (Method::Request, invite(new?, &items, owner)?),
-        News::Off(items) => {
-            // The master component covers all instances.
-            let series = items.iter().find(|item| item.id.is_none()).copied();
-            let items = series.map_or(items, |series| vec![series]);
-            (Method::Cancel, cancel(old?, &items, &[], to, owner)?)
+    let (method, object) = match update {
+        AttendeeUpdate::RequestAll(items) => {
+            (ItipMethod::Request, build_request(new?, &items, owner)?)
         }
-        News::DatesOff(mut ids) => {
+        AttendeeUpdate::RequestInstances(items) => {
+            (ItipMethod::Request, build_request(new?, &items, owner)?)
+        }
+        AttendeeUpdate::CancelAll(items) => {
+            // The master component covers all instances.
+            let series = items.iter().find(|item| item.recurrence_id.is_none()).copied();
+            let items = series.map_or(items, |series| vec![series]);
+            (ItipMethod::Cancel, build_cancel(old?, &items, &[], to, owner)?)
+        }
+        AttendeeUpdate::CancelInstances(mut ids) => {
             ids.sort_unstable();
-            (Method::Cancel, cancel(old?, &[], &ids, to, owner)?)
+            (ItipMethod::Cancel, build_cancel(old?, &[], &ids, to, owner)?)
         }
     };
-    Some(Outgoing { method, is_update: true, from, by: None, to: to.to_vec(), object })
+    Some(ItipMessage { method, is_update: true, from, sent_by: None, to: to.to_vec(), object })
 }
 
 /// Builds a REQUEST object for `items`, or returns `None` if there are none.
-fn invite(
+fn build_request(
     (new, changed): (&Meeting<'_>, &Calendar<'_>),
-    items: &[&Item<'_>],
-    owner: Owner<'_>,
+    items: &[&MeetingItem<'_>],
+    owner: CalendarOwner<'_>,
 ) -> Option<Vec<u8>> {
-    let named: HashSet<i64> = items.iter().filter_map(|item| item.id).collect();
-    let part = |item: &Item<'_>| match changed.tree.items.get(item.at) {
+    let named: HashSet<i64> = items.iter().filter_map(|item| item.recurrence_id).collect();
+    let part = |item: &MeetingItem<'_>| match changed.tree.items.get(item.index) {
         Some(IcalItem::Component(part)) => Some(&**part),
         _ => None,
     };
-    let series = new.series().and_then(part);
+    let series = new.master().and_then(part);
     let mut parts = Vec::new();
     for item in items {
-        let mut part = with_people(invitation(part(item)?, owner.stamp()), series);
-        if item.id.is_none() {
+        let mut part = inherit_participants(request_component(part(item)?, owner.stamp()), series);
+        if item.recurrence_id.is_none() {
             // Overrides that do not include these attendees become EXDATEs.
-            let others = new.items.iter().filter_map(|item| item.id);
-            exclude(changed, &mut part, others.filter(|id| !named.contains(id)), owner.zones);
+            let others = new.items.iter().filter_map(|item| item.recurrence_id);
+            add_exdates(changed, &mut part, others.filter(|id| !named.contains(id)), owner.zones);
         }
         parts.push(part);
     }
-    (!parts.is_empty()).then(|| object(changed, Method::Request, parts, owner.zones, owner.now))
+    (!parts.is_empty())
+        .then(|| build_object(changed, ItipMethod::Request, parts, owner.zones, owner.now))
 }
 
 /// Builds a CANCEL object for whole components or individual instances, or returns `None` if there
 /// are none.
-fn cancel(
+fn build_cancel(
     old: &Meeting<'_>,
-    items: &[&Item<'_>],
+    items: &[&MeetingItem<'_>],
     ids: &[i64],
     to: &[String],
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> Option<Vec<u8>> {
-    let series = old.series().map(|series| series.part.0);
-    let mut parts: Vec<_> = items.iter().map(|item| known(item, series, to, owner)).collect();
-    for id in ids.iter().take(MAX_CALLED_OFF) {
-        parts.push(match old.exception(*id) {
-            Some(item) => known(item, series, to, owner),
+    let series = old.master().map(|series| series.part.0);
+    let mut parts: Vec<_> =
+        items.iter().map(|item| cancel_component(item, series, to, owner)).collect();
+    for id in ids.iter().take(MAX_CANCELLED_INSTANCES) {
+        parts.push(match old.find_override(*id) {
+            Some(item) => cancel_component(item, series, to, owner),
             None => {
-                let series = old.series()?;
-                let part = exception(old.calendar, series.part.0, *id, owner.zones)?;
-                (series.sequence, recognised(&part, to, owner.stamp()))
+                let series = old.master()?;
+                let part = create_override(old.calendar, series.part.0, *id, owner.zones)?;
+                (series.sequence, minimal_component(&part, to, owner.stamp()))
             }
         });
     }
-    let mut off = Vec::new();
+    let mut cancelled = Vec::new();
     for (sequence, mut part) in parts {
-        part.put("SEQUENCE", &sequence.saturating_add(1).to_string());
-        part.put("STATUS", "CANCELLED");
-        off.push(part);
+        part.set_property("SEQUENCE", &sequence.saturating_add(1).to_string());
+        part.set_property("STATUS", "CANCELLED");
+        cancelled.push(part);
     }
-    (!off.is_empty()).then(|| object(old.calendar, Method::Cancel, off, owner.zones, owner.now))
+    (!cancelled.is_empty())
+        .then(|| build_object(old.calendar, ItipMethod::Cancel, cancelled, owner.zones, owner.now))
 }
 
 /// Returns the SEQUENCE of an item, and the minimal component by which attendees identify it.
-fn known<'c>(
-    item: &Item<'c>,
+fn cancel_component<'c>(
+    item: &MeetingItem<'c>,
     series: Option<&IcalCst<'c>>,
     to: &[String],
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> (i64, IcalCst<'c>) {
-    let part = with_people(item.part.copy(), series);
-    (item.sequence, recognised(&part, to, owner.stamp()))
+    let part = inherit_participants(item.part.to_editable(), series);
+    (item.sequence, minimal_component(&part, to, owner.stamp()))
 }

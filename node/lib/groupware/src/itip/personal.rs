@@ -3,16 +3,16 @@
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    Owner,
-    meeting::{Item, Meeting},
-    object::{exception, exclude, part_at},
-    receive::say,
+    CalendarOwner,
+    meeting::{Meeting, MeetingItem},
+    object::{add_exdates, component_at, create_override},
+    receive::set_partstat,
     state,
 };
 use crate::{
     calendar::{Calendar, MAX_COMPONENTS},
-    lines::{Component, Edit, Property},
-    series::Series,
+    content_line::{Component, EditProperties, Property},
+    recurrence::RecurrenceSet,
     sharing::is_private,
 };
 
@@ -43,43 +43,45 @@ fn strictness(part: Component<'_>) -> u8 {
 
 fn keep_stricter_class(part: &mut IcalCst<'_>, before: Component<'_>) {
     if strictness(before) > strictness(Component(part)) {
-        part.drop("CLASS");
-        part.put("CLASS", before.text("CLASS").unwrap_or_default().trim());
+        part.remove_property("CLASS");
+        part.set_property("CLASS", before.text("CLASS").unwrap_or_default().trim());
     }
 }
 
 /// Copies the attendee's settings from `before` into `part`, the updated form of `item`. For a new override, `before` is the master component.
-pub(super) fn keep(
+pub(super) fn keep_settings(
     part: &mut IcalCst<'_>,
-    item: &Item<'_>,
-    before: Option<&Item<'_>>,
-    owner: Owner<'_>,
+    item: &MeetingItem<'_>,
+    before: Option<&MeetingItem<'_>>,
+    owner: CalendarOwner<'_>,
 ) {
     let Some(before) = before else { return };
-    let is_rescheduled = match item.id {
-        Some(id) if before.id.is_none() => item.timing.is_moved(id, &before.timing),
-        _ => item.moves(before),
+    let is_rescheduled = match item.recurrence_id {
+        Some(id) if before.recurrence_id.is_none() => {
+            item.timing.is_rescheduled(id, &before.timing)
+        }
+        _ => item.is_rescheduled(before),
     };
     copy_settings(part, before, is_rescheduled, owner);
 }
 
 fn copy_settings(
     part: &mut IcalCst<'_>,
-    before: &Item<'_>,
+    before: &MeetingItem<'_>,
     is_rescheduled: bool,
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) {
     let keeps_reply = !is_rescheduled && !before.is_cancelled;
     let is_kept = |line: Property<'_>| is_personal(line) || (keeps_reply && is_availability(line));
     for line in before.part.properties().filter(|line| is_kept(*line)) {
         if is_availability(line) {
             // The two properties must not contradict each other.
-            AVAILABILITY.iter().for_each(|name| part.drop(name));
+            AVAILABILITY.iter().for_each(|name| part.remove_property(name));
         } else {
-            part.drop(line.name());
+            part.remove_property(line.name());
         }
     }
-    for item in before.part.copy().into_static().items {
+    for item in before.part.to_editable().into_static().items {
         match item {
             IcalItem::Prop(line) if is_kept(Property(&line)) => drop(part.push_line(line)),
             IcalItem::Component(alarm) if Component(&alarm).is("VALARM") => {
@@ -89,49 +91,53 @@ fn copy_settings(
         }
     }
     keep_stricter_class(part, before.part);
-    let status = before.guest(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
+    let status = before.attendee(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
     if let Some(status) = status.filter(|_| keeps_reply) {
-        say(part, &status, owner);
+        set_partstat(part, &status, owner);
     }
 }
 
 /// Returns the attendee's settings of a component in a form that can be compared.
-fn settings(item: &Item<'_>, owner: Owner<'_>) -> impl PartialEq + use<> {
+fn settings(item: &MeetingItem<'_>, owner: CalendarOwner<'_>) -> impl PartialEq + use<> {
     let lines = item.part.properties().filter(|line| is_personal(*line) || is_availability(*line));
     let mut lines: Vec<_> = lines.map(|line| format!("{}:{}", line.name(), line.value())).collect();
     lines.sort();
     let alarms: Vec<_> = item.part.components().map(|alarm| alarm.0.to_bytes()).collect();
-    let status = item.guest(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
+    let status = item.attendee(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
     (lines, alarms, status.map(String::from), strictness(item.part))
 }
 
 /// Recreates, from the updated master component, the overrides that exist only to hold the attendee's settings for one instance.
 ///
 /// `new` is the message without alarms. The instances for which `is_replaced_draft` holds are skipped.
-pub(super) fn overrides(
+pub(super) fn recreate_overrides(
     (message, new): (&Meeting<'_>, &Calendar<'_>),
     stored: &Meeting<'_>,
     is_replaced: impl Fn(i64) -> bool,
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> Vec<IcalCst<'static>> {
-    let (Some(master), Some(before)) = (message.series(), stored.series()) else {
+    let (Some(master), Some(before)) = (message.master(), stored.master()) else {
         return Vec::new();
     };
-    let Some(IcalItem::Component(template)) = new.tree.items.get(master.at) else {
+    let Some(IcalItem::Component(template)) = new.tree.items.get(master.index) else {
         return Vec::new();
     };
-    let (series, inherited) = (Series::new(message.calendar, owner.zones), settings(before, owner));
-    let recreate = |item: &Item<'_>| {
-        let id = item.id.filter(|id| !is_replaced(*id) && message.exception(*id).is_none())?;
-        if item.is_cancelled || settings(item, owner) == inherited || series.date(id).is_none() {
+    let (series, inherited) =
+        (RecurrenceSet::new(message.calendar, owner.zones), settings(before, owner));
+    let recreate = |item: &MeetingItem<'_>| {
+        let id = item
+            .recurrence_id
+            .filter(|id| !is_replaced(*id) && message.find_override(*id).is_none())?;
+        if item.is_cancelled || settings(item, owner) == inherited || series.instance(id).is_none()
+        {
             return None;
         }
-        let mut part = exception(message.calendar, template, id, owner.zones)?.into_static();
-        copy_settings(&mut part, item, item.timing.is_moved(id, &master.timing), owner);
+        let mut part = create_override(message.calendar, template, id, owner.zones)?.into_static();
+        copy_settings(&mut part, item, item.timing.is_rescheduled(id, &master.timing), owner);
         Some(part)
     };
-    let room = MAX_COMPONENTS.saturating_sub(new.tree.items.len());
-    stored.items.iter().filter_map(recreate).take(room).collect()
+    let capacity = MAX_COMPONENTS.saturating_sub(new.tree.items.len());
+    stored.items.iter().filter_map(recreate).take(capacity).collect()
 }
 
 /// Adds the attendee's own EXDATEs to the master component in `new`, and returns their recurrence IDs. An instance that the organizer has
@@ -139,19 +145,19 @@ pub(super) fn overrides(
 pub(super) fn keep_exdates(
     (message, new): (&Meeting<'_>, &mut Calendar<'_>),
     stored: &Meeting<'_>,
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> Vec<i64> {
-    let (Some(master), Some(before)) = (message.series(), stored.series()) else {
+    let (Some(master), Some(before)) = (message.master(), stored.master()) else {
         return Vec::new();
     };
-    let series = Series::new(message.calendar, owner.zones);
+    let series = RecurrenceSet::new(message.calendar, owner.zones);
     let mut ids = state::attendee_exdates(stored.calendar, owner.zones);
     ids.retain(|id| {
-        let is_moved = |item: &Item<'_>| item.timing.is_moved(*id, &before.timing);
-        series.date(*id).is_some() && !message.exception(*id).is_some_and(is_moved)
+        let is_moved = |item: &MeetingItem<'_>| item.timing.is_rescheduled(*id, &before.timing);
+        series.instance(*id).is_some() && !message.find_override(*id).is_some_and(is_moved)
     });
-    if let Some(part) = part_at(&mut new.tree, master.at) {
-        exclude(message.calendar, part, ids.iter().copied(), owner.zones);
+    if let Some(part) = component_at(&mut new.tree, master.index) {
+        add_exdates(message.calendar, part, ids.iter().copied(), owner.zones);
     }
     ids
 }

@@ -4,22 +4,22 @@
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    Owner,
-    meeting::{Item, Meeting},
-    object::{ANSWERED, exception, part_at, people_lines},
+    CalendarOwner,
+    meeting::{Meeting, MeetingItem},
+    object::{REPLY_STAMP, component_at, create_override, participant_lines},
     personal, state,
 };
 use crate::{
     calendar::{Calendar, MAX_COMPONENTS},
-    lines::{Component, Edit, Property, put_parameter},
-    people,
-    series::Series,
-    when::{read, utc},
+    calendar_user,
+    content_line::{Component, EditProperties, Property, set_parameter},
+    date_time::{format_utc, parse_date_time},
+    recurrence::RecurrenceSet,
 };
 
 /// The result of processing an incoming message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Received {
+pub enum ReceiveResult {
     /// The calendar must be updated.
     Store {
         /// The object to store, which replaces the existing one if there is one.
@@ -27,18 +27,18 @@ pub enum Received {
         /// Whether only the participation status of attendees has changed. `Schedule-Tag` then
         /// stays the same (RFC 6638 §3.2.10), so a client that has not seen the replies can still
         /// save.
-        only_answers: bool,
+        only_replies: bool,
     },
     /// The calendar is unchanged.
-    Nothing(Ignored),
+    Ignored(IgnoreReason),
 }
 
 /// The reason why a message has no effect, for logging and troubleshooting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Ignored {
+pub enum IgnoreReason {
     /// The method only informs or proposes, as PUBLISH and COUNTER do.
     #[error("This kind of message is only shown.")]
-    OnlyShown,
+    DisplayOnly,
     #[error("There is no event in the message, or it has no UID.")]
     NoEvent,
     #[error("It was not sent by the organiser of the event.")]
@@ -48,16 +48,16 @@ pub enum Ignored {
     NotInvited,
     /// The event or instance is not in the calendar.
     #[error("The event is not in the calendar.")]
-    Unknown,
+    UnknownEvent,
     /// A newer message has already been applied.
     #[error("The calendar has a newer version of the event already.")]
-    Older,
+    Outdated,
     /// The message is a duplicate or changes nothing.
     #[error("The calendar says the same already.")]
-    Same,
+    Unchanged,
     /// The object has reached its limit of overrides.
     #[error("The event has more exceptions than a calendar can keep.")]
-    TooMany,
+    TooManyOverrides,
 }
 
 /// Applies an iTIP message to `stored`, the owner's object with the same UID.
@@ -69,31 +69,34 @@ pub fn receive(
     message: &Calendar<'_>,
     stored: Option<&Calendar<'_>>,
     sender: &str,
-    owner: Owner<'_>,
-) -> Received {
-    let method = message.whole().text("METHOD").unwrap_or_default().trim().to_ascii_uppercase();
+    owner: CalendarOwner<'_>,
+) -> ReceiveResult {
+    let method = message.root().text("METHOD").unwrap_or_default().trim().to_ascii_uppercase();
     let sender = sender.trim().to_lowercase();
-    let meeting = Meeting::resolved(message, stored, owner.zones);
+    let meeting = Meeting::resolve(message, stored, owner.zones);
     if meeting.items.is_empty() || message.uid().is_none() {
-        return Received::Nothing(Ignored::NoEvent);
+        return ReceiveResult::Ignored(IgnoreReason::NoEvent);
     }
-    let stored = stored.map(|stored| Meeting::resolved(stored, Some(message), owner.zones));
+    let stored = stored.map(|stored| Meeting::resolve(stored, Some(message), owner.zones));
     let changed = match method.as_str() {
-        "REQUEST" => request(&meeting, stored.as_ref(), &sender, owner),
-        "CANCEL" => cancel(&meeting, stored.as_ref(), &sender, owner),
-        "REPLY" => reply(&meeting, stored.as_ref(), &sender, owner),
-        _ => Err(Ignored::OnlyShown),
+        "REQUEST" => apply_request(&meeting, stored.as_ref(), &sender, owner),
+        "CANCEL" => apply_cancel(&meeting, stored.as_ref(), &sender, owner),
+        "REPLY" => apply_reply(&meeting, stored.as_ref(), &sender, owner),
+        _ => Err(IgnoreReason::DisplayOnly),
     };
     let object = match changed {
         Ok(object) => object,
-        Err(ignored) => return Received::Nothing(ignored),
+        Err(ignored) => return ReceiveResult::Ignored(ignored),
     };
-    let only_answers = stored.as_ref().is_some_and(|stored| {
-        Calendar::parse(&object).is_ok_and(|new| Meeting::new(&new, owner.zones).is_like(stored))
+    let only_replies = stored.as_ref().is_some_and(|stored| {
+        Calendar::parse(&object)
+            .is_ok_and(|new| Meeting::new(&new, owner.zones).is_equivalent(stored))
     });
     match stored {
-        Some(stored) if stored.calendar.to_bytes() == object => Received::Nothing(Ignored::Same),
-        _ => Received::Store { object, only_answers },
+        Some(stored) if stored.calendar.to_bytes() == object => {
+            ReceiveResult::Ignored(IgnoreReason::Unchanged)
+        }
+        _ => ReceiveResult::Store { object, only_replies },
     }
 }
 
@@ -101,9 +104,9 @@ pub fn receive(
 /// unchanged.
 fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender: &str) -> bool {
     let organizer = meeting.organizer.as_deref();
-    let line = meeting.items.iter().find_map(|item| item.part.first("ORGANIZER"));
+    let line = meeting.items.iter().find_map(|item| item.part.property("ORGANIZER"));
     let known =
-        stored.map(|stored| stored.items.iter().find_map(|one| one.part.first("ORGANIZER")));
+        stored.map(|stored| stored.items.iter().find_map(|one| one.part.property("ORGANIZER")));
     let names_sender = |line: Option<Property<'_>>| {
         let by = line.and_then(|line| line.parameter("SENT-BY"));
         by.is_some_and(|by| {
@@ -116,63 +119,72 @@ fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender
     let is_same = stored.is_none_or(|stored| stored.organizer.as_deref() == organizer);
     let domain = |address: &str| address.rsplit_once('@').map(|(_, domain)| domain.to_owned());
     // A sender who claims to act for the organizer must be in the organizer's domain.
-    let is_near = || organizer.and_then(domain).is_some_and(|house| domain(sender) == Some(house));
-    is_same && (organizer == Some(sender) || (acts_for && is_near()))
+    let is_same_domain = || {
+        organizer
+            .and_then(domain)
+            .is_some_and(|organizer_domain| domain(sender) == Some(organizer_domain))
+    };
+    is_same && (organizer == Some(sender) || (acts_for && is_same_domain()))
 }
 
 /// Returns the key that orders versions: SEQUENCE, then DTSTAMP.
-fn age(item: &Item<'_>) -> (i64, String) {
-    (item.sequence, stamp(item.part))
+fn version_key(item: &MeetingItem<'_>) -> (i64, String) {
+    (item.sequence, dtstamp(item.part))
 }
 
 /// Returns DTSTAMP in a canonical form that can be compared as text, or an empty string if there is
 /// none.
-pub(super) fn stamp(part: Component<'_>) -> String {
-    let stamp = part.first("DTSTAMP").and_then(|line| read(&line.value()));
-    stamp.map(|(at, ..)| utc(at)).unwrap_or_default()
+pub(super) fn dtstamp(part: Component<'_>) -> String {
+    let stamp = part.property("DTSTAMP").and_then(|line| parse_date_time(&line.value()));
+    stamp.map(|(at, ..)| format_utc(at)).unwrap_or_default()
 }
 
 /// Returns whether SEQUENCE and DTSTAMP give no order for two versions of a component.
-fn is_tie(item: &Item<'_>, known: &Item<'_>) -> bool {
-    !stamp(item.part).is_empty() && age(item) == age(known)
+fn is_tie(item: &MeetingItem<'_>, known: &MeetingItem<'_>) -> bool {
+    !dtstamp(item.part).is_empty() && version_key(item) == version_key(known)
 }
 
 /// Returns whether an override is only a copy of the master component that holds the attendee's settings. Its SEQUENCE is then that of the
 /// series, which cannot be compared with the SEQUENCE that Exchange assigns to the instance.
-fn is_derived(known: &Item<'_>, series: Option<&Item<'_>>) -> bool {
-    series.is_some_and(|series| age(known) == age(series) && known.is_regular(series))
+fn is_derived(known: &MeetingItem<'_>, series: Option<&MeetingItem<'_>>) -> bool {
+    series.is_some_and(|series| {
+        version_key(known) == version_key(series) && known.matches_master(series)
+    })
 }
 
 /// Returns whether a REQUEST that ties with the stored version is a duplicate, rather than a second change within the same second.
 fn is_duplicate(message: &Meeting<'_>, stored: &Meeting<'_>) -> bool {
-    let is_stored = |item: &Item<'_>| {
-        let Some(known) = stored.counterpart(item.id) else { return false };
+    let is_stored = |item: &MeetingItem<'_>| {
+        let Some(known) = stored.counterpart(item.recurrence_id) else { return false };
         let is_excluded = |id: &i64| known.timing.excluded.binary_search(id).is_ok();
-        match item.id {
-            Some(id) if known.id.is_none() => item.is_regular(known) || is_excluded(&id),
-            _ => known.is_like(item) && item.timing.excluded.iter().all(is_excluded),
+        match item.recurrence_id {
+            Some(id) if known.recurrence_id.is_none() => {
+                item.matches_master(known) || is_excluded(&id)
+            }
+            _ => known.is_equivalent(item) && item.timing.excluded.iter().all(is_excluded),
         }
     };
     // The contents are compared only if the object has no digests, because a client has created or rewritten it.
     state::was_received(stored.calendar, message.calendar).unwrap_or_else(|| {
-        let attendees = super::guests(stored.calendar);
+        let attendees = super::attendees(stored.calendar);
         let is_listed = |address: &String| attendees.binary_search(address).is_ok();
-        message.items.iter().all(is_stored) && super::guests(message.calendar).iter().all(is_listed)
+        message.items.iter().all(is_stored)
+            && super::attendees(message.calendar).iter().all(is_listed)
     })
 }
 
-fn request(
+fn apply_request(
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
     sender: &str,
-    owner: Owner<'_>,
-) -> Result<Vec<u8>, Ignored> {
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<u8>, IgnoreReason> {
     // The owner's own invitation comes back when a mailing list is invited.
-    if owner.is(message.organizer.as_ref()) {
-        return Err(Ignored::Same);
+    if owner.has_address(message.organizer.as_ref()) {
+        return Err(IgnoreReason::Unchanged);
     }
     if !is_from_organizer(message, stored, sender) {
-        return Err(Ignored::NotTheOrganizer);
+        return Err(IgnoreReason::NotTheOrganizer);
     }
     let mut new = message.calendar.editable();
     for item in &mut new.tree.items {
@@ -190,143 +202,159 @@ fn request(
             IcalItem::Component(part) => Some(part),
             _ => None,
         });
-        parts.for_each(|part| say(part, "NEEDS-ACTION", owner));
+        parts.for_each(|part| set_partstat(part, "NEEDS-ACTION", owner));
         state::set_attendee_exdates(&mut new, None, &[], owner.zones);
-        return Ok(finished(new, message, None, owner));
+        return Ok(finalise(new, message, None, owner));
     };
     let is_duplicate = is_duplicate(message, stored);
     // A cancellation wins a tie.
-    let is_known = |item: &Item<'_>, known: &Item<'_>| {
+    let is_known = |item: &MeetingItem<'_>, known: &MeetingItem<'_>| {
         is_tie(item, known) && (is_duplicate || known.is_cancelled)
     };
-    match (message.series(), stored.series()) {
-        (Some(series), Some(before)) if age(series) < age(before) => Err(Ignored::Older),
-        (Some(series), Some(before)) if is_known(series, before) => Err(Ignored::Same),
+    match (message.master(), stored.master()) {
+        (Some(series), Some(before)) if version_key(series) < version_key(before) => {
+            Err(IgnoreReason::Outdated)
+        }
+        (Some(series), Some(before)) if is_known(series, before) => Err(IgnoreReason::Unchanged),
         (Some(series), before) => {
             // An override from the same second arrived in a message of its own, unless the stored master component is from that second too.
-            let sent = stamp(series.part);
-            let keeps_ties = !sent.is_empty() && before.is_none_or(|old| stamp(old.part) != sent);
+            let sent = dtstamp(series.part);
+            let keeps_ties = !sent.is_empty() && before.is_none_or(|old| dtstamp(old.part) != sent);
             let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
             // Overrides that were sent after this version of the master component are kept.
             let later = stored.items.iter().filter(|item| {
-                item.id.is_some_and(|id| {
-                    is_later(stamp(item.part))
-                        && message.exception(id).is_none_or(|other| age(other) < age(item))
+                item.recurrence_id.is_some_and(|id| {
+                    is_later(dtstamp(item.part))
+                        && message
+                            .find_override(id)
+                            .is_none_or(|other| version_key(other) < version_key(item))
                 })
             });
-            let mut later: Vec<&Item<'_>> = later.collect();
-            let is_kept = |id: i64| later.iter().any(|later| later.id == Some(id));
-            let overrides = personal::overrides((message, &new), stored, is_kept, owner);
+            let mut later: Vec<&MeetingItem<'_>> = later.collect();
+            let is_kept = |id: i64| later.iter().any(|later| later.recurrence_id == Some(id));
+            let overrides = personal::recreate_overrides((message, &new), stored, is_kept, owner);
             let exdates = personal::keep_exdates((message, &mut new), stored, owner);
-            let is_excluded = |item: &Item<'_>| item.id.is_some_and(|id| exdates.contains(&id));
+            let is_excluded =
+                |item: &MeetingItem<'_>| item.recurrence_id.is_some_and(|id| exdates.contains(&id));
             later.retain(|item| !is_excluded(item));
             for item in &message.items {
-                let before = stored.counterpart(item.id);
-                let is_replaced = later.iter().any(|later| later.id == item.id);
-                if let Some(part) = part_at(&mut new.tree, item.at).filter(|_| !is_replaced) {
-                    personal::keep(part, item, before, owner);
+                let before = stored.counterpart(item.recurrence_id);
+                let is_replaced =
+                    later.iter().any(|later| later.recurrence_id == item.recurrence_id);
+                if let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_replaced)
+                {
+                    personal::keep_settings(part, item, before, owner);
                 }
             }
             let replaced: Vec<usize> = (message.items.iter())
-                .filter(|item| is_excluded(item) || later.iter().any(|later| later.id == item.id))
-                .map(|item| item.at)
+                .filter(|item| {
+                    is_excluded(item)
+                        || later.iter().any(|later| later.recurrence_id == item.recurrence_id)
+                })
+                .map(|item| item.index)
                 .collect();
             let mut at = 0;
             new.tree.items.retain(|_| {
                 at += 1;
                 !replaced.contains(&(at - 1))
             });
-            let later =
-                later.into_iter().map(|item| IcalItem::Component(Box::new(item.part.copy())));
+            let later = later
+                .into_iter()
+                .map(|item| IcalItem::Component(Box::new(item.part.to_editable())));
             new.tree.items.extend(later);
             let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
             new.tree.items.extend(overrides);
             state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
             personal::keep_private(&mut new, stored);
-            Ok(finished(new, message, Some(stored), owner))
+            Ok(finalise(new, message, Some(stored), owner))
         }
         // The message updates individual instances, and the rest of the stored object is kept.
         (None, series) => {
             let mut changed = stored.calendar.editable();
             let mut is_older = true;
             for item in &message.items {
-                let known = item.id.and_then(|id| stored.exception(id));
+                let known = item.recurrence_id.and_then(|id| stored.find_override(id));
                 let is_stale = match (known, series) {
                     (Some(known), _) if is_known(item, known) => true,
-                    (Some(known), _) if !is_derived(known, series) => age(item) < age(known),
-                    (_, Some(series)) => stamp(item.part) < stamp(series.part),
+                    (Some(known), _) if !is_derived(known, series) => {
+                        version_key(item) < version_key(known)
+                    }
+                    (_, Some(series)) => dtstamp(item.part) < dtstamp(series.part),
                     (_, None) => false,
                 };
-                let Some(part) = part_at(&mut new.tree, item.at).filter(|_| !is_stale) else {
+                let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_stale)
+                else {
                     continue;
                 };
                 is_older = false;
-                personal::keep(part, item, known.or(series), owner);
+                personal::keep_settings(part, item, known.or(series), owner);
                 let part = IcalItem::Component(Box::new(part.clone()));
                 let count = changed.tree.items.len();
-                match known.and_then(|known| changed.tree.items.get_mut(known.at)) {
-                    Some(place) => *place = part,
-                    None if count >= MAX_COMPONENTS => return Err(Ignored::TooMany),
+                match known.and_then(|known| changed.tree.items.get_mut(known.index)) {
+                    Some(slot) => *slot = part,
+                    None if count >= MAX_COMPONENTS => return Err(IgnoreReason::TooManyOverrides),
                     None => changed.tree.items.push(part),
                 }
             }
             if is_older {
-                return Err(Ignored::Older);
+                return Err(IgnoreReason::Outdated);
             }
-            Ok(finished(changed, message, Some(stored), owner))
+            Ok(finalise(changed, message, Some(stored), owner))
         }
     }
 }
 
 /// Returns the data to store: without METHOD, and with all required time zones.
-fn finished(
+fn finalise(
     mut calendar: Calendar<'_>,
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
-    owner: Owner<'_>,
+    owner: CalendarOwner<'_>,
 ) -> Vec<u8> {
     state::record_received(&mut calendar, stored.map(|stored| stored.calendar), message.calendar);
-    calendar.tree.drop("METHOD");
-    owner.zones.complete(&mut calendar.tree, owner.now);
+    calendar.tree.remove_property("METHOD");
+    owner.zones.add_missing_vtimezones(&mut calendar.tree, owner.now);
     // Any text around the VCALENDAR in the email is dropped.
     calendar.tree.to_bytes()
 }
 
 /// Sets the owner's participation status.
-pub(super) fn say(part: &mut IcalCst<'_>, answer: &str, owner: Owner<'_>) {
-    for line in people_lines(part) {
-        let mine = Property(line);
-        if mine.is("ATTENDEE") && people::is_one_of(mine, owner.addresses) {
-            put_parameter(line, "PARTSTAT", answer);
+pub(super) fn set_partstat(part: &mut IcalCst<'_>, partstat: &str, owner: CalendarOwner<'_>) {
+    for line in participant_lines(part) {
+        let attendee = Property(line);
+        if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, owner.addresses) {
+            set_parameter(line, "PARTSTAT", partstat);
         }
     }
 }
 
-fn cancel(
+fn apply_cancel(
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
     sender: &str,
-    owner: Owner<'_>,
-) -> Result<Vec<u8>, Ignored> {
-    let stored = stored.ok_or(Ignored::Unknown)?;
-    if !is_from_organizer(message, Some(stored), sender) || owner.is(stored.organizer.as_ref()) {
-        return Err(Ignored::NotTheOrganizer);
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<u8>, IgnoreReason> {
+    let stored = stored.ok_or(IgnoreReason::UnknownEvent)?;
+    if !is_from_organizer(message, Some(stored), sender)
+        || owner.has_address(stored.organizer.as_ref())
+    {
+        return Err(IgnoreReason::NotTheOrganizer);
     }
     let mut changed = stored.calendar.editable();
     let mut is_older = true;
     for item in &message.items {
-        let known = item.id.and_then(|id| stored.exception(id));
+        let known = item.recurrence_id.and_then(|id| stored.find_override(id));
         // Exchange keeps a separate SEQUENCE for each instance, so only DTSTAMP can order an
         // instance against the master component.
-        let numbered = known.filter(|known| !is_derived(known, stored.series()));
-        let is_stale = match (item.id, numbered, stored.series()) {
+        let numbered = known.filter(|known| !is_derived(known, stored.master()));
+        let is_stale = match (item.recurrence_id, numbered, stored.master()) {
             (Some(_), None, Some(series)) => {
-                !stamp(item.part).is_empty() && stamp(item.part) < stamp(series.part)
+                !dtstamp(item.part).is_empty() && dtstamp(item.part) < dtstamp(series.part)
             }
             (_, known, series) => {
-                known.or(series).is_some_and(|known| match stamp(item.part).is_empty() {
+                known.or(series).is_some_and(|known| match dtstamp(item.part).is_empty() {
                     true => item.sequence < known.sequence,
-                    false => age(item) < age(known),
+                    false => version_key(item) < version_key(known),
                 })
             }
         };
@@ -334,101 +362,106 @@ fn cancel(
             continue;
         }
         is_older = false;
-        let mut call_off = |at: usize| {
-            if let Some(part) = part_at(&mut changed.tree, at) {
-                off(part, item);
+        let mut cancel_at = |at: usize| {
+            if let Some(part) = component_at(&mut changed.tree, at) {
+                mark_cancelled(part, item);
             }
         };
-        match (item.id, known, stored.series()) {
-            (None, ..) => stored.items.iter().for_each(|item| call_off(item.at)),
-            (_, Some(known), _) => call_off(known.at),
+        match (item.recurrence_id, known, stored.master()) {
+            (None, ..) => stored.items.iter().for_each(|item| cancel_at(item.index)),
+            (_, Some(known), _) => cancel_at(known.index),
             (Some(id), None, Some(series)) => {
-                let part = exception(stored.calendar, series.part.0, id, owner.zones);
-                let mut part = part.ok_or(Ignored::Unknown)?;
-                off(&mut part, item);
+                let part = create_override(stored.calendar, series.part.0, id, owner.zones);
+                let mut part = part.ok_or(IgnoreReason::UnknownEvent)?;
+                mark_cancelled(&mut part, item);
                 if changed.tree.items.len() >= MAX_COMPONENTS {
-                    return Err(Ignored::TooMany);
+                    return Err(IgnoreReason::TooManyOverrides);
                 }
                 changed.tree.items.push(IcalItem::Component(Box::new(part)));
             }
-            (Some(_), None, None) => return Err(Ignored::Unknown),
+            (Some(_), None, None) => return Err(IgnoreReason::UnknownEvent),
         }
     }
-    if is_older { Err(Ignored::Older) } else { Ok(changed.to_bytes()) }
+    if is_older { Err(IgnoreReason::Outdated) } else { Ok(changed.to_bytes()) }
 }
 
 /// Marks a component as cancelled. The component stays in the calendar so that the user can still
 /// find it.
-fn off(part: &mut IcalCst<'_>, message: &Item<'_>) {
-    part.put("STATUS", "CANCELLED");
-    part.put("TRANSP", "TRANSPARENT");
-    part.put("SEQUENCE", &message.sequence.to_string());
-    if !stamp(message.part).is_empty() {
-        part.put("DTSTAMP", &stamp(message.part));
+fn mark_cancelled(part: &mut IcalCst<'_>, message: &MeetingItem<'_>) {
+    part.set_property("STATUS", "CANCELLED");
+    part.set_property("TRANSP", "TRANSPARENT");
+    part.set_property("SEQUENCE", &message.sequence.to_string());
+    if !dtstamp(message.part).is_empty() {
+        part.set_property("DTSTAMP", &dtstamp(message.part));
     }
 }
 
 /// The PARTSTAT values that are accepted in a reply.
-const ANSWERS: [&str; 6] =
+const REPLY_STATUSES: [&str; 6] =
     ["ACCEPTED", "DECLINED", "TENTATIVE", "DELEGATED", "COMPLETED", "IN-PROCESS"];
 
-fn reply(
+fn apply_reply(
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
     sender: &str,
-    owner: Owner<'_>,
-) -> Result<Vec<u8>, Ignored> {
-    let stored = stored.ok_or(Ignored::Unknown)?;
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<u8>, IgnoreReason> {
+    let stored = stored.ok_or(IgnoreReason::UnknownEvent)?;
     // Exchange omits ORGANIZER from replies, so the UID and the attendee must suffice.
-    if !owner.is(stored.organizer.as_ref()) {
-        return Err(Ignored::NotTheOrganizer);
+    if !owner.has_address(stored.organizer.as_ref()) {
+        return Err(IgnoreReason::NotTheOrganizer);
     }
     let sender = [sender.to_owned()];
     let mut changed = stored.calendar.editable();
-    let mut ignored = Some(Ignored::NotInvited);
+    let mut ignored = Some(IgnoreReason::NotInvited);
     for item in &message.items {
-        let Some(known) = stored.counterpart(item.id) else { continue };
-        let (Some(answer), Some(asked)) = (item.guest(&sender), known.guest(&sender)) else {
+        let Some(known) = stored.counterpart(item.recurrence_id) else { continue };
+        let (Some(replied), Some(stored_attendee)) =
+            (item.attendee(&sender), known.attendee(&sender))
+        else {
             continue;
         };
-        let status = answer.parameter("PARTSTAT").unwrap_or_default().trim().to_ascii_uppercase();
-        if !ANSWERS.contains(&&*status) {
+        let status = replied.parameter("PARTSTAT").unwrap_or_default().trim().to_ascii_uppercase();
+        if !REPLY_STATUSES.contains(&&*status) {
             continue;
         }
-        if is_outdated(item, known, asked) {
-            ignored = ignored.and(Some(Ignored::Older));
+        if is_outdated(item, known, stored_attendee) {
+            ignored = ignored.and(Some(IgnoreReason::Outdated));
             continue;
         }
-        let version = reply_version(item, asked, &status);
-        let mut places = vec![known.at];
-        if let (Some(id), None) = (item.id, known.id) {
-            if !Series::new(stored.calendar, owner.zones).has(id) {
-                ignored = ignored.and(Some(Ignored::Unknown));
+        let version = reply_version(item, stored_attendee, &status);
+        let mut indexes = vec![known.index];
+        if let (Some(id), None) = (item.recurrence_id, known.recurrence_id) {
+            if !RecurrenceSet::new(stored.calendar, owner.zones).generates_utc(id) {
+                ignored = ignored.and(Some(IgnoreReason::UnknownEvent));
                 continue;
             }
-            let part = exception(stored.calendar, known.part.0, id, owner.zones);
-            let part = IcalItem::Component(Box::new(part.ok_or(Ignored::Unknown)?));
+            let part = create_override(stored.calendar, known.part.0, id, owner.zones);
+            let part = IcalItem::Component(Box::new(part.ok_or(IgnoreReason::UnknownEvent)?));
             if changed.tree.items.len() >= MAX_COMPONENTS {
-                return Err(Ignored::TooMany);
+                return Err(IgnoreReason::TooManyOverrides);
             }
-            places = vec![changed.tree.items.len()];
+            indexes = vec![changed.tree.items.len()];
             changed.tree.items.push(part);
-        } else if item.id.is_none() {
+        } else if item.recurrence_id.is_none() {
             // A reply for the master component also applies to the overrides that have no reply of
             // their own.
-            let is_open = |line: Property<'_>| line.has("PARTSTAT", "NEEDS-ACTION");
-            let others = stored.items.iter().filter(|item| item.id.is_some());
-            places.extend(
-                others.filter(|item| item.guest(&sender).is_some_and(is_open)).map(|item| item.at),
+            let needs_action = |line: Property<'_>| line.has_parameter("PARTSTAT", "NEEDS-ACTION");
+            let others = stored.items.iter().filter(|item| item.recurrence_id.is_some());
+            indexes.extend(
+                others
+                    .filter(|item| item.attendee(&sender).is_some_and(needs_action))
+                    .map(|item| item.index),
             );
         }
-        for at in places {
-            for line in part_at(&mut changed.tree, at).into_iter().flat_map(people_lines) {
-                let guest = Property(line);
-                if guest.is("ATTENDEE") && people::is_one_of(guest, &sender) {
-                    put_parameter(line, "PARTSTAT", &status);
-                    put_parameter(line, "RSVP", "");
-                    put_parameter(line, ANSWERED, &version);
+        for at in indexes {
+            for line in component_at(&mut changed.tree, at).into_iter().flat_map(participant_lines)
+            {
+                let attendee = Property(line);
+                if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, &sender) {
+                    set_parameter(line, "PARTSTAT", &status);
+                    set_parameter(line, "RSVP", "");
+                    set_parameter(line, REPLY_STAMP, &version);
                 }
             }
         }
@@ -440,11 +473,12 @@ fn reply(
 /// Returns the value of [`REPLY_STAMP`] for a reply: its DTSTAMP, with a suffix if it changes a
 /// reply from the same second. The value must change whenever the status does, because it shows
 /// whether the organizer's client has seen the reply.
-fn reply_version(reply: &Item<'_>, asked: Property<'_>, status: &str) -> String {
-    let (stamp, recorded) = (stamp(reply.part), asked.parameter(ANSWERED).unwrap_or_default());
+fn reply_version(reply: &MeetingItem<'_>, stored_attendee: Property<'_>, status: &str) -> String {
+    let (stamp, recorded) =
+        (dtstamp(reply.part), stored_attendee.parameter(REPLY_STAMP).unwrap_or_default());
     if stamp.is_empty() || !recorded.starts_with(&stamp) {
         stamp
-    } else if asked.has("PARTSTAT", status) {
+    } else if stored_attendee.has_parameter("PARTSTAT", status) {
         recorded.into_owned()
     } else {
         format!("{stamp}-{status}")
@@ -453,15 +487,22 @@ fn reply_version(reply: &Item<'_>, asked: Property<'_>, status: &str) -> String 
 
 /// Returns whether the attendee has sent a newer reply, or this reply refers to the event before it
 /// was rescheduled.
-fn is_outdated(answer: &Item<'_>, known: &Item<'_>, asked: Property<'_>) -> bool {
-    let start = answer.timing.start;
-    let is_other_time = match answer.id {
-        Some(id) if known.id.is_none() => start.is_some_and(|(at, _)| at != id),
+fn is_outdated(
+    reply: &MeetingItem<'_>,
+    known: &MeetingItem<'_>,
+    stored_attendee: Property<'_>,
+) -> bool {
+    let start = reply.timing.start;
+    let is_other_time = match reply.recurrence_id {
+        Some(id) if known.recurrence_id.is_none() => start.is_some_and(|(at, _)| at != id),
         _ => start.is_some() && start != known.timing.start,
     };
     // A reply for the series does not supersede an earlier reply for one instance.
-    let recorded = asked.parameter(ANSWERED).filter(|_| answer.id == known.id).unwrap_or_default();
+    let recorded = stored_attendee
+        .parameter(REPLY_STAMP)
+        .filter(|_| reply.recurrence_id == known.recurrence_id)
+        .unwrap_or_default();
     // SEQUENCE alone is not conclusive, because some clients increment it on every save.
-    stamp(answer.part).as_str() < recorded.split('-').next().unwrap_or_default()
-        || (answer.sequence < known.sequence && is_other_time)
+    dtstamp(reply.part).as_str() < recorded.split('-').next().unwrap_or_default()
+        || (reply.sequence < known.sequence && is_other_time)
 }

@@ -4,34 +4,36 @@
 
 use ical::tree::line::IcalLine;
 
-use super::{Owner, object::Form};
+use super::{CalendarOwner, object::DateTimeFormat};
 use crate::{
     calendar::Calendar,
-    lines::{Component, Edit},
-    series::Series,
-    when::{Clock, Reader, When, read, utc, written},
-    zones::Zones,
+    content_line::{Component, EditProperties},
+    date_time::{
+        DateTimeValue, TimeBase, TimeReader, format_date_time, format_utc, parse_date_time,
+    },
+    recurrence::RecurrenceSet,
+    time_zone::TimeZones,
 };
 
 /// The DTSTAMP of the last message sent. It is recorded only if it is ahead of the clock.
-const SENT: &str = "X-POSTHOUSE-LAST-SENT";
+const LAST_SENT: &str = "X-POSTHOUSE-LAST-SENT";
 /// Digests of the most recent REQUEST messages that were applied, oldest first.
 const RECEIVED: &str = "X-POSTHOUSE-RECEIVED";
 /// An EXDATE that the attendee has added, as a local time of the recurrence set.
-const EXCLUDED: &str = "X-POSTHOUSE-ATTENDEE-EXDATE";
+const ATTENDEE_EXDATE: &str = "X-POSTHOUSE-ATTENDEE-EXDATE";
 /// The maximum number of digests in [`RECEIVED`].
 const MAX_RECEIVED: usize = 32;
 /// The maximum number of [`ATTENDEE_EXDATE`] properties. Each one is checked against the recurrence
 /// rule at every update.
-pub(super) const MAX_EXCLUDED: usize = 1_000;
+pub(super) const MAX_ATTENDEE_EXDATES: usize = 1_000;
 
 /// Returns the DTSTAMP for the next messages about `stored`, which is later than that of every earlier message.
 ///
 /// Recipients order messages with equal SEQUENCE by DTSTAMP (RFC 5546 §2.1.5), whose resolution is one second. A burst of changes therefore
 /// produces values that are a few seconds ahead of the clock.
-pub fn next_stamp(stored: Option<&Calendar<'_>>, owner: Owner<'_>) -> i64 {
-    let previous = stored.and_then(last_sent).max(owner.previous);
-    Owner { previous, ..owner }.stamp()
+pub fn next_stamp(stored: Option<&Calendar<'_>>, owner: CalendarOwner<'_>) -> i64 {
+    let previous_stamp = stored.and_then(last_sent).max(owner.previous_stamp);
+    CalendarOwner { previous_stamp, ..owner }.stamp()
 }
 
 /// Returns `object` with a record that messages with the DTSTAMP `stamp` were sent, or `None` if no change is needed.
@@ -41,19 +43,19 @@ pub fn next_stamp(stored: Option<&Calendar<'_>>, owner: Owner<'_>) -> i64 {
 pub fn with_last_sent(object: &Calendar<'_>, stamp: i64, now: i64) -> Option<Vec<u8>> {
     (stamp > now && last_sent(object) < Some(stamp)).then(|| {
         let mut changed = object.editable();
-        changed.tree.put(SENT, &utc(stamp));
+        changed.tree.set_property(LAST_SENT, &format_utc(stamp));
         changed.to_bytes()
     })
 }
 
 pub(super) fn last_sent(calendar: &Calendar<'_>) -> Option<i64> {
-    read(&calendar.whole().first(SENT)?.value()).map(|(at, ..)| at)
+    parse_date_time(&calendar.root().property(LAST_SENT)?.value()).map(|(at, ..)| at)
 }
 
 /// Returns whether `message` was already applied to `stored`, or `None` if `stored` has no record of any message.
 pub(super) fn was_received(stored: &Calendar<'_>, message: &Calendar<'_>) -> Option<bool> {
     let digest = digest(message);
-    Some(stored.whole().text(RECEIVED)?.split_whitespace().any(|known| known == digest))
+    Some(stored.root().text(RECEIVED)?.split_whitespace().any(|known| known == digest))
 }
 
 /// Gives `new` the message history of `stored`, followed by `message`. Any history that the sender supplied is discarded.
@@ -62,17 +64,17 @@ pub(super) fn record_received(
     stored: Option<&Calendar<'_>>,
     message: &Calendar<'_>,
 ) {
-    new.tree.drop(SENT);
-    new.tree.drop(RECEIVED);
+    new.tree.remove_property(LAST_SENT);
+    new.tree.remove_property(RECEIVED);
     if let Some(stamp) = stored.and_then(last_sent) {
-        new.tree.put(SENT, &utc(stamp));
+        new.tree.set_property(LAST_SENT, &format_utc(stamp));
     }
     let digest = digest(message);
-    let known = stored.and_then(|stored| stored.whole().text(RECEIVED)).unwrap_or_default();
+    let known = stored.and_then(|stored| stored.root().text(RECEIVED)).unwrap_or_default();
     let mut digests: Vec<&str> = known.split_whitespace().filter(|one| *one != digest).collect();
     digests.push(&digest);
     digests.drain(..digests.len().saturating_sub(MAX_RECEIVED));
-    new.tree.put(RECEIVED, &digests.join(" "));
+    new.tree.set_property(RECEIVED, &digests.join(" "));
 }
 
 /// Returns the FNV-1a hash of the components. Only the organizer could exploit a collision, and only to suppress their own update.
@@ -83,14 +85,19 @@ fn digest(message: &Calendar<'_>) -> String {
 }
 
 /// Returns the recurrence IDs that the attendee, rather than the organizer, has excluded, in ascending order.
-pub(super) fn attendee_exdates(calendar: &Calendar<'_>, zones: &Zones) -> Vec<i64> {
-    if calendar.whole().first(EXCLUDED).is_none() {
+pub(super) fn attendee_exdates(calendar: &Calendar<'_>, zones: &TimeZones) -> Vec<i64> {
+    if calendar.root().property(ATTENDEE_EXDATE).is_none() {
         return Vec::new();
     }
-    let series = Series::new(calendar, zones);
-    let times = calendar.whole().all(EXCLUDED).filter_map(|line| read(&line.value()));
-    let id = |(local, day, _)| series.moment_of(&When { local, day, clock: Clock::Any });
-    let mut ids: Vec<i64> = times.take(MAX_EXCLUDED).map(id).collect();
+    let series = RecurrenceSet::new(calendar, zones);
+    let times = calendar
+        .root()
+        .properties_named(ATTENDEE_EXDATE)
+        .filter_map(|line| parse_date_time(&line.value()));
+    let id = |(local, is_date, _)| {
+        series.to_recurrence_id(&DateTimeValue { local, is_date, base: TimeBase::Floating })
+    };
+    let mut ids: Vec<i64> = times.take(MAX_ATTENDEE_EXDATES).map(id).collect();
     ids.sort_unstable();
     ids
 }
@@ -100,12 +107,16 @@ pub(super) fn set_attendee_exdates(
     calendar: &mut Calendar<'_>,
     master: Option<Component<'_>>,
     ids: &[i64],
-    zones: &Zones,
+    zones: &TimeZones,
 ) {
-    calendar.tree.drop(EXCLUDED);
-    let form = master.and_then(|master| Form::new(master, &Reader::new(calendar, zones)));
+    calendar.tree.remove_property(ATTENDEE_EXDATE);
+    let form =
+        master.and_then(|master| DateTimeFormat::new(master, &TimeReader::new(calendar, zones)));
     let Some(form) = form else { return };
     for id in ids {
-        calendar.tree.push_line(IcalLine::text(EXCLUDED, written(form.local(*id, zones), false)));
+        calendar.tree.push_line(IcalLine::text(
+            ATTENDEE_EXDATE,
+            format_date_time(form.local(*id, zones), false),
+        ));
     }
 }

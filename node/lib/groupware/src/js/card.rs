@@ -10,30 +10,31 @@ use ical::tree::{
 use serde_json::{Value, json};
 
 use super::{
-    Fit, Unfit, about,
-    fields::{KEYED, NAME, components, joined},
-    parts::{
-        Pairs, list, members, put, read_keywords, read_others, read_word, say, set_of, text,
-        write_keywords, write_others, write_word,
+    PropertyError, ValueResult,
+    card_properties::{MAP_PROPERTIES, NAME, join_components, read_components},
+    convert::{
+        EnumMapping, list, read_enum, read_jsprops, read_keywords, set_keys, set_non_empty,
+        set_or_remove, text, to_set, write_enum, write_jsprops, write_keywords,
     },
-    times::{stamp, written_moment},
+    in_property,
+    times::{format_utc_time, utc_property},
 };
 use crate::{
-    cards::Card,
-    lines::{Component, Edit, Property, escaped},
-    versions::{Version, to_four, to_three},
-    when::utc,
+    content_line::{Component, EditProperties, Property, escape_text},
+    date_time::format_utc,
+    vcard::Card,
+    vcard_version::{VCardVersion, convert_to_v3, convert_to_v4},
 };
 
 /// The JSContact properties that map to vCard properties or are set by the server.
 #[rustfmt::skip]
-const KNOWN: &[&str] = &[
+const MAPPED_PROPERTIES: &[&str] = &[
     "@type", "version", "id", "addressBookIds", "uid", "updated", "prodId", "kind", "name", "members", "keywords", "nicknames",
     "organizations", "titles", "emails", "phones", "addresses", "anniversaries", "links", "onlineServices", "notes", "media",
 ];
 /// Clients write a UID with or without this prefix, and both forms are equivalent.
-const URN: &str = "urn:uuid:";
-const KINDS: Pairs = &[
+const UUID_URN_PREFIX: &str = "urn:uuid:";
+const KINDS: EnumMapping = &[
     ("individual", "individual"),
     ("group", "group"),
     ("org", "org"),
@@ -50,121 +51,131 @@ fn lines<'t, 'c>(tree: &'t mut IcalCst<'c>) -> impl Iterator<Item = &'t mut Ical
 }
 
 /// Returns the card's lines in vCard 3 or 4, converting an older version to vCard 3.
-fn modern<'c>(card: &'c Card<'_>) -> IcalCst<'c> {
-    let converted = card.version().is_none().then(|| card.in_version(Version::Three));
+fn modern_tree<'c>(card: &'c Card<'_>) -> IcalCst<'c> {
+    let converted = card.version().is_none().then(|| card.to_version(VCardVersion::V3));
     let converted = converted.and_then(|text| Some(IcalCst::parse(&text).ok()?.into_static()));
-    converted.unwrap_or_else(|| card.whole().copy())
+    converted.unwrap_or_else(|| card.root().to_editable())
 }
 
-fn plain_uid(uid: &str) -> &str {
-    uid.trim().strip_prefix(URN).unwrap_or(uid.trim())
+fn bare_uid(uid: &str) -> &str {
+    uid.trim().strip_prefix(UUID_URN_PREFIX).unwrap_or(uid.trim())
 }
 
 /// Converts a card to a JSContact record.
-pub fn card(card: &Card<'_>) -> Value {
-    let mut tree = modern(card);
-    if card.version() != Some(Version::Four) {
-        lines(&mut tree).for_each(to_four);
+pub fn card_to_json(card: &Card<'_>) -> Value {
+    let mut tree = modern_tree(card);
+    if card.version() != Some(VCardVersion::V4) {
+        lines(&mut tree).for_each(convert_to_v4);
     }
     let item = Component(&tree);
-    let kind = item.text("KIND").and_then(|kind| read_word(KINDS, &kind)).unwrap_or("individual");
+    let kind = item.text("KIND").and_then(|kind| read_enum(KINDS, &kind)).unwrap_or("individual");
     let uid = item.text("UID").unwrap_or_default();
     let mut record =
-        json!({ "@type": "Card", "version": "1.0", "uid": plain_uid(&uid), "kind": kind });
+        json!({ "@type": "Card", "version": "1.0", "uid": bare_uid(&uid), "kind": kind });
     let mut name = json!({});
-    say(&mut name, "full", item.text("FN"));
-    say(&mut name, "components", item.first("N").map(|line| components(&line.value(), NAME)));
-    say(&mut record, "name", name);
-    let members = item.all("MEMBER").map(|line| plain_uid(&line.text()).to_owned());
-    say(&mut record, "members", set_of(members));
-    say(&mut record, "keywords", read_keywords(item));
-    say(&mut record, "updated", stamp(item, "REV").map(written_moment));
-    KEYED.iter().for_each(|keyed| keyed.tell(item, &mut record));
-    read_others(item, KNOWN, &mut record);
+    set_non_empty(&mut name, "full", item.text("FN"));
+    set_non_empty(
+        &mut name,
+        "components",
+        item.property("N").map(|line| read_components(&line.value(), NAME)),
+    );
+    set_non_empty(&mut record, "name", name);
+    let members = item.properties_named("MEMBER").map(|line| bare_uid(&line.text()).to_owned());
+    set_non_empty(&mut record, "members", to_set(members));
+    set_non_empty(&mut record, "keywords", read_keywords(item));
+    set_non_empty(&mut record, "updated", utc_property(item, "REV").map(format_utc_time));
+    MAP_PROPERTIES.iter().for_each(|keyed| keyed.read_into(item, &mut record));
+    read_jsprops(item, MAPPED_PROPERTIES, &mut record);
     record
 }
 
 /// Creates a card from a record. New cards use vCard 3, which every client supports.
-pub fn new_card(uid: &str, wanted: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
+pub fn new_card(uid: &str, record: &Value, now: i64) -> Result<Vec<u8>, PropertyError> {
     let mut tree = IcalCst::empty("VCARD");
-    for (name, value) in [("VERSION", "3.0"), ("UID", &escaped(uid)), ("FN", ""), ("N", ";;;;")] {
-        tree.put(name, value);
+    for (name, value) in [("VERSION", "3.0"), ("UID", &escape_text(uid)), ("FN", ""), ("N", ";;;;")]
+    {
+        tree.set_property(name, value);
     }
     let text = tree.to_bytes();
-    changed_card(&about("uid", Card::parse(&text).map_err(|_| "cannot be written"))?, wanted, now)
+    update_card(
+        &in_property("uid", Card::parse(&text).map_err(|_| "cannot be written"))?,
+        record,
+        now,
+    )
 }
 
 /// Returns the stored card, updated to match the record `new`.
-pub fn changed_card(stored: &Card<'_>, new: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
-    let (old, mut tree) = (card(stored), modern(stored));
-    let is_three = stored.version() != Some(Version::Four);
-    let mut were: HashMap<String, Vec<IcalLine<'_>>> = HashMap::new();
-    for line in lines(&mut tree).filter(|_| is_three) {
-        let was = line.clone();
-        to_four(line);
-        were.entry(line.to_string()).or_default().push(was);
+pub fn update_card(stored: &Card<'_>, new: &Value, now: i64) -> Result<Vec<u8>, PropertyError> {
+    let (old, mut tree) = (card_to_json(stored), modern_tree(stored));
+    let is_v3 = stored.version() != Some(VCardVersion::V4);
+    let mut originals: HashMap<String, Vec<IcalLine<'_>>> = HashMap::new();
+    for line in lines(&mut tree).filter(|_| is_v3) {
+        let original = line.clone();
+        convert_to_v4(line);
+        originals.entry(line.to_string()).or_default().push(original);
     }
-    were.values_mut().for_each(|all| all.reverse());
+    originals.values_mut().for_each(|all| all.reverse());
     let differs = |name: &str| old[name] != new[name];
     if differs("kind") && (old["kind"] != "individual" || !new["kind"].is_null()) {
-        put(&mut tree, "KIND", about("kind", write_word(KINDS, &new["kind"]))?);
+        set_or_remove(&mut tree, "KIND", in_property("kind", write_enum(KINDS, &new["kind"]))?);
     }
     if differs("name") || old["name"]["full"].is_null() {
-        about("name", write_name(&mut tree, &old, new))?;
+        in_property("name", write_name(&mut tree, &old, new))?;
     }
     if differs("members") {
-        about("members", write_members(&mut tree, &old["members"], &new["members"]))?;
+        in_property("members", write_members(&mut tree, &old["members"], &new["members"]))?;
     }
     if differs("keywords") {
-        about("keywords", write_keywords(&mut tree, &new["keywords"]))?;
+        in_property("keywords", write_keywords(&mut tree, &new["keywords"]))?;
     }
-    KEYED.iter().try_for_each(|keyed| keyed.change(&mut tree, &old, new))?;
-    write_others(&mut tree, KNOWN, (&old, new))?;
-    put(&mut tree, "REV", &utc(now));
-    for line in lines(&mut tree).filter(|_| is_three) {
-        match were.get_mut(&line.to_string()).and_then(Vec::pop) {
-            Some(was) => *line = was,
-            None => to_three(line),
+    MAP_PROPERTIES.iter().try_for_each(|keyed| keyed.update(&mut tree, &old, new))?;
+    write_jsprops(&mut tree, MAPPED_PROPERTIES, (&old, new))?;
+    set_or_remove(&mut tree, "REV", &format_utc(now));
+    for line in lines(&mut tree).filter(|_| is_v3) {
+        match originals.get_mut(&line.to_string()).and_then(Vec::pop) {
+            Some(original) => *line = original,
+            None => convert_to_v3(line),
         }
     }
     Ok(tree.to_bytes().trim_ascii_start().to_vec())
 }
 
-fn write_name(tree: &mut IcalCst<'_>, old: &Value, new: &Value) -> Fit {
+fn write_name(tree: &mut IcalCst<'_>, old: &Value, new: &Value) -> ValueResult {
     let name = &new["name"];
     if old["name"]["components"] != name["components"] {
-        put(tree, "N", &joined(&name["components"], NAME)?);
+        set_or_remove(tree, "N", &join_components(&name["components"], NAME)?);
     }
     // FN is mandatory, so it falls back to other properties.
-    let said = list(&name["components"])?.iter().filter(|one| one["kind"] != "separator");
-    let said = said.filter_map(|one| one["value"].as_str()).collect::<Vec<_>>().join(" ");
+    let joined_name = list(&name["components"])?.iter().filter(|one| one["kind"] != "separator");
+    let joined_name =
+        joined_name.filter_map(|one| one["value"].as_str()).collect::<Vec<_>>().join(" ");
     let first =
         |map: &str, name: &str| new[map].as_object()?.values().find_map(|one| one[name].as_str());
     let all = [
         Some(text(&name["full"])?),
-        Some(&*said),
+        Some(&*joined_name),
         first("organizations", "name"),
         first("emails", "address"),
     ];
-    tree.put(
+    tree.set_property(
         "FN",
-        &escaped(all.into_iter().flatten().find(|name| !name.is_empty()).unwrap_or_default()),
+        &escape_text(all.into_iter().flatten().find(|name| !name.is_empty()).unwrap_or_default()),
     );
     Ok(())
 }
 
-fn write_members(tree: &mut IcalCst<'_>, old: &Value, new: &Value) -> Fit {
-    let wanted: Vec<&str> = members(new)?.into_iter().map(plain_uid).collect();
-    let stay: HashSet<&str> = wanted.iter().copied().collect();
+fn write_members(tree: &mut IcalCst<'_>, old: &Value, new: &Value) -> ValueResult {
+    let wanted: Vec<&str> = set_keys(new)?.into_iter().map(bare_uid).collect();
+    let retained: HashSet<&str> = wanted.iter().copied().collect();
     tree.items.retain(|item| match item {
         IcalItem::Prop(line) if Property(line).is("MEMBER") => {
-            stay.contains(plain_uid(&Property(line).text()))
+            retained.contains(bare_uid(&Property(line).text()))
         }
         _ => true,
     });
     for uid in wanted.into_iter().filter(|uid| old[*uid].is_null()) {
-        let start = if uid.contains(':') { "" } else { URN };
-        tree.push_line(IcalLine::text("MEMBER", format!("{start}{}", escaped(uid))));
+        let start = if uid.contains(':') { "" } else { UUID_URN_PREFIX };
+        tree.push_line(IcalLine::text("MEMBER", format!("{start}{}", escape_text(uid))));
     }
     Ok(())
 }

@@ -8,256 +8,272 @@ use posthouse_mime::ObjectKind;
 use serde_json::{Value, json};
 
 use super::{
-    Unfit, about, item,
-    parts::{put, say},
-    people, rule,
-    times::{Told, written_time},
+    PropertyError, component,
+    convert::{set_non_empty, set_or_remove},
+    in_property, participants, rule,
+    times::{TimeFormat, format_local_time},
 };
 use crate::{
     calendar::Calendar,
-    expand::MAX_ANSWERED,
-    filter::Span,
-    itip::object::{Form, part_at, with_people},
-    lines::{Component, Edit, escaped},
-    series::{Date, Series},
-    timing::placed,
-    when::{Clock, Reader, utc},
-    zones::Zones,
+    content_line::{Component, EditProperties, escape_text},
+    date_time::{TimeBase, TimeReader, format_utc},
+    expand::MAX_EXPANDED_INSTANCES,
+    filter::TimeRange,
+    itip::object::{DateTimeFormat, component_at, inherit_participants},
+    recurrence::{Instance, RecurrenceSet},
+    time_zone::TimeZones,
+    timing::start_and_duration,
 };
 
 /// A component and its position in the calendar object.
-pub(super) type Part<'c> = (usize, Component<'c>);
+pub(super) type IndexedComponent<'c> = (usize, Component<'c>);
 
 /// A calendar object that can be read and updated as JSCalendar.
-pub struct Entry<'c> {
+pub struct CalendarEntry<'c> {
     pub(super) calendar: &'c Calendar<'c>,
-    pub(super) reader: Reader<'c>,
-    pub(super) series: Series<'c>,
+    pub(super) reader: TimeReader<'c>,
+    pub(super) series: RecurrenceSet<'c>,
     /// The master component, or the first override if the user is invited only to individual
     /// instances.
-    pub(super) base: Part<'c>,
-    pub(super) told: Told,
+    pub(super) base: IndexedComponent<'c>,
+    pub(super) time_format: TimeFormat,
     /// The overrides, keyed by their recurrence ID as a local time in `time_format`.
-    pub(super) exceptions: BTreeMap<i64, Part<'c>>,
+    pub(super) overrides_by_key: BTreeMap<i64, IndexedComponent<'c>>,
 }
 
 /// One instance of an entry.
 #[derive(Clone, Copy, Debug)]
-pub struct Dated<'c> {
+pub struct EntryInstance<'c> {
     /// The `recurrenceId`, or `None` if the entry does not recur.
     pub key: Option<i64>,
-    pub date: Date<'c>,
+    pub instance: Instance<'c>,
 }
 
 /// Creates an iCalendar object from a record.
 pub fn new_entry(
     kind: ObjectKind,
     uid: &str,
-    wanted: &Value,
-    zones: &Zones,
+    record: &Value,
+    zones: &TimeZones,
     now: i64,
-) -> Result<Vec<u8>, Unfit> {
+) -> Result<Vec<u8>, PropertyError> {
     let mut part = IcalCst::empty(match kind {
         ObjectKind::Task => "VTODO",
         ObjectKind::Note => "VJOURNAL",
-        _ if wanted["start"].is_null() => return about("start", Err("is missing")),
+        _ if record["start"].is_null() => return in_property("start", Err("is missing")),
         _ => "VEVENT",
     });
-    part.put("UID", &escaped(uid));
-    ["DTSTAMP", "CREATED"].iter().for_each(|name| part.put(name, &utc(now)));
+    part.set_property("UID", &escape_text(uid));
+    ["DTSTAMP", "CREATED"].iter().for_each(|name| part.set_property(name, &format_utc(now)));
     let mut tree = IcalCst::v2();
-    tree.put("PRODID", crate::PRODUCT);
+    tree.set_property("PRODID", crate::PRODID);
     tree.push_component(part);
     let text = tree.to_bytes();
     let calendar = Calendar::parse(&text).ok();
-    let entry = calendar.as_ref().and_then(|calendar| Entry::new(calendar, zones));
-    about("uid", entry.ok_or("cannot be written"))?.changed(wanted, now)
+    let entry = calendar.as_ref().and_then(|calendar| CalendarEntry::new(calendar, zones));
+    in_property("uid", entry.ok_or("cannot be written"))?.update(record, now)
 }
 
-impl<'c> Entry<'c> {
+impl<'c> CalendarEntry<'c> {
     /// Returns `None` if the object contains no event, task or note.
-    pub fn new(calendar: &'c Calendar<'c>, zones: &'c Zones) -> Option<Self> {
-        let (series, reader) = (Series::new(calendar, zones), Reader::new(calendar, zones));
+    pub fn new(calendar: &'c Calendar<'c>, zones: &'c TimeZones) -> Option<Self> {
+        let (series, reader) =
+            (RecurrenceSet::new(calendar, zones), TimeReader::new(calendar, zones));
         let all = calendar.tree.items.iter().enumerate().filter_map(|(at, item)| match item {
             IcalItem::Component(part) => Some((at, Component(part))),
             _ => None,
         });
-        let all: Vec<Part<'c>> =
-            all.filter(|(_, item)| crate::kind(&item.name()).is_some()).collect();
+        let all: Vec<IndexedComponent<'c>> =
+            all.filter(|(_, item)| crate::object_kind(&item.name()).is_some()).collect();
         let address = |item: Component<'_>| std::ptr::from_ref(item.0).addr();
-        let places: HashMap<usize, Part<'c>> =
+        let by_address: HashMap<usize, IndexedComponent<'c>> =
             all.iter().map(|part| (address(part.1), *part)).collect();
-        let part = |item: Component<'c>| places.get(&address(item)).copied();
-        let whole = all.iter().filter(|(_, item)| item.first("RECURRENCE-ID").is_none());
-        let base = whole.max_by_key(|(_, item)| item.number("SEQUENCE")).copied();
-        let base = base.or_else(|| series.exceptions().find_map(|(date, _)| part(date.item)))?;
-        let told = match placed(base.1, &reader) {
-            Some((start, _)) => Told::like(&start, zones),
-            None => Told { clock: Clock::Any, day: false },
+        let part = |item: Component<'c>| by_address.get(&address(item)).copied();
+        let masters = all.iter().filter(|(_, item)| item.property("RECURRENCE-ID").is_none());
+        let base = masters.max_by_key(|(_, item)| item.integer("SEQUENCE")).copied();
+        let base =
+            base.or_else(|| series.overrides().find_map(|(date, _)| part(date.component)))?;
+        let time_format = match start_and_duration(base.1, &reader) {
+            Some((start, _)) => TimeFormat::from_stored(&start, zones),
+            None => TimeFormat { base: TimeBase::Floating, is_date: false },
         };
-        let exceptions = series.exceptions();
-        let exceptions = exceptions
-            .filter_map(|(date, _)| Some((told.clock.local(date.id, zones), part(date.item)?)))
+        let overrides_by_key = series.overrides();
+        let overrides_by_key = overrides_by_key
+            .filter_map(|(date, _)| {
+                Some((time_format.base.to_local(date.recurrence_id, zones), part(date.component)?))
+            })
             .collect();
-        Some(Self { calendar, reader, series, base, told, exceptions })
+        Some(Self { calendar, reader, series, base, time_format, overrides_by_key })
     }
 
     pub fn kind(&self) -> ObjectKind {
-        crate::kind(&self.base.1.name()).unwrap_or(ObjectKind::Event)
+        crate::object_kind(&self.base.1.name()).unwrap_or(ObjectKind::Event)
     }
 
     /// Returns whether the object has a master component rather than only overrides.
-    pub(super) fn is_whole(&self) -> bool {
-        self.base.1.first("RECURRENCE-ID").is_none()
+    pub(super) fn has_master(&self) -> bool {
+        self.base.1.property("RECURRENCE-ID").is_none()
     }
 
-    fn repeats(&self) -> bool {
-        self.series.repeats() || self.is_whole() && !self.exceptions.is_empty()
+    fn is_recurring(&self) -> bool {
+        self.series.is_recurring() || self.has_master() && !self.overrides_by_key.is_empty()
     }
 
-    pub(super) fn key(&self, moment: i64) -> i64 {
-        self.told.clock.local(moment, self.reader.zones)
+    pub(super) fn to_key(&self, moment: i64) -> i64 {
+        self.time_format.base.to_local(moment, self.reader.zones)
     }
 
-    pub(super) fn moment(&self, key: i64) -> i64 {
-        self.told.clock.moment(key, self.reader.zones)
+    pub(super) fn key_to_utc(&self, key: i64) -> i64 {
+        self.time_format.base.to_utc(key, self.reader.zones)
     }
 
     /// Converts the whole entry to a JSCalendar record.
-    pub fn record(&self) -> Value {
-        let mut record = item::read(self.base.1, &self.reader);
+    pub fn to_json(&self) -> Value {
+        let mut record = component::read(self.base.1, &self.reader);
         if self.kind() == ObjectKind::Event {
-            let overrides = self.overrides(&record);
-            say(&mut record, "recurrenceOverrides", overrides);
+            let overrides = self.read_overrides(&record);
+            set_non_empty(&mut record, "recurrenceOverrides", overrides);
         }
-        if let Some((key, _)) = self.exceptions.first_key_value().filter(|_| !self.is_whole()) {
-            self.name_date(&mut record, *key);
-        } else if let Some(line) = self.base.1.first("RRULE") {
-            let rule = rule::read(&line.value(), &self.told, self.reader.zones);
-            say(&mut record, "recurrenceRule", rule);
+        if let Some((key, _)) =
+            self.overrides_by_key.first_key_value().filter(|_| !self.has_master())
+        {
+            self.set_recurrence_id(&mut record, *key);
+        } else if let Some(line) = self.base.1.property("RRULE") {
+            let rule = rule::read(&line.value(), &self.time_format, self.reader.zones);
+            set_non_empty(&mut record, "recurrenceRule", rule);
         }
-        say(
+        set_non_empty(
             &mut record,
             "method",
-            self.calendar.whole().text("METHOD").map(|is| is.trim().to_lowercase()),
+            self.calendar.root().text("METHOD").map(|is| is.trim().to_lowercase()),
         );
         record
     }
 
-    fn name_date(&self, record: &mut Value, key: i64) {
-        say(record, "recurrenceId", written_time(key));
-        say(record, "recurrenceIdTimeZone", self.told.zone());
+    fn set_recurrence_id(&self, record: &mut Value, key: i64) {
+        set_non_empty(record, "recurrenceId", format_local_time(key));
+        set_non_empty(record, "recurrenceIdTimeZone", self.time_format.zone_name());
     }
 
     /// Returns the start and end that the record states, even if that instance is excluded.
-    pub fn span(&self) -> Option<Span> {
-        let (start, length) = placed(self.base.1, &self.reader)?;
-        let from = self.reader.moment(&start);
-        Some(Span { from, to: length.after(start.local, from, &start.clock, self.reader.zones) })
+    pub fn time_range(&self) -> Option<TimeRange> {
+        let (start, length) = start_and_duration(self.base.1, &self.reader)?;
+        let from = self.reader.to_utc(&start);
+        Some(TimeRange {
+            from,
+            to: length.end_from(start.local, from, &start.base, self.reader.zones),
+        })
     }
 
     /// Returns up to [`MAX_EXPANDED_INSTANCES`] instances within a time range, unsorted.
-    pub fn dates(&self, span: Span) -> impl Iterator<Item = Dated<'c>> {
-        let repeats = self.repeats();
-        let dated = move |date: Date<'c>| Dated { key: repeats.then(|| self.key(date.id)), date };
-        self.series.within(span).take(MAX_ANSWERED).map(dated)
+    pub fn instances(&self, span: TimeRange) -> impl Iterator<Item = EntryInstance<'c>> {
+        let repeats = self.is_recurring();
+        let entry_instance = move |instance: Instance<'c>| EntryInstance {
+            key: repeats.then(|| self.to_key(instance.recurrence_id)),
+            instance,
+        };
+        self.series.within(span).take(MAX_EXPANDED_INSTANCES).map(entry_instance)
     }
 
     /// Returns the instance with the `recurrenceId` `key`.
-    pub fn date(&self, key: i64) -> Option<Dated<'c>> {
-        let date = self.repeats().then(|| self.series.date(self.moment(key))).flatten()?;
-        Some(Dated { key: Some(key), date })
+    pub fn instance(&self, key: i64) -> Option<EntryInstance<'c>> {
+        let instance =
+            self.is_recurring().then(|| self.series.instance(self.key_to_utc(key))).flatten()?;
+        Some(EntryInstance { key: Some(key), instance })
     }
 
     /// Converts a component to a record. An override without attendees inherits those of the base
     /// component.
-    pub(super) fn inherited(&self, item: Component<'_>) -> Value {
-        let mut record = item::read(item, &self.reader);
-        if item.first("ATTENDEE").is_none() {
-            people::read(self.base.1, &mut record);
+    pub(super) fn read_with_participants(&self, item: Component<'_>) -> Value {
+        let mut record = component::read(item, &self.reader);
+        if item.property("ATTENDEE").is_none() {
+            participants::read(self.base.1, &mut record);
         }
         record
     }
 
     /// Converts one instance to a standalone record.
-    pub fn record_of(&self, Dated { key, date }: Dated<'_>) -> Value {
-        let Some(key) = key else { return self.record() };
-        let mut record = self.inherited(date.item);
-        let told = Told::of(&record, self.reader.zones).unwrap_or_else(|_| self.told.clone());
-        record["start"] = json!(written_time(told.clock.local(date.start, self.reader.zones)));
-        self.name_date(&mut record, key);
+    pub fn instance_to_json(&self, EntryInstance { key, instance }: EntryInstance<'_>) -> Value {
+        let Some(key) = key else { return self.to_json() };
+        let mut record = self.read_with_participants(instance.component);
+        let time_format = TimeFormat::from_record(&record, self.reader.zones)
+            .unwrap_or_else(|_| self.time_format.clone());
+        record["start"] =
+            json!(format_local_time(time_format.base.to_local(instance.start, self.reader.zones)));
+        self.set_recurrence_id(&mut record, key);
         record
     }
 
     /// Returns the object, updated to match `record`.
-    pub fn changed(&self, wanted: &Value, now: i64) -> Result<Vec<u8>, Unfit> {
+    pub fn update(&self, record: &Value, now: i64) -> Result<Vec<u8>, PropertyError> {
         let (old, zones, mut calendar) =
-            (self.record(), self.reader.zones, self.calendar.editable());
-        let Some(part) = part_at(&mut calendar.tree, self.base.0) else {
+            (self.to_json(), self.reader.zones, self.calendar.editable());
+        let Some(part) = component_at(&mut calendar.tree, self.base.0) else {
             return Ok(calendar.to_bytes());
         };
-        item::write(part, (&old, wanted), zones, now)?;
-        let differs = |name: &str| old[name] != wanted[name];
-        let rule = &wanted["recurrenceRule"];
+        component::write(part, (&old, record), zones, now)?;
+        let differs = |name: &str| old[name] != record[name];
+        let rule = &record["recurrenceRule"];
         // UNTIL must have the same value type as DTSTART.
-        let is_retold = differs("timeZone") || differs("showWithoutTime");
-        if differs("recurrenceRule") || is_retold && !rule["until"].is_null() {
+        let is_format_changed = differs("timeZone") || differs("showWithoutTime");
+        if differs("recurrenceRule") || is_format_changed && !rule["until"].is_null() {
             let line = match rule {
                 Value::Null => Ok(String::new()),
-                _ if !self.is_whole() => Err("belongs to a series that is not here"),
-                rule => rule::write(rule, &Told::of(wanted, zones)?, zones),
+                _ if !self.has_master() => Err("belongs to a series that is not here"),
+                rule => rule::write(rule, &TimeFormat::from_record(record, zones)?, zones),
             };
-            put(part, "RRULE", &about("recurrenceRule", line)?);
+            set_or_remove(part, "RRULE", &in_property("recurrenceRule", line)?);
         }
         // DTSTAMP is left unchanged because it determines whether a message from the organizer is
         // newer.
-        put(part, "LAST-MODIFIED", &utc(now));
+        set_or_remove(part, "LAST-MODIFIED", &format_utc(now));
         if self.kind() == ObjectKind::Event {
-            self.write_overrides(&mut calendar, (&old, wanted), now)?;
+            self.write_overrides(&mut calendar, (&old, record), now)?;
         }
-        zones.complete(&mut calendar.tree, now);
+        zones.add_missing_vtimezones(&mut calendar.tree, now);
         Ok(calendar.to_bytes())
     }
 
     /// Returns the object with one instance updated to match `record`.
-    pub fn changed_date(
+    pub fn update_instance(
         &self,
-        dated: Dated<'_>,
-        wanted: &Value,
+        entry_instance: EntryInstance<'_>,
+        record: &Value,
         now: i64,
-    ) -> Result<Vec<u8>, Unfit> {
-        let Some(key) = dated.key else { return self.changed(wanted, now) };
+    ) -> Result<Vec<u8>, PropertyError> {
+        let Some(key) = entry_instance.key else { return self.update(record, now) };
         let mut calendar = self.calendar.editable();
-        let own = self.exceptions.get(&key).map(|(at, _)| *at);
+        let own = self.overrides_by_key.get(&key).map(|(at, _)| *at);
         let mut part = match own {
-            Some(_) => dated.date.item.copy(),
-            None => self.exception(dated.date.item, key),
+            Some(_) => entry_instance.instance.component.to_editable(),
+            None => self.new_override(entry_instance.instance.component, key),
         };
-        self.write_date(&mut part, wanted, now)?;
-        put(&mut part, "LAST-MODIFIED", &utc(now));
-        match own.and_then(|at| part_at(&mut calendar.tree, at)) {
-            Some(place) => *place = part.into_static(),
+        self.write_instance(&mut part, record, now)?;
+        set_or_remove(&mut part, "LAST-MODIFIED", &format_utc(now));
+        match own.and_then(|at| component_at(&mut calendar.tree, at)) {
+            Some(slot) => *slot = part.into_static(),
             None => drop(calendar.tree.push_component(part.into_static())),
         }
-        self.reader.zones.complete(&mut calendar.tree, now);
+        self.reader.zones.add_missing_vtimezones(&mut calendar.tree, now);
         Ok(calendar.to_bytes())
     }
 
     /// Returns whether the override of this instance has `RANGE=THISANDFUTURE`, so that the
     /// instance cannot be changed alone.
-    pub fn changes_later_dates(&self, key: i64) -> bool {
-        let line = self.exceptions.get(&key).and_then(|(_, item)| item.first("RECURRENCE-ID"));
-        line.is_some_and(|line| line.has("RANGE", "THISANDFUTURE"))
+    pub fn is_this_and_future(&self, key: i64) -> bool {
+        let line =
+            self.overrides_by_key.get(&key).and_then(|(_, item)| item.property("RECURRENCE-ID"));
+        line.is_some_and(|line| line.has_parameter("RANGE", "THISANDFUTURE"))
     }
 
     /// Returns the object without one instance, or `None` if no component remains.
-    pub fn without_date(&self, key: i64) -> Option<Vec<u8>> {
+    pub fn remove_instance(&self, key: i64) -> Option<Vec<u8>> {
         let mut calendar = self.calendar.editable();
-        if self.is_whole() {
-            let line = self.line("EXDATE", key)?;
-            part_at(&mut calendar.tree, self.base.0)?.push_line(line);
+        if self.has_master() {
+            let line = self.instance_line("EXDATE", key)?;
+            component_at(&mut calendar.tree, self.base.0)?.push_line(line);
         }
-        if let Some((at, _)) = self.exceptions.get(&key) {
+        if let Some((at, _)) = self.overrides_by_key.get(&key) {
             calendar.tree.items.remove(*at);
         }
         let is_left = calendar.items().next().is_some();
@@ -265,40 +281,40 @@ impl<'c> Entry<'c> {
     }
 
     /// Builds a property, such as EXDATE, that identifies an instance.
-    pub(super) fn line(
+    pub(super) fn instance_line(
         &self,
         name: &'static str,
         key: i64,
     ) -> Option<ical::tree::line::IcalLine<'static>> {
-        let form = Form::new(self.base.1, &self.reader)?;
-        let local = match self.told.clock {
-            Clock::Any => key,
-            _ => form.start.clock.local(self.moment(key), self.reader.zones),
+        let form = DateTimeFormat::new(self.base.1, &self.reader)?;
+        let local = match self.time_format.base {
+            TimeBase::Floating => key,
+            _ => form.start.base.to_local(self.key_to_utc(key), self.reader.zones),
         };
         Some(form.line(name, local))
     }
 
     /// Creates an override from `source`. The override still has the start and end of `source`.
-    pub(super) fn exception<'i>(&self, of: Component<'i>, key: i64) -> IcalCst<'i> {
-        let mut part = of.copy();
+    pub(super) fn new_override<'i>(&self, source: Component<'i>, key: i64) -> IcalCst<'i> {
+        let mut part = source.to_editable();
         ["RRULE", "RDATE", "EXDATE", "EXRULE", "RECURRENCE-ID"]
             .iter()
-            .for_each(|name| part.drop(name));
-        self.line("RECURRENCE-ID", key).map(|line| part.push_line(line));
+            .for_each(|name| part.remove_property(name));
+        self.instance_line("RECURRENCE-ID", key).map(|line| part.push_line(line));
         part
     }
 
-    pub(super) fn write_date(
+    pub(super) fn write_instance(
         &self,
         part: &mut IcalCst<'_>,
-        wanted: &Value,
+        record: &Value,
         now: i64,
-    ) -> Result<(), Unfit> {
-        let old = self.inherited(Component(part));
-        if people::differ(&old, wanted) {
-            let series = self.base.1.copy().into_static();
-            *part = with_people(part.clone().into_static(), Some(&series));
+    ) -> Result<(), PropertyError> {
+        let old = self.read_with_participants(Component(part));
+        if participants::differ(&old, record) {
+            let series = self.base.1.to_editable().into_static();
+            *part = inherit_participants(part.clone().into_static(), Some(&series));
         }
-        item::write(part, (&old, wanted), self.reader.zones, now)
+        component::write(part, (&old, record), self.reader.zones, now)
     }
 }

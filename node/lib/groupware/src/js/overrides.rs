@@ -7,21 +7,21 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Entry, Fit, Unfit, about, item, people,
-    times::{local, local_time, written_time},
+    CalendarEntry, PropertyError, ValueResult, component, in_property, participants,
+    times::{format_local_time, parse_local_time, read_local_time},
 };
 use crate::{
-    calendar::{Calendar, MAX_COMPONENTS, MAX_DATES, MAX_SIZE},
-    itip::object::part_at,
-    lines::Edit,
+    calendar::{Calendar, MAX_COMPONENTS, MAX_INSTANCES, MAX_SIZE},
+    content_line::EditProperties,
+    itip::object::component_at,
 };
 
 const NAME: &str = "recurrenceOverrides";
 /// The properties that never appear in the patch of an override.
-const OF_SERIES: [&str; 5] = ["@type", "uid", "created", "updated", "sequence"];
+const UNPATCHED_PROPERTIES: [&str; 5] = ["@type", "uid", "created", "updated", "sequence"];
 
 /// Adds the paths at which two values differ to `patch`.
-fn compare(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value>) {
+fn diff(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value>) {
     match (old, new) {
         _ if old == new => {}
         // An object is replaced as a whole if listing its removed keys would take more space than
@@ -29,7 +29,7 @@ fn compare(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value
         (Value::Object(before), Value::Object(after)) if before.len() <= 2 * after.len() + 8 => {
             for key in before.keys().chain(after.keys().filter(|key| !before.contains_key(*key))) {
                 let step = key.replace('~', "~0").replace('/', "~1");
-                compare(format!("{path}/{step}"), &old[key], &new[key], patch);
+                diff(format!("{path}/{step}"), &old[key], &new[key], patch);
             }
         }
         _ => drop(patch.insert(path, new.clone())),
@@ -37,75 +37,80 @@ fn compare(path: String, old: &Value, new: &Value, patch: &mut Map<String, Value
 }
 
 /// Applies a patch. A path whose parent is missing from the record is ignored.
-fn apply(record: &mut Value, patch: &Map<String, Value>) {
+fn apply_patch(record: &mut Value, patch: &Map<String, Value>) {
     for (path, value) in patch {
-        let (above, last) = path
+        let (parent, last) = path
             .rsplit_once('/')
-            .map_or((String::new(), path.as_str()), |(above, last)| (format!("/{above}"), last));
-        let Some(Value::Object(place)) = record.pointer_mut(&above) else { continue };
+            .map_or((String::new(), path.as_str()), |(parent, last)| (format!("/{parent}"), last));
+        let Some(Value::Object(target)) = record.pointer_mut(&parent) else { continue };
         let last = last.replace("~1", "/").replace("~0", "~");
         match value {
-            Value::Null => place.remove(&last),
-            value => place.insert(last, value.clone()),
+            Value::Null => target.remove(&last),
+            value => target.insert(last, value.clone()),
         };
     }
 }
 
 /// A requested override: its original key and its patch. The patch is `None` if the instance is
 /// excluded.
-type Wanted<'v> = (i64, Option<&'v Map<String, Value>>);
+type RequestedOverride<'v> = (i64, Option<&'v Map<String, Value>>);
 
-fn wanted(overrides: &Value) -> Fit<BTreeMap<i64, Wanted<'_>>> {
+fn parse_overrides(overrides: &Value) -> ValueResult<BTreeMap<i64, RequestedOverride<'_>>> {
     let all = match overrides {
         Value::Null => return Ok(BTreeMap::new()),
         all => all
             .as_object()
-            .filter(|all| all.len() <= MAX_DATES)
+            .filter(|all| all.len() <= MAX_INSTANCES)
             .ok_or("needs an object of dates")?,
     };
     let mut found = BTreeMap::new();
     for (key, patch) in all {
-        let key = local_time(key).ok_or("needs keys such as 2026-03-23T09:00:00")?;
-        let is_there = patch["excluded"] != true;
+        let key = parse_local_time(key).ok_or("needs keys such as 2026-03-23T09:00:00")?;
+        let is_included = patch["excluded"] != true;
         found.insert(
             key,
-            (key, Some(patch.as_object().ok_or("needs patches")?).filter(|_| is_there)),
+            (key, Some(patch.as_object().ok_or("needs patches")?).filter(|_| is_included)),
         );
     }
     Ok(found)
 }
 
-impl Entry<'_> {
+impl CalendarEntry<'_> {
     /// Returns the keys of the instances that the RDATE or EXDATE properties list.
-    fn listed(&self, name: &'static str) -> BTreeSet<i64> {
-        let times = self.base.1.all(name).flat_map(|line| self.reader.times(line));
-        times.map(|(when, _)| self.key(self.series.moment_of(&when))).collect()
+    fn listed_keys(&self, name: &'static str) -> BTreeSet<i64> {
+        let times = self.base.1.properties_named(name).flat_map(|line| self.reader.times(line));
+        times.map(|(when, _)| self.to_key(self.series.to_recurrence_id(&when))).collect()
     }
 
-    pub(super) fn overrides(&self, series: &Value) -> Map<String, Value> {
-        let mut all: Map<String, Value> =
-            self.listed("RDATE").into_iter().map(|key| (written_time(key), json!({}))).collect();
-        for (key, (_, item)) in self.exceptions.iter().filter(|(_, (at, _))| *at != self.base.0) {
-            let (date, key) = (item::read(*item, &self.reader), written_time(*key));
-            let is_for_all = item.first("ATTENDEE").is_none();
+    pub(super) fn read_overrides(&self, series: &Value) -> Map<String, Value> {
+        let mut all: Map<String, Value> = self
+            .listed_keys("RDATE")
+            .into_iter()
+            .map(|key| (format_local_time(key), json!({})))
+            .collect();
+        for (key, (_, item)) in
+            self.overrides_by_key.iter().filter(|(_, (at, _))| *at != self.base.0)
+        {
+            let (date, key) = (component::read(*item, &self.reader), format_local_time(*key));
+            let inherits_attendees = item.property("ATTENDEE").is_none();
             let names =
                 [series, &date].into_iter().filter_map(Value::as_object).flat_map(Map::keys);
             let mut patch = Map::new();
             for name in names.map(String::as_str).collect::<BTreeSet<_>>() {
                 match name {
-                    _ if OF_SERIES.contains(&name) => {}
-                    "participants" | people::ORGANIZER if is_for_all => {}
+                    _ if UNPATCHED_PROPERTIES.contains(&name) => {}
+                    "participants" | participants::ORGANIZER if inherits_attendees => {}
                     // An override without a start keeps the time of the instance that it replaces.
                     "start" | "duration" | "timeZone" | "showWithoutTime"
                         if date["start"].is_null() => {}
-                    "start" => compare(name.to_owned(), &json!(key), &date[name], &mut patch),
-                    name => compare(name.to_owned(), &series[name], &date[name], &mut patch),
+                    "start" => diff(name.to_owned(), &json!(key), &date[name], &mut patch),
+                    name => diff(name.to_owned(), &series[name], &date[name], &mut patch),
                 }
             }
             all.insert(key, patch.into());
         }
-        let out = self.listed("EXDATE").into_iter();
-        all.extend(out.map(|key| (written_time(key), json!({ "excluded": true }))));
+        let excluded = self.listed_keys("EXDATE").into_iter();
+        all.extend(excluded.map(|key| (format_local_time(key), json!({ "excluded": true }))));
         all
     }
 
@@ -116,106 +121,128 @@ impl Entry<'_> {
         calendar: &mut Calendar<'_>,
         (old, new): (&Value, &Value),
         now: i64,
-    ) -> Result<(), Unfit> {
+    ) -> Result<(), PropertyError> {
         if old[NAME].is_null() && new[NAME].is_null() {
             return Ok(());
         }
         let text = calendar.to_bytes();
         let written = Calendar::parse(&text).ok();
-        let after = written.as_ref().and_then(|written| Entry::new(written, self.reader.zones));
-        let after = about(NAME, after.ok_or("makes it too large"))?;
-        let mut dates = about(NAME, wanted(&new[NAME]))?;
-        let is_other = |at: String| old[NAME][&at] != new[NAME][&at];
-        if dates.keys().any(|key| self.changes_later_dates(*key) && is_other(written_time(*key))) {
-            return about(NAME, Err("changes a date that all later ones follow"));
+        let after =
+            written.as_ref().and_then(|written| CalendarEntry::new(written, self.reader.zones));
+        let after = in_property(NAME, after.ok_or("makes it too large"))?;
+        let mut dates = in_property(NAME, parse_overrides(&new[NAME]))?;
+        let is_changed = |at: String| old[NAME][&at] != new[NAME][&at];
+        if dates
+            .keys()
+            .any(|key| self.is_this_and_future(*key) && is_changed(format_local_time(*key)))
+        {
+            return in_property(NAME, Err("changes a date that all later ones follow"));
         }
-        let start = |record: &Value| local(&record["start"]).ok().flatten().unwrap_or(0);
-        if start(old) != start(new) && old[NAME] == new[NAME] && self.is_whole() {
-            dates = after.moved(dates, start(new) - start(old));
+        let start = |record: &Value| read_local_time(&record["start"]).ok().flatten().unwrap_or(0);
+        if start(old) != start(new) && old[NAME] == new[NAME] && self.has_master() {
+            dates = after.shift_overrides(dates, start(new) - start(old));
         }
         let mut series = new.clone();
         series.as_object_mut().map(|series| series.remove(NAME));
         let patched =
             dates.values().filter(|(_, patch)| patch.is_some_and(|all| !all.is_empty())).count();
-        let count = patched.max(self.exceptions.len());
+        let count = patched.max(self.overrides_by_key.len());
         if count > MAX_COMPONENTS || count * series.to_string().len() > 3 * MAX_SIZE {
-            return about(NAME, Err("makes it too large"));
+            return in_property(NAME, Err("makes it too large"));
         }
-        let is_retold = self.told != after.told;
-        if let Some(part) = part_at(&mut calendar.tree, self.base.0).filter(|_| self.is_whole()) {
-            let (out, added) = (self.listed("EXDATE"), self.listed("RDATE"));
+        let is_format_changed = self.time_format != after.time_format;
+        if let Some(part) =
+            component_at(&mut calendar.tree, self.base.0).filter(|_| self.has_master())
+        {
+            let (excluded, added) = (self.listed_keys("EXDATE"), self.listed_keys("RDATE"));
             let is_added = |key: &i64| {
                 added.contains(key)
-                    || !self.exceptions.contains_key(key) && !after.series.has(after.moment(*key))
+                    || !self.overrides_by_key.contains_key(key)
+                        && !after.series.generates_utc(after.key_to_utc(*key))
             };
-            let keys = |is_there| {
+            let keys = |is_included| {
                 dates
                     .iter()
-                    .filter(move |(_, date)| date.1.is_some() == is_there)
+                    .filter(move |(_, date)| date.1.is_some() == is_included)
                     .map(|(key, _)| *key)
             };
-            after.relist(part, "EXDATE", (&out, &keys(false).collect()), is_retold);
-            after.relist(
+            after.write_date_list(
+                part,
+                "EXDATE",
+                (&excluded, &keys(false).collect()),
+                is_format_changed,
+            );
+            after.write_date_list(
                 part,
                 "RDATE",
                 (&added, &keys(true).filter(is_added).collect()),
-                is_retold,
+                is_format_changed,
             );
         }
-        let mut gone: BTreeSet<usize> = self.exceptions.values().map(|(at, _)| *at).collect();
-        gone.remove(&self.base.0);
-        for (key, (was, patch)) in dates {
-            let own = self.exceptions.get(&was).map(|(at, _)| *at).filter(|at| *at != self.base.0);
+        let mut removed: BTreeSet<usize> =
+            self.overrides_by_key.values().map(|(at, _)| *at).collect();
+        removed.remove(&self.base.0);
+        for (key, (old_key, patch)) in dates {
+            let own = self
+                .overrides_by_key
+                .get(&old_key)
+                .map(|(at, _)| *at)
+                .filter(|at| *at != self.base.0);
             let Some(patch) = patch.filter(|patch| own.is_some() || !patch.is_empty()) else {
                 continue;
             };
             let mut date = series.clone();
-            date["start"] = json!(written_time(key));
-            apply(&mut date, patch);
-            match own.and_then(|at| part_at(&mut calendar.tree, at)) {
+            date["start"] = json!(format_local_time(key));
+            apply_patch(&mut date, patch);
+            match own.and_then(|at| component_at(&mut calendar.tree, at)) {
                 Some(part) => {
-                    if self.is_whole() && (is_retold || key != was) {
-                        part.drop("RECURRENCE-ID");
-                        after.line("RECURRENCE-ID", key).map(|line| part.push_line(line));
+                    if self.has_master() && (is_format_changed || key != old_key) {
+                        part.remove_property("RECURRENCE-ID");
+                        after.instance_line("RECURRENCE-ID", key).map(|line| part.push_line(line));
                     }
-                    after.write_date(part, &date, now)?;
-                    own.map(|at| gone.remove(&at));
+                    after.write_instance(part, &date, now)?;
+                    own.map(|at| removed.remove(&at));
                 }
                 None => {
-                    let mut part = after.exception(after.base.1, key).into_static();
-                    after.write_date(&mut part, &date, now)?;
+                    let mut part = after.new_override(after.base.1, key).into_static();
+                    after.write_instance(&mut part, &date, now)?;
                     calendar.tree.items.push(IcalItem::Component(Box::new(part)));
                 }
             }
         }
-        let mut places = 0..;
-        calendar.tree.items.retain(|_| places.next().is_none_or(|at| !gone.contains(&at)));
+        let mut indexes = 0..;
+        calendar.tree.items.retain(|_| indexes.next().is_none_or(|at| !removed.contains(&at)));
         Ok(())
     }
 
     /// Shifts the overrides along with a rescheduled master component. Otherwise, excluded
     /// instances would reappear and modified ones would be duplicated.
-    fn moved<'v>(&self, dates: BTreeMap<i64, Wanted<'v>>, by: i64) -> BTreeMap<i64, Wanted<'v>> {
-        let has = |key: i64| self.series.has(self.moment(key));
-        let moved = |(key, date)| (if !has(key) && has(key + by) { key + by } else { key }, date);
+    fn shift_overrides<'v>(
+        &self,
+        dates: BTreeMap<i64, RequestedOverride<'v>>,
+        offset: i64,
+    ) -> BTreeMap<i64, RequestedOverride<'v>> {
+        let has = |key: i64| self.series.generates_utc(self.key_to_utc(key));
+        let moved =
+            |(key, date)| (if !has(key) && has(key + offset) { key + offset } else { key }, date);
         dates.into_iter().map(moved).collect()
     }
 
     /// Rewrites the EXDATE or RDATE properties. Existing lines are preserved if instances are only
     /// added.
-    fn relist(
+    fn write_date_list(
         &self,
         part: &mut IcalCst<'_>,
         name: &'static str,
         (old, new): (&BTreeSet<i64>, &BTreeSet<i64>),
-        is_retold: bool,
+        is_format_changed: bool,
     ) {
-        let stay = !is_retold && old.is_subset(new);
-        if !stay {
-            part.drop(name);
+        let keeps_lines = !is_format_changed && old.is_subset(new);
+        if !keeps_lines {
+            part.remove_property(name);
         }
-        let keys = new.iter().filter(|key| !stay || !old.contains(key));
-        let lines = keys.filter_map(|key| self.line(name, *key)).map(IcalItem::Prop);
+        let keys = new.iter().filter(|key| !keeps_lines || !old.contains(key));
+        let lines = keys.filter_map(|key| self.instance_line(name, *key)).map(IcalItem::Prop);
         let end = part.items.iter().position(|item| matches!(item, IcalItem::Component(_)));
         let end = end.unwrap_or(part.items.len());
         part.items.splice(end..end, lines);

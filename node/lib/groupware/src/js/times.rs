@@ -6,20 +6,21 @@ use ical::tree::cst::IcalCst;
 use serde_json::{Value, json};
 
 use super::{
-    Fit, Unfit, about,
-    parts::{edit, put, say, set, text},
+    PropertyError, ValueResult,
+    convert::{edit_property, set_non_empty, set_or_remove, set_value, text},
+    in_property,
 };
 use crate::{
-    lines::{Component, Edit, put_parameter},
-    timing::{Length, placed},
-    when::{self, Clock, DAY, Reader, When},
-    zones::{Zone, Zones},
+    content_line::{Component, EditProperties, set_parameter},
+    date_time::{self, DAY, DateTimeValue, TimeBase, TimeReader},
+    time_zone::{TimeZone, TimeZones},
+    timing::{EventDuration, start_and_duration},
 };
 
 const UTC: &str = "Etc/UTC";
 /// The IANA zones that are tried as substitutes for a custom zone with the same offsets. JSCalendar
 /// identifies zones by IANA name only.
-const USUAL: [&str; 16] = [
+const COMMON_ZONES: [&str; 16] = [
     "Europe/Berlin",
     "Europe/London",
     "Europe/Helsinki",
@@ -39,43 +40,48 @@ const USUAL: [&str; 16] = [
 ];
 
 /// Parses a `LocalDateTime` into local seconds since 1970.
-pub fn local_time(text: &str) -> Option<i64> {
-    let signs: String = text.chars().filter(|letter| !letter.is_ascii_digit()).take(6).collect();
-    let is_right = text.len() == 19 && signs == "--T::";
-    is_right.then(|| when::read(&text.replace(['-', ':'], ""))).flatten().map(|(local, ..)| local)
+pub fn parse_local_time(text: &str) -> Option<i64> {
+    let separators: String = text.chars().filter(|ch| !ch.is_ascii_digit()).take(6).collect();
+    let is_valid = text.len() == 19 && separators == "--T::";
+    is_valid
+        .then(|| date_time::parse_date_time(&text.replace(['-', ':'], "")))
+        .flatten()
+        .map(|(local, ..)| local)
 }
 
 /// Formats local seconds since 1970 as a `LocalDateTime`.
-pub fn written_time(local: i64) -> String {
-    let mut text = when::written(local, false);
-    for (at, sign) in [(13, ':'), (11, ':'), (6, '-'), (4, '-')] {
-        text.insert(at, sign);
+pub fn format_local_time(local: i64) -> String {
+    let mut text = date_time::format_date_time(local, false);
+    for (at, separator) in [(13, ':'), (11, ':'), (6, '-'), (4, '-')] {
+        text.insert(at, separator);
     }
     text
 }
 
-pub(super) fn local(value: &Value) -> Fit<Option<i64>> {
+pub(super) fn read_local_time(value: &Value) -> ValueResult<Option<i64>> {
     match text(value)? {
         "" => Ok(None),
-        text => local_time(text).map(Some).ok_or("needs a time such as 2026-03-23T09:00:00"),
+        text => parse_local_time(text).map(Some).ok_or("needs a time such as 2026-03-23T09:00:00"),
     }
 }
 
-pub(super) fn moment(value: &Value) -> Fit<i64> {
-    let time = text(value)?.strip_suffix('Z').and_then(|time| local_time(time.split('.').next()?));
+pub(super) fn read_utc_time(value: &Value) -> ValueResult<i64> {
+    let time =
+        text(value)?.strip_suffix('Z').and_then(|time| parse_local_time(time.split('.').next()?));
     time.ok_or("needs a time such as 2026-03-23T09:00:00Z")
 }
 
 /// Returns the value of a UTC property in seconds since the Unix epoch.
-pub(super) fn stamp(item: Component<'_>, name: &str) -> Option<i64> {
-    when::read(&item.first(name)?.value().replace(['-', ':'], "")).map(|(moment, ..)| moment)
+pub(super) fn utc_property(item: Component<'_>, name: &str) -> Option<i64> {
+    date_time::parse_date_time(&item.property(name)?.value().replace(['-', ':'], ""))
+        .map(|(moment, ..)| moment)
 }
 
-pub(super) fn written_moment(moment: i64) -> String {
-    written_time(moment) + "Z"
+pub(super) fn format_utc_time(moment: i64) -> String {
+    format_local_time(moment) + "Z"
 }
 
-pub(super) fn written_length(Length { days, seconds }: Length) -> String {
+pub(super) fn format_duration(EventDuration { days, seconds }: EventDuration) -> String {
     let part = |amount: i64, unit: char| {
         if amount > 0 { format!("{amount}{unit}") } else { String::new() }
     };
@@ -91,169 +97,196 @@ pub(super) fn written_length(Length { days, seconds }: Length) -> String {
 
 /// The time zone and value type of the times in a record.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Told {
-    pub(super) clock: Clock,
-    pub(super) day: bool,
+pub(super) struct TimeFormat {
+    pub(super) base: TimeBase,
+    pub(super) is_date: bool,
 }
 
-impl Told {
+impl TimeFormat {
     /// Returns the format that represents a stored time.
-    pub(super) fn like(when: &When, zones: &Zones) -> Self {
-        let clock = match &when.clock {
-            Clock::Zone(zone) if !zone.is_of_database() => {
-                alike(zone, zone.moment(when.local), zones)
+    pub(super) fn from_stored(when: &DateTimeValue, zones: &TimeZones) -> Self {
+        let base = match &when.base {
+            TimeBase::Zone(zone) if !zone.is_iana() => {
+                equivalent_zone(zone, zone.to_utc(when.local), zones)
             }
-            clock => clock.clone(),
+            base => base.clone(),
         };
-        Self { clock, day: when.day }
+        Self { base, is_date: when.is_date }
     }
 
     /// Returns the format that a record specifies.
-    pub(super) fn of(record: &Value, zones: &Zones) -> Result<Self, Unfit> {
+    pub(super) fn from_record(record: &Value, zones: &TimeZones) -> Result<Self, PropertyError> {
         let is_midnight = |name| record[name].as_str().is_none_or(|at| at.ends_with("T00:00:00"));
-        let day = record["showWithoutTime"] == true && is_midnight("start") && is_midnight("due");
-        let clock = text(&record["timeZone"]).and_then(|name| match name {
-            _ if day => Ok(Clock::Any),
-            "" => Ok(Clock::Any),
-            UTC | "UTC" => Ok(Clock::Utc),
+        let is_date =
+            record["showWithoutTime"] == true && is_midnight("start") && is_midnight("due");
+        let base = text(&record["timeZone"]).and_then(|name| match name {
+            _ if is_date => Ok(TimeBase::Floating),
+            "" => Ok(TimeBase::Floating),
+            UTC | "UTC" => Ok(TimeBase::Utc),
             name => {
-                let zone =
-                    zones.named(name).filter(|zone| zone.is_of_database() && zone.title() == name);
-                zone.map(Clock::Zone).ok_or("is no zone of the IANA database")
+                let zone = zones
+                    .by_name(name)
+                    .filter(|zone| zone.is_iana() && zone.display_name() == name);
+                zone.map(TimeBase::Zone).ok_or("is no zone of the IANA database")
             }
         });
-        Ok(Self { clock: about("timeZone", clock)?, day })
+        Ok(Self { base: in_property("timeZone", base)?, is_date })
     }
 
-    pub(super) fn zone(&self) -> Option<Cow<'static, str>> {
-        match &self.clock {
-            Clock::Any => None,
-            Clock::Utc => Some(UTC.into()),
-            Clock::Zone(zone) => Some(zone.title().into()),
+    pub(super) fn zone_name(&self) -> Option<Cow<'static, str>> {
+        match &self.base {
+            TimeBase::Floating => None,
+            TimeBase::Utc => Some(UTC.into()),
+            TimeBase::Zone(zone) => Some(zone.display_name().into()),
         }
     }
 
     /// Converts a stored time to a local time in this format's zone.
-    pub(super) fn local(&self, when: &When, zones: &Zones) -> i64 {
-        match when.clock == self.clock || when.clock == Clock::Any {
+    pub(super) fn to_local(&self, when: &DateTimeValue, zones: &TimeZones) -> i64 {
+        match when.base == self.base || when.base == TimeBase::Floating {
             true => when.local,
-            false => self.clock.local(when.clock.moment(when.local, zones), zones),
+            false => self.base.to_local(when.base.to_utc(when.local, zones), zones),
         }
     }
 
-    fn put(&self, part: &mut IcalCst<'_>, name: &'static str, local: Option<i64>, zone: &str) {
-        let Some(local) = local else { return part.drop(name) };
-        let is_utc = self.clock == Clock::Utc;
-        edit(part, name, |line| {
-            set(line, when::written(local, self.day) + if is_utc { "Z" } else { "" });
-            put_parameter(line, "TZID", zone);
-            put_parameter(line, "VALUE", if self.day { "DATE" } else { "" });
+    fn write_time(
+        &self,
+        part: &mut IcalCst<'_>,
+        name: &'static str,
+        local: Option<i64>,
+        zone: &str,
+    ) {
+        let Some(local) = local else { return part.remove_property(name) };
+        let is_utc = self.base == TimeBase::Utc;
+        edit_property(part, name, |line| {
+            set_value(
+                line,
+                date_time::format_date_time(local, self.is_date) + if is_utc { "Z" } else { "" },
+            );
+            set_parameter(line, "TZID", zone);
+            set_parameter(line, "VALUE", if self.is_date { "DATE" } else { "" });
         });
     }
 }
 
-fn alike(zone: &Zone, from: i64, zones: &Zones) -> Clock {
+fn equivalent_zone(zone: &TimeZone, from: i64, zones: &TimeZones) -> TimeBase {
     // The sign of an `Etc/GMT` name is the opposite of its UTC offset.
-    let fixed = format!("Etc/GMT{:+}", (from - zone.local(from)) / 3600);
-    let is_alike = |other: &Zone| {
+    let fixed = format!("Etc/GMT{:+}", (from - zone.to_local(from)) / 3600);
+    let is_equivalent = |other: &TimeZone| {
         let mut weeks = (0..53).map(|week| from + week * 7 * DAY);
-        other.is_of_database() && weeks.all(|at| other.local(at) == zone.local(at))
+        other.is_iana() && weeks.all(|at| other.to_local(at) == zone.to_local(at))
     };
-    let names = [zones.home().name()].into_iter().chain(USUAL).chain([fixed.as_str()]);
-    let found = names.filter_map(|name| zones.named(name)).find(|other| is_alike(other));
-    found.map_or(Clock::Utc, Clock::Zone)
+    let names =
+        [zones.default_zone().name()].into_iter().chain(COMMON_ZONES).chain([fixed.as_str()]);
+    let found = names.filter_map(|name| zones.by_name(name)).find(|other| is_equivalent(other));
+    found.map_or(TimeBase::Utc, TimeBase::Zone)
 }
 
-pub(super) fn read(item: Component<'_>, reader: &Reader<'_>, record: &mut Value) {
-    let Some((start, length)) = placed(item, reader) else { return };
-    let told = Told::like(&start, reader.zones);
-    let time = |when: &When| written_time(told.local(when, reader.zones));
+pub(super) fn read(item: Component<'_>, reader: &TimeReader<'_>, record: &mut Value) {
+    let Some((start, length)) = start_and_duration(item, reader) else { return };
+    let time_format = TimeFormat::from_stored(&start, reader.zones);
+    let time = |when: &DateTimeValue| format_local_time(time_format.to_local(when, reader.zones));
     if item.is("VTODO") {
-        say(record, "start", reader.time(item, "DTSTART").as_ref().map(time));
-        say(record, "due", reader.time(item, "DUE").as_ref().map(time));
+        set_non_empty(record, "start", reader.time(item, "DTSTART").as_ref().map(time));
+        set_non_empty(record, "due", reader.time(item, "DUE").as_ref().map(time));
     } else {
-        say(record, "start", time(&start));
-        say(record, "duration", written_length(length));
+        set_non_empty(record, "start", time(&start));
+        set_non_empty(record, "duration", format_duration(length));
     }
-    say(record, "timeZone", told.zone());
-    say(record, "showWithoutTime", told.day.then_some(true));
+    set_non_empty(record, "timeZone", time_format.zone_name());
+    set_non_empty(record, "showWithoutTime", time_format.is_date.then_some(true));
 }
 
 pub(super) fn write(
     part: &mut IcalCst<'_>,
     (old, new): (&Value, &Value),
-    zones: &Zones,
-) -> Result<(), Unfit> {
+    zones: &TimeZones,
+) -> Result<(), PropertyError> {
     let is_task = Component(part).is("VTODO");
     let names = ["start", "timeZone", "showWithoutTime", if is_task { "due" } else { "duration" }];
     if names.iter().all(|name| old[*name] == new[*name]) {
         return Ok(());
     }
-    let (told, start) = (Told::of(new, zones)?, about("start", local(&new["start"]))?);
+    let (time_format, start) = (
+        TimeFormat::from_record(new, zones)?,
+        in_property("start", read_local_time(&new["start"]))?,
+    );
     let zone = match (
-        &told.clock,
-        Component(part).first("DTSTART").and_then(|line| line.parameter("TZID")),
+        &time_format.base,
+        Component(part).property("DTSTART").and_then(|line| line.parameter("TZID")),
     ) {
         // An unchanged zone keeps the TZID that the client gave it.
-        (Clock::Zone(_), Some(name)) if old["timeZone"] == new["timeZone"] => name.into_owned(),
-        (Clock::Zone(zone), _) => zone.title(),
+        (TimeBase::Zone(_), Some(name)) if old["timeZone"] == new["timeZone"] => name.into_owned(),
+        (TimeBase::Zone(zone), _) => zone.display_name(),
         _ => String::new(),
     };
-    told.put(part, "DTSTART", start, &zone);
+    time_format.write_time(part, "DTSTART", start, &zone);
     if is_task {
-        let due = about("due", local(&new["due"]))?;
+        let due = in_property("due", read_local_time(&new["due"]))?;
         if due.is_some() && due < start {
-            return about("due", Err("lies before the start"));
+            return in_property("due", Err("lies before the start"));
         }
         if due.is_some() || start.is_none() {
-            part.drop("DURATION");
+            part.remove_property("DURATION");
         }
-        told.put(part, "DUE", due, &zone);
+        time_format.write_time(part, "DUE", due, &zone);
         return Ok(());
     }
-    let start = about("start", start.ok_or("is missing"))?;
-    let length = about("duration", length(&new["duration"]))?;
-    let (clock, has_length) = (&told.clock, Component(part).first("DURATION").is_some());
-    let length = match told.day {
-        true => Length { days: (length.days + length.seconds / DAY).max(1), seconds: 0 },
+    let start = in_property("start", start.ok_or("is missing"))?;
+    let length = in_property("duration", read_duration(&new["duration"]))?;
+    let (clock, has_length) = (&time_format.base, Component(part).property("DURATION").is_some());
+    let length = match time_format.is_date {
+        true => EventDuration { days: (length.days + length.seconds / DAY).max(1), seconds: 0 },
         false => length,
     };
-    let moment = length.after(start, clock.moment(start, zones), clock, zones);
-    let end = if told.day { start + length.days * DAY } else { clock.local(moment, zones) };
+    let moment = length.end_from(start, clock.to_utc(start, zones), clock, zones);
+    let end =
+        if time_format.is_date { start + length.days * DAY } else { clock.to_local(moment, zones) };
     // DTEND cannot express nominal days, or the second occurrence of an ambiguous local time.
-    let is_told = told.day || length.days == 0 && clock.moment(end, zones) == moment;
-    let has_end = is_told && !has_length && length != Length { days: 0, seconds: 0 };
-    told.put(part, "DTEND", has_end.then_some(end), &zone);
-    put(part, "DURATION", &if has_end { String::new() } else { written_length(length) });
-    if !told.day && Component(part).says("X-MICROSOFT-CDO-ALLDAYEVENT", "TRUE") {
-        part.put("X-MICROSOFT-CDO-ALLDAYEVENT", "FALSE");
+    let fits_dtend = time_format.is_date || length.days == 0 && clock.to_utc(end, zones) == moment;
+    let has_end = fits_dtend && !has_length && length != EventDuration { days: 0, seconds: 0 };
+    time_format.write_time(part, "DTEND", has_end.then_some(end), &zone);
+    set_or_remove(part, "DURATION", &if has_end { String::new() } else { format_duration(length) });
+    if !time_format.is_date && Component(part).has_value("X-MICROSOFT-CDO-ALLDAYEVENT", "TRUE") {
+        part.set_property("X-MICROSOFT-CDO-ALLDAYEVENT", "FALSE");
     }
     Ok(())
 }
 
-fn length(value: &Value) -> Fit<Length> {
-    let found = if value.is_null() { Some((0, 0)) } else { when::duration(text(value)?) };
+fn read_duration(value: &Value) -> ValueResult<EventDuration> {
+    let found =
+        if value.is_null() { Some((0, 0)) } else { date_time::parse_duration(text(value)?) };
     let found = found.filter(|(days, seconds)| *days >= 0 && *seconds >= 0);
-    found.map(|(days, seconds)| Length { days, seconds }).ok_or("needs a duration such as PT1H")
+    found
+        .map(|(days, seconds)| EventDuration { days, seconds })
+        .ok_or("needs a duration such as PT1H")
 }
 
 /// Derives `start` and `duration` from `utcStart` and `utcEnd`, if the record has them.
-pub fn from_utc(record: &mut Value, zones: &Zones) -> Result<(), Unfit> {
+pub fn apply_utc_times(record: &mut Value, zones: &TimeZones) -> Result<(), PropertyError> {
     if !record["utcStart"].is_null() {
-        let start = about("utcStart", moment(&record["utcStart"]))?;
+        let start = in_property("utcStart", read_utc_time(&record["utcStart"]))?;
         if record["timeZone"].is_null() && record["showWithoutTime"] != true {
-            record["timeZone"] = json!(zones.home_name().unwrap_or_else(|| UTC.to_owned()));
+            record["timeZone"] = json!(zones.default_iana_name().unwrap_or_else(|| UTC.to_owned()));
         }
-        record["start"] = json!(written_time(Told::of(record, zones)?.clock.local(start, zones)));
+        record["start"] = json!(format_local_time(
+            TimeFormat::from_record(record, zones)?.base.to_local(start, zones)
+        ));
     }
     if !record["utcEnd"].is_null() {
-        let (told, end) = (Told::of(record, zones)?, about("utcEnd", moment(&record["utcEnd"]))?);
-        let start = about("start", local(&record["start"]).and_then(|at| at.ok_or("is missing")))?;
-        let seconds = end - told.clock.moment(start, zones);
-        about("utcEnd", (seconds >= 0).then_some(()).ok_or("lies before the start"))?;
-        record["duration"] = json!(written_length(match told.day {
-            true => Length { days: (seconds + DAY / 2) / DAY, seconds: 0 },
-            false => Length { days: 0, seconds },
+        let (time_format, end) = (
+            TimeFormat::from_record(record, zones)?,
+            in_property("utcEnd", read_utc_time(&record["utcEnd"]))?,
+        );
+        let start = in_property(
+            "start",
+            read_local_time(&record["start"]).and_then(|at| at.ok_or("is missing")),
+        )?;
+        let seconds = end - time_format.base.to_utc(start, zones);
+        in_property("utcEnd", (seconds >= 0).then_some(()).ok_or("lies before the start"))?;
+        record["duration"] = json!(format_duration(match time_format.is_date {
+            true => EventDuration { days: (seconds + DAY / 2) / DAY, seconds: 0 },
+            false => EventDuration { days: 0, seconds },
         }));
     }
     Ok(())

@@ -3,97 +3,104 @@
 
 use std::collections::HashMap;
 
-use posthouse_mime::{Part, Structure};
+use posthouse_mime::{BodyPart, MessageStructure};
 
-use crate::{Flags, Role};
+use crate::{FolderRole, SourceFlags};
 
-pub(super) const MESSAGES: &str = "#msgs";
-pub(super) const INDEX: &str = "index.fld";
+pub(super) const MESSAGES_DIR: &str = "#msgs";
+pub(super) const INDEX_FILE: &str = "index.fld";
 
 /// One line of the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Line {
-    pub(super) flags: Flags,
+pub(super) struct IndexRecord {
+    pub(super) flags: SourceFlags,
     pub(super) received: Option<i64>,
-    role: Role,
+    role: FolderRole,
 }
 
 /// Returns the index records by file number. Lines that cannot be parsed are skipped.
-pub(super) fn index(file: &[u8]) -> HashMap<u32, Line> {
-    String::from_utf8_lossy(file).split(['\r', '\n']).filter_map(line).collect()
+pub(super) fn parse_index(file: &[u8]) -> HashMap<u32, IndexRecord> {
+    String::from_utf8_lossy(file).split(['\r', '\n']).filter_map(parse_record).collect()
 }
 
-fn line(text: &str) -> Option<(u32, Line)> {
+fn parse_record(text: &str) -> Option<(u32, IndexRecord)> {
     let word = |letter| {
         text.split_ascii_whitespace().find_map(|word: &str| word.strip_prefix::<char>(letter))
     };
     let number = |letter| u32::from_str_radix(word(letter)?, 16).ok();
     // The remaining bit is undocumented. Interpreting it as \Deleted could lose mail.
-    let known = Flags::SEEN | Flags::ANSWERED | Flags::FLAGGED | Flags::DRAFT;
-    let flags = Flags { system: number('F')?.to_le_bytes()[0] & known, keywords: Vec::new() };
+    let known =
+        SourceFlags::SEEN | SourceFlags::ANSWERED | SourceFlags::FLAGGED | SourceFlags::DRAFT;
+    let flags = SourceFlags { system: number('F')?.to_le_bytes()[0] & known, keywords: Vec::new() };
     let class = word('C').unwrap_or_default().to_ascii_lowercase();
     let role = match class.strip_prefix("ipm.").and_then(|class| class.split('.').next()) {
-        Some("appointment") => Role::Calendar,
-        Some("task") => Role::Tasks,
-        Some("contact" | "distlist") => Role::Contacts,
-        _ => Role::Mail,
+        Some("appointment") => FolderRole::Calendar,
+        Some("task") => FolderRole::Tasks,
+        Some("contact" | "distlist") => FolderRole::Contacts,
+        _ => FolderRole::Mail,
     };
     Some((
         number('U')?,
-        Line { flags, received: number('D').filter(|time| *time > 0).map(i64::from), role },
+        IndexRecord { flags, received: number('D').filter(|time| *time > 0).map(i64::from), role },
     ))
 }
 
 /// Parses the number in the name of a file in [`MESSAGES_DIR`].
-pub(super) fn number(stem: &str) -> Option<u32> {
+pub(super) fn file_number(stem: &str) -> Option<u32> {
     u32::from_str_radix(stem, 16).ok()
 }
 
 /// Returns the role of a folder if it has one of the standard names that every mailbox has.
-pub(super) fn usual(path: &[String]) -> Option<Role> {
+pub(super) fn standard_role(path: &[String]) -> Option<FolderRole> {
     let [name] = path else { return None };
     Some(match name.as_str() {
-        "INBOX" => Role::Inbox,
-        "Sent Items" => Role::Sent,
-        "Deleted Items" => Role::Trash,
-        "Junk E-mail" => Role::Junk,
-        "Drafts" => Role::Drafts,
-        "Calendar" => Role::Calendar,
-        "Contacts" => Role::Contacts,
-        "Tasks" => Role::Tasks,
+        "INBOX" => FolderRole::Inbox,
+        "Sent Items" => FolderRole::Sent,
+        "Deleted Items" => FolderRole::Trash,
+        "Junk E-mail" => FolderRole::Junk,
+        "Drafts" => FolderRole::Drafts,
+        "Calendar" => FolderRole::Calendar,
+        "Contacts" => FolderRole::Contacts,
+        "Tasks" => FolderRole::Tasks,
         _ => return None,
     })
 }
 
 /// Returns the role that the majority of the index records indicate.
-pub(super) fn role(index: &HashMap<u32, Line>) -> Role {
-    let is_most =
-        |role: &Role| index.values().filter(|line| line.role == *role).count() * 2 > index.len();
-    [Role::Calendar, Role::Tasks, Role::Contacts].into_iter().find(is_most).unwrap_or_default()
+pub(super) fn role(index: &HashMap<u32, IndexRecord>) -> FolderRole {
+    let is_majority = |role: &FolderRole| {
+        index.values().filter(|record| record.role == *role).count() * 2 > index.len()
+    };
+    [FolderRole::Calendar, FolderRole::Tasks, FolderRole::Contacts]
+        .into_iter()
+        .find(is_majority)
+        .unwrap_or_default()
 }
 
 /// Infers the role from a file's content, for a folder without an index. An invitation counts as
 /// mail.
-pub(super) fn role_of(message: &[u8]) -> Role {
-    let structure = Structure::parse(message);
-    let text = inner(&structure.root, message).filter(|_| structure.root.children.is_empty());
+pub(super) fn role_of_message(message: &[u8]) -> FolderRole {
+    let structure = MessageStructure::parse(message);
+    let text = find_object(&structure.root, message).filter(|_| structure.root.children.is_empty());
     match text.unwrap_or_default() {
-        text if text.contains("BEGIN:VCARD") => Role::Contacts,
-        text if text.contains("\nMETHOD:") && !text.contains("\nMETHOD:PUBLISH") => Role::Mail,
-        text if text.contains("BEGIN:VTODO") => Role::Tasks,
-        text if text.contains("BEGIN:VEVENT") => Role::Calendar,
-        _ => Role::Mail,
+        text if text.contains("BEGIN:VCARD") => FolderRole::Contacts,
+        text if text.contains("\nMETHOD:") && !text.contains("\nMETHOD:PUBLISH") => {
+            FolderRole::Mail
+        }
+        text if text.contains("BEGIN:VTODO") => FolderRole::Tasks,
+        text if text.contains("BEGIN:VEVENT") => FolderRole::Calendar,
+        _ => FolderRole::Mail,
     }
 }
 
 /// Returns the event, task or contact that is stored as this message.
-pub(super) fn object(message: &[u8]) -> Option<String> {
-    inner(&Structure::parse(message).root, message)
+pub(super) fn extract_object(message: &[u8]) -> Option<String> {
+    find_object(&MessageStructure::parse(message).root, message)
 }
 
-fn inner(part: &Part, message: &[u8]) -> Option<String> {
+fn find_object(part: &BodyPart, message: &[u8]) -> Option<String> {
     if !part.children.is_empty() {
-        return part.children.iter().find_map(|part| inner(part, message));
+        return part.children.iter().find_map(|part| find_object(part, message));
     }
     let text = part.kind.eq_ignore_ascii_case("text").then(|| part.text(message))?;
     ["BEGIN:VCALENDAR", "BEGIN:VCARD"]

@@ -3,45 +3,45 @@
 use posthouse_mime::utf7;
 
 use super::names;
-use crate::{Entry, Flags};
+use crate::{SourceFlags, SourceItem};
 
 /// The file in which Dovecot maps the lower-case flag letters of a folder to keywords.
-pub const KEYWORDS: &str = "dovecot-keywords";
-const LETTERS: [(char, u8); 5] = [
-    ('D', Flags::DRAFT),
-    ('F', Flags::FLAGGED),
-    ('R', Flags::ANSWERED),
-    ('S', Flags::SEEN),
-    ('T', Flags::DELETED),
+pub const KEYWORDS_FILE: &str = "dovecot-keywords";
+const FLAG_LETTERS: [(char, u8); 5] = [
+    ('D', SourceFlags::DRAFT),
+    ('F', SourceFlags::FLAGGED),
+    ('R', SourceFlags::ANSWERED),
+    ('S', SourceFlags::SEEN),
+    ('T', SourceFlags::DELETED),
 ];
 /// The characters that can precede `2,`. Windows forbids colons in file names, so network shares
 /// and archive tools substitute other characters.
-const SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
+const INFO_SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
 
 /// The keywords of a folder, indexed by flag letter.
 #[derive(Debug, Default)]
-pub struct Keywords([Option<String>; 26]);
+pub struct MaildirKeywords([Option<String>; 26]);
 
-impl Keywords {
-    pub(super) fn read(file: &[u8]) -> Self {
+impl MaildirKeywords {
+    pub(super) fn parse(file: &[u8]) -> Self {
         let mut all = Self::default();
         for line in String::from_utf8_lossy(file).lines() {
             let Some((number, word)) = line.trim().split_once(' ') else { continue };
-            if let Some(place) = number.parse().ok().and_then(|number: usize| all.0.get_mut(number))
+            if let Some(slot) = number.parse().ok().and_then(|number: usize| all.0.get_mut(number))
             {
-                *place = Some(word.to_owned());
+                *slot = Some(word.to_owned());
             }
         }
         all
     }
 
     /// Returns the content of [`KEYWORDS_FILE`].
-    pub fn written(&self) -> String {
+    pub fn to_text(&self) -> String {
         let all = self.0.iter().enumerate();
         all.filter_map(|(number, word)| Some(format!("{number} {}\n", word.as_ref()?))).collect()
     }
 
-    fn letter(&mut self, word: &str) -> Option<char> {
+    fn assign_letter(&mut self, word: &str) -> Option<char> {
         let fits =
             |one: &Option<String>| one.as_ref().is_none_or(|one| one.eq_ignore_ascii_case(word));
         let at = self.0.iter().position(fits)?;
@@ -50,23 +50,35 @@ impl Keywords {
     }
 
     /// Returns the file name for a message, and the keywords for which no letter is left.
-    pub fn file_name(&mut self, received: i64, uid: u32, flags: &Flags) -> (String, Vec<String>) {
-        let set = LETTERS.iter().filter(|(_, flag)| flags.system & flag != 0);
+    pub fn file_name(
+        &mut self,
+        received: i64,
+        uid: u32,
+        flags: &SourceFlags,
+    ) -> (String, Vec<String>) {
+        let set = FLAG_LETTERS.iter().filter(|(_, flag)| flags.system & flag != 0);
         let mut letters: Vec<char> = set.map(|(letter, _)| *letter).collect();
-        let mut left = flags.keywords.clone();
-        left.retain(|word| self.letter(word).map(|letter| letters.push(letter)).is_none());
+        let mut unassigned = flags.keywords.clone();
+        unassigned
+            .retain(|word| self.assign_letter(word).map(|letter| letters.push(letter)).is_none());
         letters.sort_unstable();
-        (format!("{received:010}.U{uid:010}.posthouse:2,{}", String::from_iter(letters)), left)
+        (
+            format!("{received:010}.U{uid:010}.posthouse:2,{}", String::from_iter(letters)),
+            unassigned,
+        )
     }
 
     /// Derives the key, flags and arrival time of a message from its file name.
-    pub(super) fn entry(&self, file: &posthouse_remote_storage::Entry) -> Entry {
+    pub(super) fn parse_file_name(
+        &self,
+        file: &posthouse_remote_storage::StorageEntry,
+    ) -> SourceItem {
         let found = file.name.rsplit_once("2,").and_then(|(before, letters)| {
-            Some((before.strip_suffix(SEPARATORS)?, letters.split(',').next()?))
+            Some((before.strip_suffix(INFO_SEPARATORS)?, letters.split(',').next()?))
         });
         let (unique, letters) = found.unwrap_or((&file.name, ""));
-        let mut flags = Flags::default();
-        for (letter, flag) in LETTERS {
+        let mut flags = SourceFlags::default();
+        for (letter, flag) in FLAG_LETTERS {
             flags.system |= if letters.contains(letter) { flag } else { 0 };
         }
         let words = ('a'..='z').zip(&self.0).filter(|(letter, _)| letters.contains(*letter));
@@ -79,24 +91,30 @@ impl Keywords {
         let digits = unique.split('.').next().filter(|digits| (9..=10).contains(&digits.len()));
         let named = digits.and_then(|digits| digits.parse().ok());
         let received = named.into_iter().chain(file.modified).min();
-        Entry { key: unique.to_owned(), version: String::new(), size: file.size, received, flags }
+        SourceItem {
+            key: unique.to_owned(),
+            version: String::new(),
+            size: file.size,
+            received,
+            flags,
+        }
     }
 }
 
 /// Encodes one level of a folder name for Maildir++, including the leading dot.
-pub fn folder_level(name: &str) -> String {
-    format!(".{}", utf7::encode(&names::escaped(name, true)))
+pub fn encode_level(name: &str) -> String {
+    format!(".{}", utf7::encode(&names::escape(name, true)))
 }
 
 /// Splits a Maildir++ directory name into levels. Dovecot can be configured to escape a dot within
 /// a level as `\2e`.
-pub(super) fn levels(name: &str) -> Vec<String> {
+pub(super) fn decode_levels(name: &str) -> Vec<String> {
     let all = name.split('.').filter(|level| !level.is_empty());
-    all.map(|level| names::level(&level.replace("\\2e", ".").replace("\\2E", "."))).collect()
+    all.map(|level| names::unescape(&level.replace("\\2e", ".").replace("\\2E", "."))).collect()
 }
 
 /// Returns the message with Unix line endings, as a Maildir file stores it.
-pub fn written(message: &[u8]) -> Vec<u8> {
+pub fn format_message(message: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(message.len());
     crate::text::lines(message).for_each(|line| super::push_line(&mut text, line));
     text

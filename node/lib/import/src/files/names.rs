@@ -2,30 +2,30 @@
 
 use posthouse_mime::utf7;
 
-use crate::text::percent_decoded;
+use crate::text::percent_decode;
 
 /// Windows device names, and the directory names that identify a Maildir.
-const TAKEN: [&str; 6] = ["con", "prn", "aux", "nul", "cur", "new"];
+const RESERVED_NAMES: [&str; 6] = ["con", "prn", "aux", "nul", "cur", "new"];
 
 /// Converts one level of a folder name to a file name that is safe on Linux, Windows and macOS.
 /// Unsafe characters are percent-encoded, as in `%2F`. Set `escape_dots` if dots separate levels,
 /// as in Maildir++.
-pub fn escaped(name: &str, dots: bool) -> String {
+pub fn escape(name: &str, escape_dots: bool) -> String {
     let lower = name.to_lowercase();
     let stem = lower.split('.').next().unwrap_or_default();
     let is_port = stem.len() == 4
         && ["com", "lpt"].iter().any(|port| stem.starts_with(port))
         && stem.ends_with(|c: char| c.is_ascii_digit());
-    let is_taken = !dots && (is_port || TAKEN.contains(&stem));
-    let dots = dots || lower.ends_with(".mbox") || lower.ends_with(".sbd");
+    let is_reserved = !escape_dots && (is_port || RESERVED_NAMES.contains(&stem));
+    let escape_dots = escape_dots || lower.ends_with(".mbox") || lower.ends_with(".sbd");
     let is_like_utf7 = utf7::decode(name).is_some_and(|decoded| decoded != name);
     let mut text = String::with_capacity(name.len());
     for (at, c) in name.char_indices() {
         let is_escaped = c.is_ascii_control()
             || "/\\:*?\"<>|%".contains(c)
-            || (c == '.' && dots)
+            || (c == '.' && escape_dots)
             || (c == '&' && is_like_utf7)
-            || (at == 0 && c.is_ascii() && (is_taken || ".# ".contains(c)))
+            || (at == 0 && c.is_ascii() && (is_reserved || ".# ".contains(c)))
             || (at + 1 == name.len() && ". ".contains(c));
         match is_escaped {
             true => text.push_str(&format!("%{:02X}", u32::from(c))),
@@ -37,13 +37,17 @@ pub fn escaped(name: &str, dots: bool) -> String {
 
 /// Converts a file name to one level of a folder name. This decodes modified UTF-7, which mail
 /// servers write, and reverses [`escape`].
-pub(super) fn level(file: &str) -> String {
-    let name = posthouse_remote_storage::shown(file);
+pub(super) fn unescape(file: &str) -> String {
+    let name = posthouse_remote_storage::display_path(file);
     let name = utf7::decode(&name).unwrap_or(name);
-    let plain = percent_decoded(&name);
+    let plain = percent_decode(&name);
     // A name is percent-decoded only if [`escape`] could have produced it, because another program
     // may mean it literally.
-    if [false, true].iter().any(|dots| escaped(&plain, *dots) == name) { plain } else { name }
+    if [false, true].iter().any(|escape_dots| escape(&plain, *escape_dots) == name) {
+        plain
+    } else {
+        name
+    }
 }
 
 /// Returns whether a file is another program's metadata. An `.eml` file that is named after its

@@ -64,7 +64,7 @@ fn control<'a>(input: &mut &'a [u8]) -> Option<Token<'a>> {
 
 /// The properties that a group inherits from its parent.
 #[derive(Clone, Copy, Default)]
-struct Group {
+struct GroupState {
     /// The group is a destination that holds no body text.
     is_ignored: bool,
     /// The text is hidden (`\v`) or deleted.
@@ -105,9 +105,9 @@ impl Output {
 }
 
 /// Returns the body of an RTF document. Malformed input yields whatever text can be read from it.
-pub(super) fn body(mut input: &[u8]) -> Body {
+pub(super) fn extract_body(mut input: &[u8]) -> Body {
     let mut output = Output { units: Vec::new(), bytes: Vec::new(), encoding: WINDOWS_1252 };
-    let mut group = Group { fallback_length: 1, ..Group::default() };
+    let mut group = GroupState { fallback_length: 1, ..GroupState::default() };
     let (mut parents, mut depth) = (Vec::new(), 0_usize);
     let (mut fonts, mut default_font) = (HashMap::new(), None);
     let (mut default_encoding, mut is_html, mut fallback) = (WINDOWS_1252, false, 0);
@@ -251,7 +251,11 @@ mod tests {
             (r"{\rtf1 a{\pict\bin2 }}}b{\field{\*\fldinst x}{\fldrslt c}}}", "abc"),
             (r"{\rtf1 truncated\'e", "truncated"),
         ] {
-            assert_eq!(body(rtf.as_bytes()), Body { text: text.into(), is_html: false }, "{rtf}");
+            assert_eq!(
+                extract_body(rtf.as_bytes()),
+                Body { text: text.into(), is_html: false },
+                "{rtf}"
+            );
         }
     }
 
@@ -260,7 +264,7 @@ mod tests {
         let rtf = br#"{\rtf1\ansi\fromhtml1{\*\htmltag64 <p>}\htmlrtf{\b\htmlrtf0 Gr\'fc\'dfe
 {\*\htmltag84 &amp;}\htmlrtf &}\par\htmlrtf0{\*\mhtmltag84 <img src="x">}{\*\htmltag84 <img src="cid:1">}}"#;
         let text = r#"<p>Grüße&amp;<img src="cid:1">"#.into();
-        assert_eq!(body(rtf), Body { text, is_html: true });
+        assert_eq!(extract_body(rtf), Body { text, is_html: true });
     }
 
     proptest! {
@@ -272,14 +276,14 @@ mod tests {
                 text.encode_utf16().map(|unit| format!("\\u{}?", unit.cast_signed())).collect();
             let (open, close) = ("{".repeat(depth), "}".repeat(depth));
             let rtf = format!("{{\\rtf1{open}{}{close}.}}", units.concat());
-            prop_assert_eq!(body(rtf.as_bytes()).text, text + ".");
+            prop_assert_eq!(extract_body(rtf.as_bytes()).text, text + ".");
         }
 
         #[test]
         fn malformed_input_does_not_panic(
             rtf in r"([{}\\' a*é-]|\\(u|uc|bin|f|fcharset|ansicpg|fromhtml|htmltag)-?[0-9]{0,11}){0,40}",
         ) {
-            prop_assert!(body(rtf.as_bytes()).text.chars().count() <= rtf.len());
+            prop_assert!(extract_body(rtf.as_bytes()).text.chars().count() <= rtf.len());
         }
     }
 }

@@ -3,22 +3,22 @@ mod rtf_bodies;
 
 use std::{fs, io::Write, os::unix::fs::PermissionsExt};
 
-use posthouse_remote_storage::Location;
+use posthouse_remote_storage::StorageLocation;
 use tempfile::TempDir;
 
 use super::*;
-use crate::Role;
+use crate::FolderRole;
 
 const FROM: &str = "From ben@y.test Mon Nov  2 10:00:00 2026\n";
 
 struct Disk(TempDir);
 
 /// Each folder as `name Role`, with each of its items as `flags keywords | text`.
-type Seen = Vec<(String, Vec<String>)>;
+type FolderDump = Vec<(String, Vec<String>)>;
 
 impl Disk {
     /// Creates the files. A name that ends with `/` is an empty directory.
-    fn with(files: &[(&str, &str)]) -> Self {
+    fn with_files(files: &[(&str, &str)]) -> Self {
         let disk = Self(tempfile::tempdir().unwrap());
         files.iter().for_each(|(name, content)| disk.put(name, content.as_bytes()));
         disk
@@ -33,50 +33,62 @@ impl Disk {
         }
     }
 
-    fn place(&self) -> Arc<dyn Place> {
-        Location::folder(self.0.path().join("place")).open("").unwrap()
+    fn storage(&self) -> Arc<dyn RemoteStorage> {
+        StorageLocation::folder(self.0.path().join("place")).open("").unwrap()
     }
 
-    fn of(&self, person: &str) -> Files {
-        Files::new(self.place(), person, self.0.path().join("scratch"))
+    fn source_for(&self, user: &str) -> FileSource {
+        FileSource::new(self.storage(), user, self.0.path().join("scratch"))
     }
 
     async fn owners(&self) -> Vec<String> {
-        survey(&*self.place()).await.unwrap().found.into_iter().map(|owner| owner.name).collect()
+        discover_owners(&*self.storage())
+            .await
+            .unwrap()
+            .items
+            .into_iter()
+            .map(|owner| owner.name)
+            .collect()
     }
 }
 
 /// Returns the content of all folders, their items and the reported problems.
-async fn read(mut files: Files) -> (Seen, Vec<Entry>, String) {
-    let Listing { found, mut problems } = files.folders().await.unwrap();
+async fn read_all(mut files: FileSource) -> (FolderDump, Vec<SourceItem>, String) {
+    let Listing { items, mut problems } = files.folders().await.unwrap();
     let (mut all, mut entries) = (Vec::new(), Vec::new());
-    for folder in found {
+    for folder in items {
         let listing = files.list(&folder).await.unwrap();
         problems.extend(listing.problems);
         let mut texts = Vec::new();
         for (entry, fetched) in
-            listing.found.iter().zip(files.fetch(&folder, &listing.found, &[]).await.unwrap())
+            listing.items.iter().zip(files.fetch(&folder, &listing.items, &[]).await.unwrap())
         {
             match fetched {
-                Fetched::Bytes(bytes) => {
+                FetchResult::Bytes(bytes) => {
                     let text = String::from_utf8_lossy(&bytes);
                     assert_eq!(text.matches('\n').count(), text.matches("\r\n").count());
                     let (flags, words) = (entry.flags.system, entry.flags.keywords.join(","));
                     texts.push(format!("{flags}{words}|{}", text.replace("\r\n", "\n")));
                 }
-                Fetched::Broken(why) => problems.push(Problem { what: String::new(), why }),
-                Fetched::Gone => panic!("{entry:?}"),
+                FetchResult::Unreadable(reason) => {
+                    problems.push(ImportProblem { subject: String::new(), reason })
+                }
+                FetchResult::Gone => panic!("{entry:?}"),
             }
         }
-        entries.extend(listing.found);
+        entries.extend(listing.items);
         all.push((format!("{} {:?}", folder.path.join(">"), folder.role), texts));
     }
     files.close().await;
     all.sort();
-    (all, entries, problems.iter().map(|one| format!("{}: {}\n", one.what, one.why)).collect())
+    (
+        all,
+        entries,
+        problems.iter().map(|one| format!("{}: {}\n", one.subject, one.reason)).collect(),
+    )
 }
 
-fn seen(folders: &[(&str, &[&str])]) -> Seen {
+fn dump(folders: &[(&str, &[&str])]) -> FolderDump {
     folders
         .iter()
         .map(|(name, texts)| ((*name).into(), texts.iter().map(|text| (*text).into()).collect()))
@@ -84,9 +96,9 @@ fn seen(folders: &[(&str, &[&str])]) -> Seen {
 }
 
 #[tokio::test]
-async fn people_are_found_wherever_servers_keep_them() {
+async fn users_are_found_in_common_directory_layouts() {
     let message = format!("{FROM}Subject: x\n\n");
-    let disk = Disk::with(&[
+    let disk = Disk::with_files(&[
         ("store/mail/x.test/#public/Contacts/#msgs/", ""),
         ("store/mail/x.test/anna/INBOX/#msgs/", ""),
         ("store/logs/mail.log", ""),
@@ -108,12 +120,15 @@ async fn people_are_found_wherever_servers_keep_them() {
         "mail@y.test",
     ];
     assert_eq!(disk.owners().await, all);
-    assert_eq!(read(disk.of("Anna@y.test")).await.0, seen(&[("INBOX Inbox", &["1|A: 1\n"])]));
-    assert_eq!(read(disk.of("dora@x.test")).await.0.len(), 2);
-    let (nothing, _, problems) = read(disk.of("anna@z.test")).await;
+    assert_eq!(
+        read_all(disk.source_for("Anna@y.test")).await.0,
+        dump(&[("INBOX Inbox", &["1|A: 1\n"])])
+    );
+    assert_eq!(read_all(disk.source_for("dora@x.test")).await.0.len(), 2);
+    let (nothing, _, problems) = read_all(disk.source_for("anna@z.test")).await;
     assert!(nothing.is_empty() && problems.contains("No folder or file"), "{problems}");
     assert!(
-        disk.of("anna")
+        disk.source_for("anna")
             .folders()
             .await
             .unwrap_err()
@@ -121,16 +136,16 @@ async fn people_are_found_wherever_servers_keep_them() {
             .contains("anna@x.test and anna@y.test")
     );
     // The location is a single mailbox, which every user would otherwise receive.
-    let one = Disk::with(&[("cur/1", "A: 1\n")]).of("anna").folders().await;
+    let one = Disk::with_files(&[("cur/1", "A: 1\n")]).source_for("anna").folders().await;
     assert!(one.is_err());
 }
 
 #[tokio::test]
-async fn thunderbirds_and_apples_trees_are_read() {
+async fn reads_thunderbird_and_apple_mail_trees() {
     let inbox = "From - Mon Nov 02 10:00:00 2026\r\nX-Mozilla-Status: 1005\r\nX-Mozilla-Keys: $label1    \r\nA: 1\r\n\r\n>From me\r\n\r\n\
         From \r\nX-Mozilla-Status: 0009\r\nA: moved\r\n\r\n\r\nFrom \r\nA: 2\r\nX-Mozilla-Status2: 00200000\r\n\r\nend";
     let plain = format!("{FROM}Status: RO\nX-Status: A\nA: 3\nX-Keywords: a b\n\nFrom here on\n\n");
-    let disk = Disk::with(&[
+    let disk = Disk::with_files(&[
         ("anna/Inbox", inbox),
         ("anna/Inbox.msf", "// index"),
         ("anna/Inbox.sbd/v1.2", &plain),
@@ -142,12 +157,12 @@ async fn thunderbirds_and_apples_trees_are_read() {
         ("anna/Old/a.msg", ""),
         ("anna/Mac", &plain.replace('\n', "\r")),
     ]);
-    let (all, entries, problems) = read(disk.of("anna")).await;
+    let (all, entries, problems) = read_all(disk.source_for("anna")).await;
     let third: &[&str] = &["3a,b|A: 3\n\nFrom here on\n"];
     let inbox: &[&str] = &["5$Forwarded,$label1|A: 1\n\nFrom me\n", "8|A: 2\n\nend"];
     assert_eq!(
         all,
-        seen(&[
+        dump(&[
             ("Apple Mail", third),
             ("Empty Mail", &[]),
             ("Inbox Inbox", inbox),
@@ -163,24 +178,24 @@ async fn thunderbirds_and_apples_trees_are_read() {
 }
 
 #[tokio::test]
-async fn keys_outlast_flags_and_compaction_and_a_file_that_changes_mixes_nothing_up() {
+async fn mbox_keys_survive_compaction_and_concurrent_changes_are_detected() {
     let one = |status: &str, text: &str| format!("{FROM}{status}A: {text}\n\n\n");
-    let disk = Disk::with(&[("anna", &[one("", "1"), one("", "2"), one("", "2")].concat())]);
-    let before = read(disk.of("anna")).await.1;
-    let mut files = disk.of("anna");
-    let folder = files.folders().await.unwrap().found.remove(0);
+    let disk = Disk::with_files(&[("anna", &[one("", "1"), one("", "2"), one("", "2")].concat())]);
+    let before = read_all(disk.source_for("anna")).await.1;
+    let mut files = disk.source_for("anna");
+    let folder = files.folders().await.unwrap().items.remove(0);
     files.list(&folder).await.unwrap();
     disk.put("anna", [one("Status: RO\nX-UID: 7\n", "2"), one("", "2")].concat().as_bytes());
-    let after = read(disk.of("anna")).await.1;
+    let after = read_all(disk.source_for("anna")).await.1;
     assert_eq!([&after[0].key, &after[1].key], [&before[1].key, &before[2].key]);
     assert_ne!(after[0].key, after[1].key);
     assert!(
-        matches!(&files.fetch(&folder, &before[..1], &[]).await.unwrap()[0], Fetched::Broken(why) if why.contains("changed"))
+        matches!(&files.fetch(&folder, &before[..1], &[]).await.unwrap()[0], FetchResult::Unreadable(reason) if reason.contains("changed"))
     );
 }
 
 #[tokio::test]
-async fn gmails_labels_are_folders_and_flags() {
+async fn gmail_labels_become_folders_and_flags() {
     let one = |n: u8, labels: &str| {
         format!(
             "From 17{n}@xxx Mon Nov 02 11:00:00 +0100 2026\r\nX-Gmail-Labels: {labels}\r\nA: {n}\r\n\r\n\r\n"
@@ -191,22 +206,22 @@ async fn gmails_labels_are_folders_and_flags() {
         one(2, "Archived,Opened,Starred"),
         one(3, "=?UTF-8?Q?Papierkorb,Ge=C3=B6ffnet,Work?="),
     ];
-    let disk = Disk::with(&[("anna/Takeout/Mail/All mail.mbox", &file.concat())]);
-    let (all, entries, _) = read(disk.of("anna")).await;
+    let disk = Disk::with_files(&[("anna/Takeout/Mail/All mail.mbox", &file.concat())]);
+    let (all, entries, _) = read_all(disk.source_for("anna")).await;
     let first: &[&str] = &["0|A: 1\n\n"];
-    let wanted = [
+    let expected = [
         ("Archive Archive", &["5|A: 2\n\n"][..]),
         ("INBOX Inbox", first),
         ("Trash Trash", &["1|A: 3\n\n"]),
         ("Work>a,b Mail", first),
     ];
-    assert_eq!(all, seen(&wanted));
+    assert_eq!(all, dump(&expected));
     assert_eq!(entries[0].received, Some(1_793_613_600));
 }
 
 #[tokio::test]
-async fn maildirs_of_both_layouts_are_read_and_a_broken_file_is_named() {
-    let disk = Disk::with(&[
+async fn reads_both_maildir_layouts_and_reports_damaged_files() {
+    let disk = Disk::with_files(&[
         ("anna/Maildir/new/1000000000.a", "A: 1\n"),
         ("anna/Maildir/cur/1000000001.b,S=5:2,PRSb", "A: 2\r\n"),
         ("anna/Maildir/cur/1000000002.c:2,", "\0\0\0\0"),
@@ -218,11 +233,11 @@ async fn maildirs_of_both_layouts_are_read_and_a_broken_file_is_named() {
     let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     packed.write_all(b"A: 5\n").unwrap();
     disk.put("anna/Maildir/cur/1000000004.g:2,S", &packed.finish().unwrap());
-    let (all, entries, problems) = read(disk.of("anna")).await;
+    let (all, entries, problems) = read_all(disk.source_for("anna")).await;
     let inbox: &[&str] = &["0|A: 1\n", "3$Junk,$Forwarded|A: 2\n", "1|A: 5\n"];
     assert_eq!(
         all,
-        seen(&[
+        dump(&[
             ("Entwürfe>v1.2 Mail", &["20|A: 3\n"]),
             ("INBOX Inbox", inbox),
             ("Work>2026 Mail", &["8|A: 4\n"])
@@ -233,12 +248,14 @@ async fn maildirs_of_both_layouts_are_read_and_a_broken_file_is_named() {
 }
 
 #[tokio::test]
-async fn nobody_gets_the_files_of_a_namesake() {
-    let disk = Disk::with(&[("anna/1.eml", "A: 1\n"), ("anna@y.test/1.eml", "A: 2\n")]);
-    let of = |person, other: &str| read(disk.of(person).beside(vec![other.to_owned()]));
+async fn files_of_a_same_named_user_are_not_imported() {
+    let disk = Disk::with_files(&[("anna/1.eml", "A: 1\n"), ("anna@y.test/1.eml", "A: 2\n")]);
+    let of = |user, other: &str| {
+        read_all(disk.source_for(user).with_other_users(vec![other.to_owned()]))
+    };
     let (all, _, problems) = of("anna@y.test", "Anna").await;
-    assert_eq!((all, &*problems), (seen(&[("INBOX Inbox", &["1|A: 2\n"])]), ""));
-    assert_eq!(of("anna", "anna@y.test").await.0, seen(&[("INBOX Inbox", &["1|A: 1\n"])]));
+    assert_eq!((all, &*problems), (dump(&[("INBOX Inbox", &["1|A: 2\n"])]), ""));
+    assert_eq!(of("anna", "anna@y.test").await.0, dump(&[("INBOX Inbox", &["1|A: 1\n"])]));
     assert_eq!(of("anna@y.test", "ben").await.0.len(), 2);
     let (all, _, problems) = of("anna@x.test", "anna@z.test").await;
     assert!(all.is_empty() && problems.contains("for anna@z.test too"), "{problems}");
@@ -247,12 +264,12 @@ async fn nobody_gets_the_files_of_a_namesake() {
 }
 
 #[tokio::test]
-async fn no_mail_is_left_out_without_a_word() {
+async fn no_mail_is_skipped_silently() {
     let forged = "Received: by x\nX-Mozilla-Status: 0008\nA: 7\n";
     let joined = format!(
         "From 17@xxx Mon Nov 02 11:00:00 +0100 2026\nX-Gmail-Labels: Sent\nA: 8\n\n{FROM}A: 9\n"
     );
-    let disk = Disk::with(&[
+    let disk = Disk::with_files(&[
         // This Maildir lacks its empty directories.
         ("anna/Maildir/.Read/cur/1:2,S", "A: 1\n"),
         ("anna/Maildir/.Unread/new/1", "A: 2\n"),
@@ -268,8 +285,8 @@ async fn no_mail_is_left_out_without_a_word() {
         ("anna/MH/1", "Return-Path: <>\n\ntext\n"),
         ("anna/MH/notes.txt", "text\n\nFrom: me\n"),
     ]);
-    let (all, _, problems) = read(disk.of("anna")).await;
-    let wanted = [
+    let (all, _, problems) = read_all(disk.source_for("anna")).await;
+    let expected = [
         ("Archive Archive", &["0|A: 9\n"][..]),
         ("Kerio Mail", &[]),
         ("Kerio>#1 Mail", &["0|A: 5\n"]),
@@ -281,7 +298,7 @@ async fn no_mail_is_left_out_without_a_word() {
         ("dovecot Mail", &["0|A: 3\n"]),
         ("dovecot>Beside Mail", &["0|A: 4\n"]),
     ];
-    assert_eq!(all, seen(&wanted));
+    assert_eq!(all, dump(&expected));
     assert!(problems.contains("anna/MH: 1 files have mail"), "{problems}");
 }
 
@@ -294,7 +311,7 @@ async fn single_files_are_read_in_any_code_page() {
         "BEGIN:VEVENT",
         "X-WR-CALNAME:Team\\, all\nX-APPLE-CALENDAR-COLOR:#00FF00\nBEGIN:VEVENT",
     );
-    let disk = Disk::with(&[
+    let disk = Disk::with_files(&[
         ("anna/a.EML", "\u{feff}A: 1\r"),
         ("anna/Work/b.eml", &format!("{FROM}A: 2\n")),
         ("anna/Trips/1.ics", EVENT),
@@ -302,31 +319,31 @@ async fn single_files_are_read_in_any_code_page() {
         ("anna/Trips/team.ics", &named),
     ]);
     disk.put("anna/all.vcf", &encoding_rs::WINDOWS_1252.encode(CARD).0);
-    let (all, _, problems) = read(disk.of("anna")).await;
+    let (all, _, problems) = read_all(disk.source_for("anna")).await;
     let card = format!("0|{CARD}");
-    let wanted = [
+    let expected = [
         ("Contacts Contacts", &[&*card][..]),
         ("INBOX Inbox", &["1|A: 1\n"]),
         ("Team, all Calendar", &[&format!("0|{named}")]),
         ("Trips Calendar", &[&format!("0|{EVENT}")]),
         ("Work Mail", &["1|A: 2\n"]),
     ];
-    assert_eq!((all, &*problems), (seen(&wanted), ": anna/Trips/2.ics: the file is empty\n"));
-    let folders = disk.of("anna").folders().await.unwrap().found;
+    assert_eq!((all, &*problems), (dump(&expected), ": anna/Trips/2.ics: the file is empty\n"));
+    let folders = disk.source_for("anna").folders().await.unwrap().items;
     assert_eq!(
         folders
             .iter()
             .filter_map(|one| Some((one.role, one.colour.as_deref()?)))
             .collect::<Vec<_>>(),
-        [(Role::Calendar, "#00ff00")]
+        [(FolderRole::Calendar, "#00ff00")]
     );
 }
 
 #[tokio::test]
-async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
+async fn reads_kerio_store_even_without_an_index() {
     let event = format!("Content-Type: text/calendar; charset=utf-8\n\n{EVENT}");
     let invitation = event.replace("BEGIN:VEVENT", "METHOD:REQUEST\nBEGIN:VEVENT");
-    let disk = Disk::with(&[
+    let disk = Disk::with_files(&[
         ("x.test/anna/INBOX/#msgs/0000000a.eml", "A: 1\n"),
         ("x.test/anna/INBOX/#msgs/0000000b.eml", "A: 2\n"),
         ("x.test/anna/INBOX/#assoc/00000001.eml", "A: a rule\n"),
@@ -341,16 +358,16 @@ async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
         ("x.test/anna/Clients/index.fld", "U00000001 F1 CIPM.Contact\n"),
         ("x.test/anna/Sent Items/#msgs/", ""),
     ]);
-    let (all, entries, problems) = read(disk.of("anna@x.test")).await;
+    let (all, entries, problems) = read_all(disk.source_for("anna@x.test")).await;
     let card = format!("0|{CARD}");
-    let wanted = [
+    let expected = [
         ("Clients Contacts", &[&*card][..]),
         ("INBOX Inbox", &["5|A: 1\n", "0|A: 2\n"]),
         ("INBOX>Invited Mail", &[&format!("0|{invitation}")]),
         ("Sent Items Sent", &[]),
         ("Trips Calendar", &[&format!("0|{EVENT}")]),
     ];
-    assert_eq!(all, seen(&wanted));
+    assert_eq!(all, dump(&expected));
     assert_eq!(entries[1].received, Some(0x5f00_0000));
     assert_eq!(problems.matches("1 messages come without their flags").count(), 2, "{problems}");
 }
@@ -367,20 +384,20 @@ echo '	"Tasks" - 0 items done, 3 items skipped.'
 "#;
 
 #[tokio::test]
-async fn what_readpst_unpacks_is_the_same_in_each_run_and_does_not_stay() {
-    let disk = Disk::with(&[
+async fn pst_import_is_deterministic_and_cleans_up() {
+    let disk = Disk::with_files(&[
         ("anna.pst", "A: 2\n"),
         ("../readpst", READPST),
         ("../scratch/pst-of-a-crash/file.pst", ""),
     ]);
     let program = disk.0.path().join("readpst");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
-    let with = |readpst: PathBuf| read(Files { readpst, ..disk.of("anna") });
+    let with = |readpst: PathBuf| read_all(FileSource { readpst, ..disk.source_for("anna") });
     let first = with(program.clone()).await;
     assert_eq!(first, with(program).await);
     assert_eq!(
         first.0[1..],
-        seen(&[
+        dump(&[
             ("Deleted Items Mail", &["0|A: 3\n"]),
             ("Inbox Inbox", &["1|A: 1\n\n--LibPST-iamunique-1_-_-\n", "0|A: 2\n"])
         ])

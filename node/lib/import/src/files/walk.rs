@@ -4,12 +4,13 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use posthouse_remote_storage::{Entry, Kind, Place, join, shown};
+use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind, display_path, join};
 
 use super::{
-    Files, Holds, MAX_INDEX, kerio, labels, maildir, mbox, names, pst, signs, survey::Root, trouble,
+    FileSource, FolderLayout, MAX_INDEX_SIZE, detect, gmail_labels, kerio, maildir, mbox, names,
+    owners::UserRoot, pst, to_source_error,
 };
-use crate::{Folder, Listing, Problem, Role, Trouble};
+use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder};
 
 const MAX_DEPTH: usize = 64;
 const MAX_FOLDERS: usize = 50_000;
@@ -17,31 +18,34 @@ const MAX_FOLDERS: usize = 50_000;
 /// calendar.
 const MAX_CALENDARS: usize = 200;
 /// The directory in which each `.vcf` file is a separate address book.
-pub const ADDRESS_BOOKS: &str = "Address books";
+pub const ADDRESS_BOOKS_DIR: &str = "Address books";
 
-pub(super) fn is_maildir(entries: &[Entry]) -> bool {
-    let has = |name| signs::has_folder(entries, name);
+pub(super) fn is_maildir(entries: &[StorageEntry]) -> bool {
+    let has = |name| detect::has_folder(entries, name);
     has("cur") || (has("new") && has("tmp"))
 }
 
 /// Returns whether a top-level directory with this name contains all the mail, and so is not a
 /// level of the folder hierarchy.
-pub(super) fn is_wrapper(name: &str) -> bool {
+pub(super) fn is_mail_root(name: &str) -> bool {
     ["maildir", ".maildir", "mail", "local folders"].contains(&name.to_lowercase().as_str())
 }
 
 /// Reads the beginning of a file.
-pub(super) async fn head(place: &dyn Place, path: &str) -> Result<Bytes, Trouble> {
-    place.read_range(path, 0, 4096).await.map_err(trouble)
+pub(super) async fn read_head(
+    storage: &dyn RemoteStorage,
+    path: &str,
+) -> Result<Bytes, SourceError> {
+    storage.read_range(path, 0, 4096).await.map_err(to_source_error)
 }
 
-fn below(path: &[String], name: &str) -> Vec<String> {
-    [path, &[names::level(name)]].concat()
+fn child_path(path: &[String], name: &str) -> Vec<String> {
+    [path, &[names::unescape(name)]].concat()
 }
 
 /// The current position in the directory tree.
 #[derive(Clone, Default)]
-struct At {
+struct WalkPosition {
     /// The path in the storage location.
     file: String,
     /// The corresponding folder name, level by level.
@@ -51,167 +55,182 @@ struct At {
     depth: usize,
 }
 
-pub(super) struct Walk<'a> {
-    pub(super) files: &'a mut Files,
-    pub(super) listing: Listing<Folder>,
+pub(super) struct FolderWalker<'a> {
+    pub(super) files: &'a mut FileSource,
+    pub(super) listing: Listing<SourceFolder>,
 }
 
-impl Walk<'_> {
-    pub(super) async fn root(&mut self, root: Root) -> Result<(), Trouble> {
+impl FolderWalker<'_> {
+    pub(super) async fn visit_root(&mut self, root: UserRoot) -> Result<(), SourceError> {
         let file = root.path;
-        let done = match root.entry.kind {
-            Kind::Folder => {
-                self.folder(At { file: file.clone(), is_top: true, ..At::default() }).await
+        let result = match root.entry.kind {
+            StorageEntryKind::Folder => {
+                self.visit_directory(WalkPosition {
+                    file: file.clone(),
+                    is_top: true,
+                    ..WalkPosition::default()
+                })
+                .await
             }
             _ => match names::extension(&root.entry.name).1.as_str() {
                 "ics" | "vcf" => {
-                    self.texts(
-                        file.rsplit_once('/').map_or("", |(above, _)| above),
+                    self.visit_object_files(
+                        file.rsplit_once('/').map_or("", |(parent, _)| parent),
                         &[],
                         &[root.entry],
                     )
                     .await
                 }
-                _ => self.file(&file, Vec::new(), &root.entry, true).await.map(drop),
+                _ => self.visit_mailbox_file(&file, Vec::new(), &root.entry, true).await.map(drop),
             },
         };
-        self.go_on(&file, done)
+        self.report_error(&file, result)
     }
 
     /// Records an error that affects only one file as a problem, so that the walk continues. Other
     /// errors are returned.
-    fn go_on(&mut self, file: &str, done: Result<(), Trouble>) -> Result<(), Trouble> {
-        match done {
-            Err(Trouble::Folder(why)) => {
-                self.listing.problems.push(Problem { what: shown(file), why });
+    fn report_error(
+        &mut self,
+        file: &str,
+        result: Result<(), SourceError>,
+    ) -> Result<(), SourceError> {
+        match result {
+            Err(SourceError::FolderUnreadable(reason)) => {
+                self.listing.problems.push(ImportProblem { subject: display_path(file), reason });
                 Ok(())
             }
             other => other,
         }
     }
 
-    fn add(&mut self, key: String, path: Vec<String>, role: Role, holds: Holds) {
+    fn add(&mut self, key: String, path: Vec<String>, role: FolderRole, layout: FolderLayout) {
         let (path, role) = match (path.is_empty(), role) {
-            (true, Role::Mail) => (vec!["INBOX".to_owned()], Role::Inbox),
-            (true, Role::Contacts) => (vec!["Contacts".to_owned()], role),
+            (true, FolderRole::Mail) => (vec!["INBOX".to_owned()], FolderRole::Inbox),
+            (true, FolderRole::Contacts) => (vec!["Contacts".to_owned()], role),
             (true, _) => (vec!["Calendar".to_owned()], role),
-            (_, Role::Mail) if path.len() == 1 && path[0].eq_ignore_ascii_case("inbox") => {
-                (path, Role::Inbox)
+            (_, FolderRole::Mail) if path.len() == 1 && path[0].eq_ignore_ascii_case("inbox") => {
+                (path, FolderRole::Inbox)
             }
             _ if role.is_mail() => (path, role),
             // Calendars and address books have no hierarchy.
             _ => (path[path.len() - 1..].to_vec(), role),
         };
-        self.files.holds.insert(key.clone(), holds);
-        self.listing.found.push(Folder { key, path, role, subscribed: true, colour: None });
+        self.files.layouts.insert(key.clone(), layout);
+        self.listing.items.push(SourceFolder { key, path, role, subscribed: true, colour: None });
     }
 
-    fn folder(&mut self, at: At) -> BoxFuture<'_, Result<(), Trouble>> {
+    fn visit_directory(&mut self, at: WalkPosition) -> BoxFuture<'_, Result<(), SourceError>> {
         Box::pin(async move {
-            if at.depth > MAX_DEPTH || self.listing.found.len() > MAX_FOLDERS {
-                return Err(Trouble::Folder(
+            if at.depth > MAX_DEPTH || self.listing.items.len() > MAX_FOLDERS {
+                return Err(SourceError::FolderUnreadable(
                     "There are too many folders, or too many levels".into(),
                 ));
             }
-            let entries = self.files.place.list(&at.file).await.map_err(trouble)?;
+            let entries = self.files.storage.list(&at.file).await.map_err(to_source_error)?;
             // Object storage and many copying tools omit empty directories.
             let own = at.file.rsplit('/').next().unwrap_or_default();
-            let is_called_so = own.starts_with('.') || own.eq_ignore_ascii_case("maildir");
+            let has_maildir_name = own.starts_with('.') || own.eq_ignore_ascii_case("maildir");
             let is_maildir =
-                is_maildir(&entries) || (is_called_so && signs::has_folder(&entries, "new"));
-            let is_kerio = entries.iter().any(|entry| entry.name == kerio::MESSAGES);
+                is_maildir(&entries) || (has_maildir_name && detect::has_folder(&entries, "new"));
+            let is_kerio = entries.iter().any(|entry| entry.name == kerio::MESSAGES_DIR);
             let is_apple = at.file.ends_with(".mbox");
             if is_maildir {
                 self.add(
                     format!("maildir:{}", at.file),
                     at.path.clone(),
-                    Role::Mail,
-                    Holds::Maildir(at.file.clone()),
+                    FolderRole::Mail,
+                    FolderLayout::Maildir(at.file.clone()),
                 );
-                let is_added = |entry: &&Entry| {
+                let is_added = |entry: &&StorageEntry| {
                     ["pst", "ost", "mbox", "mbx", "eml", "ics", "vcf"]
                         .contains(&names::extension(&entry.name).1.as_str())
                 };
                 let added: Vec<_> = entries.iter().filter(is_added).cloned().collect();
-                self.plain_files(&at, &added, false).await?;
+                self.visit_files(&at, &added, false).await?;
             } else if is_kerio {
                 let role = self.kerio_role(&at).await?;
                 self.add(
                     format!("kerio:{}", at.file),
                     at.path.clone(),
                     role,
-                    Holds::Kerio(at.file.clone()),
+                    FolderLayout::Kerio(at.file.clone()),
                 );
             } else {
-                self.plain_files(&at, &entries, is_apple).await?;
+                self.visit_files(&at, &entries, is_apple).await?;
             }
             // Next to an inbox, `Mail` is an ordinary folder.
             let has_inbox =
                 is_maildir || entries.iter().any(|entry| entry.name.eq_ignore_ascii_case("inbox"));
-            for entry in entries.iter().filter(|entry| entry.kind == Kind::Folder) {
+            for entry in entries.iter().filter(|entry| entry.kind == StorageEntryKind::Folder) {
                 let (name, (stem, extension)) =
                     (entry.name.as_str(), names::extension(&entry.name));
                 let is_top = at.is_top && !has_inbox;
-                let (file, place) = (join(&at.file, name), self.files.place.clone());
+                let (file, storage) = (join(&at.file, name), self.files.storage.clone());
                 let path = match name {
                     "cur" | "new" | "tmp" if is_maildir => continue,
                     "courierimapkeywords" | "courierimaphieracl" => continue,
                     "__MACOSX" | "__keriomapi__STORE" => continue,
-                    kerio::MESSAGES if is_kerio => continue,
+                    kerio::MESSAGES_DIR if is_kerio => continue,
                     // The directory is internal to Kerio, unless it is a user's folder with such a
                     // name.
                     _ if is_kerio && name.starts_with('#') => {
-                        if !signs::holds(&*place, &file, &[kerio::MESSAGES]).await? {
+                        if !detect::has_any_subfolder(&*storage, &file, &[kerio::MESSAGES_DIR])
+                            .await?
+                        {
                             continue;
                         }
-                        below(&at.path, name)
+                        child_path(&at.path, name)
                     }
-                    _ if is_top && (is_wrapper(name) || name == "Takeout") => Vec::new(),
+                    _ if is_top && (is_mail_root(name) || name == "Takeout") => Vec::new(),
                     _ if name.starts_with('.') => {
-                        if !is_maildir && !signs::holds(&*place, &file, &["cur", "new"]).await? {
+                        if !is_maildir
+                            && !detect::has_any_subfolder(&*storage, &file, &["cur", "new"]).await?
+                        {
                             continue;
                         }
-                        [at.path.clone(), maildir::levels(name)].concat()
+                        [at.path.clone(), maildir::decode_levels(name)].concat()
                     }
-                    _ if matches!(extension.as_str(), "sbd" | "mbox") => below(&at.path, stem),
-                    _ => below(&at.path, name),
+                    _ if matches!(extension.as_str(), "sbd" | "mbox") => child_path(&at.path, stem),
+                    _ => child_path(&at.path, name),
                 };
-                let inner = At {
+                let inner = WalkPosition {
                     file: file.clone(),
                     path,
                     is_top: is_top && name == "Takeout",
                     depth: at.depth + 1,
                 };
-                let done = self.folder(inner).await;
-                self.go_on(&file, done)?;
+                let result = self.visit_directory(inner).await;
+                self.report_error(&file, result)?;
             }
-            for entry in entries
-                .iter()
-                .filter(|entry| entry.kind == Kind::Other && !entry.name.starts_with('.'))
-            {
-                let why =
+            for entry in entries.iter().filter(|entry| {
+                entry.kind == StorageEntryKind::Other && !entry.name.starts_with('.')
+            }) {
+                let reason =
                     "It is a link, or neither a file nor a folder, and is not read".to_owned();
-                self.go_on(&join(&at.file, &entry.name), Err(Trouble::Folder(why)))?;
+                self.report_error(
+                    &join(&at.file, &entry.name),
+                    Err(SourceError::FolderUnreadable(reason)),
+                )?;
             }
             Ok(())
         })
     }
 
-    async fn plain_files(
+    async fn visit_files(
         &mut self,
-        at: &At,
-        entries: &[Entry],
+        at: &WalkPosition,
+        entries: &[StorageEntry],
         is_apple: bool,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), SourceError> {
         let files = entries
             .iter()
-            .filter(|entry| entry.kind == Kind::File && !names::is_hidden(&entry.name));
+            .filter(|entry| entry.kind == StorageEntryKind::File && !names::is_hidden(&entry.name));
         let has = |name: String| entries.binary_search_by(|entry| entry.name.cmp(&name)).is_ok();
-        let (mut texts, mut has_messages, mut unread) = (Vec::new(), false, BTreeSet::new());
+        let (mut texts, mut has_messages, mut unsupported) = (Vec::new(), false, BTreeSet::new());
         let mut unknown = 0;
         for entry in files {
             let (stem, extension) = names::extension(&entry.name);
-            let (path, is_sure) = match extension.as_str() {
+            let (path, is_known_mailbox) = match extension.as_str() {
                 "eml" => {
                     has_messages = true;
                     continue;
@@ -221,109 +240,134 @@ impl Walk<'_> {
                     continue;
                 }
                 "msg" | "emlx" | "olm" | "dbx" | "nsf" | "zip" | "tgz" | "gz" | "7z" => {
-                    unread.insert(extension);
+                    unsupported.insert(extension);
                     continue;
                 }
                 "msf" | "fld" => continue,
                 "pst" | "ost" => (at.path.clone(), true),
-                "mbox" | "mbx" => (below(&at.path, stem), true),
+                "mbox" | "mbx" => (child_path(&at.path, stem), true),
                 _ if is_apple && entry.name == "mbox" => (at.path.clone(), true),
                 // Thunderbird keeps an index file next to each mbox file.
-                _ => (below(&at.path, &entry.name), has(format!("{}.msf", entry.name))),
+                _ => (child_path(&at.path, &entry.name), has(format!("{}.msf", entry.name))),
             };
             let file = join(&at.file, &entry.name);
-            let done = self.file(&file, path, entry, is_sure).await;
-            self.go_on(&file, done.map(|is_left| unknown += u64::from(is_left)))?;
+            let result = self.visit_mailbox_file(&file, path, entry, is_known_mailbox).await;
+            self.report_error(&file, result.map(|is_skipped| unknown += u64::from(is_skipped)))?;
         }
         if unknown > 0 {
-            let why = format!(
+            let reason = format!(
                 "{unknown} files have mail in a form that is not read. Call single messages .eml, or move by IMAP"
             );
-            self.go_on(&at.file, Err(Trouble::Folder(why)))?;
+            self.report_error(&at.file, Err(SourceError::FolderUnreadable(reason)))?;
         }
         if has_messages {
             self.add(
                 format!("eml:{}", at.file),
                 at.path.clone(),
-                Role::Mail,
-                Holds::Eml(at.file.clone()),
+                FolderRole::Mail,
+                FolderLayout::Eml(at.file.clone()),
             );
         }
-        for extension in unread {
-            let why =
+        for extension in unsupported {
+            let reason =
                 "Such files are not read. Unpack archives, and export mail as mbox, .eml or .pst"
                     .to_owned();
-            self.go_on(&join(&at.file, &format!("*.{extension}")), Err(Trouble::Folder(why)))?;
+            self.report_error(
+                &join(&at.file, &format!("*.{extension}")),
+                Err(SourceError::FolderUnreadable(reason)),
+            )?;
         }
-        self.texts(&at.file, &at.path, &texts).await
+        self.visit_object_files(&at.file, &at.path, &texts).await
     }
 
     /// Visits a file that may contain many messages. `is_known_mailbox` is true if its name shows
     /// that it does. Returns whether the file contains mail in an unsupported format.
-    async fn file(
+    async fn visit_mailbox_file(
         &mut self,
         file: &str,
         path: Vec<String>,
-        entry: &Entry,
-        is_sure: bool,
-    ) -> Result<bool, Trouble> {
+        entry: &StorageEntry,
+        is_known_mailbox: bool,
+    ) -> Result<bool, SourceError> {
         if matches!(names::extension(&entry.name).1.as_str(), "pst" | "ost") {
-            return self.outlook(file, entry.size, &path).await.map(|()| false);
+            return self.visit_pst(file, entry.size, &path).await.map(|()| false);
         }
-        let head =
-            if entry.size == 0 { Bytes::new() } else { head(&*self.files.place, file).await? };
-        match mbox::beginning(&head) {
+        let head = if entry.size == 0 {
+            Bytes::new()
+        } else {
+            read_head(&*self.files.storage, file).await?
+        };
+        match mbox::first_message_offset(&head) {
             // The whole file would be parsed as the separator line.
             _ if head.starts_with(b"From ") && head.contains(&b'\r') && !head.contains(&b'\n') => {
-                let why = "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
-                return Err(Trouble::Folder(why.into()));
+                let reason =
+                    "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
+                return Err(SourceError::FolderUnreadable(reason.into()));
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
-                let mut scan = super::scan(&*self.files.place, file).await?;
+                let mut scan = super::scan_mbox(&*self.files.storage, file).await?;
                 // Messages that Google did not write have no labels, as in concatenated files.
-                for found in scan.found.iter_mut().filter(|found| found.folders.is_empty()) {
-                    found.folders.push(labels::WITHOUT.to_owned());
+                for found in scan.items.iter_mut().filter(|found| found.folders.is_empty()) {
+                    found.folders.push(gmail_labels::UNLABELLED_FOLDER.to_owned());
                 }
                 let scan = Arc::new(scan);
                 self.listing.problems.extend(scan.problems.clone());
                 let all: BTreeSet<&String> =
-                    scan.found.iter().flat_map(|found| &found.folders).collect();
+                    scan.items.iter().flat_map(|found| &found.folders).collect();
                 for label in all {
-                    let holds = Holds::Label {
+                    let layout = FolderLayout::Label {
                         file: file.to_owned(),
                         label: label.clone(),
                         scan: scan.clone(),
                     };
                     let path = label.split('/').map(str::to_owned).collect();
-                    self.add(format!("label:{file}:{label}"), path, labels::role(label), holds);
+                    self.add(
+                        format!("label:{file}:{label}"),
+                        path,
+                        gmail_labels::role(label),
+                        layout,
+                    );
                 }
             }
-            None if !is_sure => return Ok(signs::is_mail(&head)),
+            None if !is_known_mailbox => return Ok(detect::looks_like_mail(&head)),
             None if !head.trim_ascii().is_empty() => {
-                return Err(Trouble::Folder(
+                return Err(SourceError::FolderUnreadable(
                     "This is no mbox: it does not begin with a line \"From …\"".into(),
                 ));
             }
-            _ => self.add(format!("mbox:{file}"), path, Role::Mail, Holds::Mbox(file.to_owned())),
+            _ => self.add(
+                format!("mbox:{file}"),
+                path,
+                FolderRole::Mail,
+                FolderLayout::Mbox(file.to_owned()),
+            ),
         }
         Ok(false)
     }
 
-    async fn outlook(&mut self, file: &str, size: u64, above: &[String]) -> Result<(), Trouble> {
+    async fn visit_pst(
+        &mut self,
+        file: &str,
+        size: u64,
+        parent: &[String],
+    ) -> Result<(), SourceError> {
         let files = &*self.files;
         let unpacked =
-            pst::unpack(&*files.place, (file, size), &files.scratch, &files.readpst).await?;
-        self.files.unpacked.push(unpacked.home);
-        self.listing
-            .problems
-            .extend(unpacked.left_out.into_iter().map(|why| Problem { what: shown(file), why }));
+            pst::unpack(&*files.storage, (file, size), &files.scratch, &files.readpst).await?;
+        self.files.unpacked.push(unpacked.directory);
+        self.listing.problems.extend(
+            unpacked
+                .problems
+                .into_iter()
+                .map(|reason| ImportProblem { subject: display_path(file), reason }),
+        );
         for ((path, extension), all) in unpacked.folders {
             let key = format!("pst:{file}:{}:{extension}", path.join("/"));
             self.add(
                 key,
-                [above, &path].concat(),
+                [parent, &path].concat(),
                 pst::role(&extension).unwrap_or_default(),
-                Holds::Unpacked(all),
+                FolderLayout::Pst(all),
             );
         }
         Ok(())
@@ -331,31 +375,33 @@ impl Walk<'_> {
 
     /// Adds the calendar and contact files of a directory. A file that names its calendar becomes
     /// that calendar. The remaining files form one calendar and one address book.
-    async fn texts(
+    async fn visit_object_files(
         &mut self,
         folder: &str,
         path: &[String],
-        entries: &[Entry],
-    ) -> Result<(), Trouble> {
+        entries: &[StorageEntry],
+    ) -> Result<(), SourceError> {
         let last = path.last().map(String::as_str).unwrap_or_default();
-        let of_events = match last {
-            "Tasks" => Role::Tasks,
-            "Notes" => Role::Notes,
-            _ => Role::Calendar,
+        let calendar_role = match last {
+            "Tasks" => FolderRole::Tasks,
+            "Notes" => FolderRole::Notes,
+            _ => FolderRole::Calendar,
         };
-        for (wanted, role) in [("ics", of_events), ("vcf", Role::Contacts)] {
+        for (wanted, role) in [("ics", calendar_role), ("vcf", FolderRole::Contacts)] {
             let mut rest = Vec::new();
             for entry in entries.iter().filter(|entry| names::extension(&entry.name).1 == wanted) {
                 let file = join(folder, &entry.name);
                 let (name, colour) = match role {
-                    Role::Contacts if last == ADDRESS_BOOKS => {
-                        (Some(names::level(names::extension(&entry.name).0)), None)
+                    FolderRole::Contacts if last == ADDRESS_BOOKS_DIR => {
+                        (Some(names::unescape(names::extension(&entry.name).0)), None)
                     }
-                    _ if role == Role::Contacts || entries.len() > MAX_CALENDARS => (None, None),
-                    _ => match head(&*self.files.place, &file).await {
+                    _ if role == FolderRole::Contacts || entries.len() > MAX_CALENDARS => {
+                        (None, None)
+                    }
+                    _ => match read_head(&*self.files.storage, &file).await {
                         // The error is reported when the file is fetched.
-                        Err(Trouble::Folder(_)) => (None, None),
-                        head => signs::calendar(&head?),
+                        Err(SourceError::FolderUnreadable(_)) => (None, None),
+                        head => detect::calendar_properties(&head?),
                     },
                 };
                 match name {
@@ -364,10 +410,10 @@ impl Walk<'_> {
                             format!("{wanted}:{file}"),
                             vec![name],
                             role,
-                            Holds::Texts(vec![(file, entry.clone())]),
+                            FolderLayout::Objects(vec![(file, entry.clone())]),
                         );
                         self.listing
-                            .found
+                            .items
                             .last_mut()
                             .into_iter()
                             .for_each(|folder| folder.colour.clone_from(&colour));
@@ -376,40 +422,47 @@ impl Walk<'_> {
                 }
             }
             if !rest.is_empty() {
-                self.add(format!("{wanted}:{folder}/"), path.to_vec(), role, Holds::Texts(rest));
+                self.add(
+                    format!("{wanted}:{folder}/"),
+                    path.to_vec(),
+                    role,
+                    FolderLayout::Objects(rest),
+                );
             }
         }
         Ok(())
     }
 
-    async fn kerio_role(&mut self, at: &At) -> Result<Role, Trouble> {
-        if let Some(role) = kerio::usual(&at.path) {
+    async fn kerio_role(&mut self, at: &WalkPosition) -> Result<FolderRole, SourceError> {
+        if let Some(role) = kerio::standard_role(&at.path) {
             return Ok(role);
         }
-        let place = &*self.files.place;
-        let index = kerio::index(
-            &super::side_file(place, &join(&at.file, kerio::INDEX)).await?.unwrap_or_default(),
+        let storage = &*self.files.storage;
+        let index = kerio::parse_index(
+            &super::read_optional(storage, &join(&at.file, kerio::INDEX_FILE))
+                .await?
+                .unwrap_or_default(),
         );
         if !index.is_empty() {
             return Ok(kerio::role(&index));
         }
-        let messages = join(&at.file, kerio::MESSAGES);
+        let messages = join(&at.file, kerio::MESSAGES_DIR);
         let mut roles = Vec::new();
-        for entry in place
+        for entry in storage
             .list(&messages)
             .await
-            .map_err(trouble)?
+            .map_err(to_source_error)?
             .iter()
-            .filter(|entry| entry.size < MAX_INDEX)
+            .filter(|entry| entry.size < MAX_INDEX_SIZE)
             .take(5)
         {
             roles.extend(
-                super::side_file(place, &join(&messages, &entry.name))
+                super::read_optional(storage, &join(&messages, &entry.name))
                     .await?
-                    .map(|bytes| kerio::role_of(&bytes)),
+                    .map(|bytes| kerio::role_of_message(&bytes)),
             );
         }
         roles.dedup();
-        Ok(if let [only] = roles[..] { only } else { Role::Mail })
+        Ok(if let [only] = roles[..] { only } else { FolderRole::Mail })
     }
 }

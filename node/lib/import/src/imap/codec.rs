@@ -11,22 +11,22 @@ use zeroize::Zeroizing;
 /// Maximum total size of the literals in one response, which limits the message size.
 pub(super) const MAX_LITERAL: usize = 256 << 20;
 /// Maximum size of a response, excluding its literals.
-const MAX_LINES: usize = 1 << 20;
+const MAX_RESPONSE_TEXT: usize = 1 << 20;
 /// Maximum nesting depth of lists. Deeper lists are flattened.
 const MAX_DEPTH: usize = 8;
 /// Maximum backoff that a server can request.
-const MAX_PAUSE: Duration = Duration::from_secs(600);
+const MAX_BACKOFF: Duration = Duration::from_secs(600);
 
 /// An element of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Value {
+pub(super) enum ImapValue {
     Atom(Bytes),
     /// A quoted string or a literal.
     Text(Bytes),
-    List(Vec<Value>),
+    List(Vec<ImapValue>),
 }
 
-impl Value {
+impl ImapValue {
     pub(super) fn is(&self, word: &str) -> bool {
         matches!(self, Self::Atom(atom) if atom.eq_ignore_ascii_case(word.as_bytes()))
     }
@@ -55,7 +55,7 @@ impl Value {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum StatusKind {
     Ok,
     No,
     Bad,
@@ -65,29 +65,29 @@ pub(super) enum Verdict {
 
 /// A tagged or untagged (`*`) status response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Status {
+pub(super) struct StatusResponse {
     pub tag: String,
-    pub verdict: Verdict,
+    pub kind: StatusKind,
     /// The text, including the response code, with control characters removed.
     pub text: String,
 }
 
-impl Status {
+impl StatusResponse {
     fn parse(line: &[u8]) -> Option<Self> {
         let mut words = line.trim_ascii_end().splitn(3, |byte| *byte == b' ');
         let (tag, word) = (words.next()?, words.next().filter(|word| word.len() < 8)?);
-        let verdict = match word.to_ascii_uppercase().as_slice() {
-            b"OK" => Verdict::Ok,
-            b"NO" => Verdict::No,
-            b"BAD" => Verdict::Bad,
-            b"BYE" => Verdict::Bye,
-            b"PREAUTH" => Verdict::Preauth,
+        let kind = match word.to_ascii_uppercase().as_slice() {
+            b"OK" => StatusKind::Ok,
+            b"NO" => StatusKind::No,
+            b"BAD" => StatusKind::Bad,
+            b"BYE" => StatusKind::Bye,
+            b"PREAUTH" => StatusKind::Preauth,
             _ => return None,
         };
         let text = String::from_utf8_lossy(words.next().unwrap_or_default());
-        let most = if text.starts_with("[CAPABILITY") { 4000 } else { 300 };
-        let text = text.chars().filter(|c| !c.is_control()).take(most).collect();
-        Some(Self { tag: String::from_utf8_lossy(tag).into_owned(), verdict, text })
+        let limit = if text.starts_with("[CAPABILITY") { 4000 } else { 300 };
+        let text = text.chars().filter(|c| !c.is_control()).take(limit).collect();
+        Some(Self { tag: String::from_utf8_lossy(tag).into_owned(), kind, text })
     }
 
     /// Returns the arguments of the response code, if the code has this name.
@@ -102,34 +102,34 @@ impl Status {
     }
 
     /// Returns the delay before a retry if the response is a temporary failure.
-    pub(super) fn pause(&self) -> Option<Duration> {
+    pub(super) fn backoff(&self) -> Option<Duration> {
         let text = self.text.to_ascii_lowercase();
         if let Some((_, rest)) = text.split_once("backoff time:") {
             let millis = rest.split_whitespace().next().and_then(|number| number.parse().ok());
-            return Some(Duration::from_millis(millis.unwrap_or(0)).min(MAX_PAUSE));
+            return Some(Duration::from_millis(millis.unwrap_or(0)).min(MAX_BACKOFF));
         }
         let codes = ["UNAVAILABLE", "INUSE", "LIMIT", "THROTTLED", "OVERQUOTA"];
         let words = ["but not connected", "too many simultaneous", "server unavailable"];
-        let is_passing = codes.iter().any(|code| self.code(code).is_some())
+        let is_transient = codes.iter().any(|code| self.code(code).is_some())
             || words.iter().any(|words| text.contains(words));
-        (is_passing && self.verdict != Verdict::Ok).then_some(Duration::ZERO)
+        (is_transient && self.kind != StatusKind::Ok).then_some(Duration::ZERO)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    Status(Status),
+pub(super) enum ImapResponse {
+    StatusResponse(StatusResponse),
     /// A command continuation request.
-    More(Bytes),
+    Continuation(Bytes),
     /// The values of an untagged data response.
-    Data(Vec<Value>),
+    Data(Vec<ImapValue>),
 }
 
 /// Splits the input into responses. Each byte is examined once, however the input is chunked.
 #[derive(Default)]
 pub(super) struct Framer {
     /// The offset of the current line, which may lie beyond the data received so far.
-    line: usize,
+    line_start: usize,
     /// The offset up to which the line has been searched for its end.
     searched: usize,
     /// The total size of the literals that precede the current line.
@@ -138,104 +138,114 @@ pub(super) struct Framer {
 
 impl Framer {
     /// Removes the next response from the buffer, if it is complete.
-    pub(super) fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Answer>, &'static str> {
+    pub(super) fn next(
+        &mut self,
+        buffer: &mut BytesMut,
+    ) -> Result<Option<ImapResponse>, &'static str> {
         loop {
             let Some(rest) = buffer.get(self.searched..) else { return Ok(None) };
             let found = memchr::memchr(b'\n', rest);
             self.searched += found.map_or(rest.len(), |at| at + 1);
-            if self.searched - self.literals > MAX_LINES {
+            if self.searched - self.literals > MAX_RESPONSE_TEXT {
                 return Err("the server sends a line without end");
             }
             if found.is_none() {
                 return Ok(None);
             }
-            let line = buffer.get(self.line..self.searched).unwrap_or_default();
-            let is_first = self.line == 0;
-            let is_more = is_first && line.starts_with(b"+");
-            let status = if is_first && !is_more { Status::parse(line) } else { None };
-            if let Some(length) = literal(line).filter(|_| status.is_none() && !is_more) {
+            let line = buffer.get(self.line_start..self.searched).unwrap_or_default();
+            let is_first = self.line_start == 0;
+            let is_continuation = is_first && line.starts_with(b"+");
+            let status =
+                if is_first && !is_continuation { StatusResponse::parse(line) } else { None };
+            if let Some(length) =
+                literal_length(line).filter(|_| status.is_none() && !is_continuation)
+            {
                 self.literals = self.literals.saturating_add(length);
                 if self.literals > MAX_LITERAL {
                     return Err("the server sends more than 256 MB in one piece");
                 }
                 self.searched += length;
-                self.line = self.searched;
+                self.line_start = self.searched;
                 continue;
             }
             let bytes = buffer.split_to(std::mem::take(self).searched).freeze();
             return Ok(Some(match status {
-                Some(status) => Answer::Status(status),
-                None if is_more => Answer::More(bytes.slice_ref(bytes[1..].trim_ascii())),
-                None if bytes.starts_with(b"*") => Answer::Data(values(&bytes)),
-                None => Answer::Data(Vec::new()),
+                Some(status) => ImapResponse::StatusResponse(status),
+                None if is_continuation => {
+                    ImapResponse::Continuation(bytes.slice_ref(bytes[1..].trim_ascii()))
+                }
+                None if bytes.starts_with(b"*") => ImapResponse::Data(parse_values(&bytes)),
+                None => ImapResponse::Data(Vec::new()),
             }));
         }
     }
 
     /// Returns the number of literal bytes that have been announced but not yet received.
-    pub(super) fn awaited(&self, buffer: &BytesMut) -> usize {
+    pub(super) fn bytes_expected(&self, buffer: &BytesMut) -> usize {
         self.searched.saturating_sub(buffer.len())
     }
 }
 
 /// Returns the length of the literal that the line announces at its end.
-fn literal(line: &[u8]) -> Option<usize> {
+fn literal_length(line: &[u8]) -> Option<usize> {
     let line = line.trim_ascii_end().strip_suffix(b"}")?;
     let digits = line.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     let (before, digits) = line.split_at(line.len() - digits);
     before.ends_with(b"{").then(|| std::str::from_utf8(digits).ok()?.parse().ok())?
 }
 
-fn values(bytes: &Bytes) -> Vec<Value> {
-    let (mut open, mut present, mut too_deep) = (Vec::<Vec<Value>>::new(), Vec::new(), 0);
+fn parse_values(bytes: &Bytes) -> Vec<ImapValue> {
+    let (mut open, mut current, mut too_deep) = (Vec::<Vec<ImapValue>>::new(), Vec::new(), 0);
     let mut at = 1;
     while let Some(rest @ [first, ..]) = bytes.get(at..) {
         let announced = || {
             let end = rest.iter().take(24).position(|byte| *byte == b'\n')? + 1;
-            Some((at + end, literal(&rest[..end])?))
+            Some((at + end, literal_length(&rest[..end])?))
         };
         match first {
             b' ' | b'\t' | b'\r' | b'\n' => {}
             b'(' if open.len() == MAX_DEPTH => too_deep += 1,
-            b'(' => open.push(std::mem::take(&mut present)),
+            b'(' => open.push(std::mem::take(&mut current)),
             b')' if too_deep > 0 => too_deep -= 1,
-            b')' => close(&mut open, &mut present),
+            b')' => close_list(&mut open, &mut current),
             b'"' => {
-                let (text, length) = quoted(&rest[1..]);
-                present.push(Value::Text(text.into()));
+                let (text, length) = parse_quoted(&rest[1..]);
+                current.push(ImapValue::Text(text.into()));
                 at += length;
             }
             _ => {
-                let literal = matches!(rest, [b'{', ..] | [b'~', b'{', ..]).then(announced);
-                let (from, length, make): (_, _, fn(Bytes) -> Value) = match literal.flatten() {
-                    Some((from, length)) => (from, length, Value::Text),
-                    None => {
-                        let goes_on = |byte: &&u8| !b" ()\r\n".contains(byte);
-                        (at, rest.iter().take_while(goes_on).count(), Value::Atom)
-                    }
-                };
+                let announced_literal =
+                    matches!(rest, [b'{', ..] | [b'~', b'{', ..]).then(announced);
+                let (from, length, make): (_, _, fn(Bytes) -> ImapValue) =
+                    match announced_literal.flatten() {
+                        Some((from, length)) => (from, length, ImapValue::Text),
+                        None => {
+                            let is_atom_byte = |byte: &&u8| !b" ()\r\n".contains(byte);
+                            (at, rest.iter().take_while(is_atom_byte).count(), ImapValue::Atom)
+                        }
+                    };
                 at = from.saturating_add(length).min(bytes.len());
-                present.push(make(bytes.slice(from..at)));
+                current.push(make(bytes.slice(from..at)));
                 continue;
             }
         }
         at += 1;
     }
     while !open.is_empty() {
-        close(&mut open, &mut present);
+        close_list(&mut open, &mut current);
     }
-    present
+    current
 }
 
-fn close(open: &mut Vec<Vec<Value>>, present: &mut Vec<Value>) {
+fn close_list(open: &mut Vec<Vec<ImapValue>>, current: &mut Vec<ImapValue>) {
     if let Some(outer) = open.pop() {
-        let list = std::mem::replace(present, outer);
-        present.push(Value::List(list));
+        let list = std::mem::replace(current, outer);
+        current.push(ImapValue::List(list));
     }
 }
 
 /// Returns the text up to the closing quote, and the number of bytes consumed including that quote.
-fn quoted(rest: &[u8]) -> (Vec<u8>, usize) {
+fn parse_quoted(rest: &[u8]) -> (Vec<u8>, usize) {
     let (mut text, mut at) = (Vec::new(), 0);
     loop {
         match rest.get(at..).unwrap_or_default() {
@@ -254,15 +264,15 @@ fn quoted(rest: &[u8]) -> (Vec<u8>, usize) {
 
 /// A command without its tag. Each line after the first is sent in response to a continuation
 /// request.
-pub(super) struct Command {
+pub(super) struct ImapCommand {
     pub lines: Vec<Zeroizing<Vec<u8>>>,
     /// A password whose digest with the next challenge is sent as the last line.
-    pub digest_of: Option<Zeroizing<String>>,
+    pub digest_password: Option<Zeroizing<String>>,
 }
 
-impl Command {
+impl ImapCommand {
     pub(super) fn new(text: &str) -> Self {
-        Self { lines: vec![text.as_bytes().to_vec().into()], digest_of: None }
+        Self { lines: vec![text.as_bytes().to_vec().into()], digest_password: None }
     }
 
     pub(super) fn string(mut self, text: &[u8]) -> Self {
@@ -289,7 +299,7 @@ impl Command {
 }
 
 /// Returns the response that Kerio Connect expects to its master password challenge.
-pub(super) fn digest(challenge: &[u8], password: &str) -> Vec<u8> {
+pub(super) fn kerio_digest(challenge: &[u8], password: &str) -> Vec<u8> {
     let hash = Md5::new().chain_update(challenge).chain_update(password).finalize();
     hash.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).collect()
 }

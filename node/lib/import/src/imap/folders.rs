@@ -5,66 +5,66 @@ use std::collections::{BTreeMap, HashSet};
 use bytes::Bytes;
 use posthouse_mime::utf7;
 
-use super::codec::{Answer, Value};
-use crate::{Folder, Listing, Problem, Role, Trouble};
+use super::codec::{ImapResponse, ImapValue};
+use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder};
 
 const MAX_FOLDERS: usize = 100_000;
 /// Maximum length of a folder name, in bytes.
 const MAX_NAME: usize = 4096;
 /// Maximum length of a mailbox attribute. No longer attribute is of interest.
-const MAX_MARK: usize = 32;
-const ROLES: [(&str, Role); 6] = [
-    ("\\sent", Role::Sent),
-    ("\\drafts", Role::Drafts),
-    ("\\trash", Role::Trash),
-    ("\\junk", Role::Junk),
-    ("\\spam", Role::Junk),
-    ("\\archive", Role::Archive),
+const MAX_ATTRIBUTE_LENGTH: usize = 32;
+const ROLES: [(&str, FolderRole); 6] = [
+    ("\\sent", FolderRole::Sent),
+    ("\\drafts", FolderRole::Drafts),
+    ("\\trash", FolderRole::Trash),
+    ("\\junk", FolderRole::Junk),
+    ("\\spam", FolderRole::Junk),
+    ("\\archive", FolderRole::Archive),
 ];
 
 /// The results of NAMESPACE, LIST and LSUB.
 #[derive(Default)]
-pub(super) struct Tree {
+pub(super) struct FolderTree {
     is_gmail: bool,
     /// The namespace prefixes, each with whether it is a personal namespace.
-    spaces: Vec<(Vec<u8>, bool)>,
-    listed: BTreeMap<Vec<u8>, Listed>,
+    namespaces: Vec<(Vec<u8>, bool)>,
+    listed: BTreeMap<Vec<u8>, ListEntry>,
     subscribed: HashSet<Vec<u8>>,
-    unread: usize,
+    unparsed: usize,
 }
 
-struct Listed {
+struct ListEntry {
     /// The mailbox attributes, in lower case.
-    marks: Vec<String>,
+    attributes: Vec<String>,
     separator: Option<char>,
 }
 
-impl Listed {
-    fn has(&self, mark: &str) -> bool {
-        self.marks.iter().any(|one| one == mark)
+impl ListEntry {
+    fn has(&self, attribute: &str) -> bool {
+        self.attributes.iter().any(|one| one == attribute)
     }
 }
 
 /// Converts a folder key back to the raw name. Each character of the key represents one byte.
-pub(super) fn raw(key: &str) -> Vec<u8> {
+pub(super) fn key_to_bytes(key: &str) -> Vec<u8> {
     key.chars().filter_map(|letter| u8::try_from(letter).ok()).collect()
 }
 
 /// Decodes a name from modified UTF-7. Old servers may instead send the raw UTF-8 or Windows-1252
 /// name that they have on disk.
-fn readable(name: &[u8]) -> String {
+fn decode_name(name: &[u8]) -> String {
     match std::str::from_utf8(name) {
         Ok(name) => utf7::decode(name).unwrap_or_else(|| name.to_owned()),
         Err(_) => encoding_rs::WINDOWS_1252.decode(name).0.into_owned(),
     }
 }
 
-fn name(values: &[Value]) -> Option<Vec<u8>> {
+fn name(values: &[ImapValue]) -> Option<Vec<u8>> {
     let name = match values.first()? {
-        Value::Text(name) => name.to_vec(),
+        ImapValue::Text(name) => name.to_vec(),
         // Some servers send names with spaces unquoted.
         _ => {
-            let words = values.iter().map_while(Value::bytes).map(Bytes::as_ref);
+            let words = values.iter().map_while(ImapValue::bytes).map(Bytes::as_ref);
             words.collect::<Vec<&[u8]>>().join(&b' ')
         }
     };
@@ -72,37 +72,42 @@ fn name(values: &[Value]) -> Option<Vec<u8>> {
     (name.len() <= MAX_NAME).then_some(name)
 }
 
-impl Tree {
+impl FolderTree {
     pub(super) fn new(is_gmail: bool) -> Self {
         Self { is_gmail, ..Self::default() }
     }
 
-    pub(super) fn take(&mut self, answer: &Answer) -> Result<(), Trouble> {
-        let Answer::Data(values) = answer else { return Ok(()) };
+    pub(super) fn handle(&mut self, response: &ImapResponse) -> Result<(), SourceError> {
+        let ImapResponse::Data(values) = response else { return Ok(()) };
         match values.as_slice() {
             [word, kinds @ ..] if word.is("NAMESPACE") => {
-                self.spaces.clear();
-                for (place, kind) in kinds.iter().enumerate() {
+                self.namespaces.clear();
+                for (index, kind) in kinds.iter().enumerate() {
                     let prefixes = kind.list().iter().filter_map(|it| it.list().first()?.bytes());
-                    self.spaces.extend(prefixes.take(100).map(|it| (it.to_vec(), place == 0)));
+                    self.namespaces.extend(prefixes.take(100).map(|it| (it.to_vec(), index == 0)));
                 }
             }
             [word, _, _, rest @ ..] if word.is("LSUB") => self.subscribed.extend(name(rest)),
-            [word, Value::List(marks), separator, rest @ ..] if word.is("LIST") => {
-                let marks = marks.iter().filter_map(Value::text).filter(|it| it.len() <= MAX_MARK);
-                let marks = marks.take(32).map(str::to_ascii_lowercase).collect();
+            [word, ImapValue::List(attributes), separator, rest @ ..] if word.is("LIST") => {
+                let attributes = attributes
+                    .iter()
+                    .filter_map(ImapValue::text)
+                    .filter(|it| it.len() <= MAX_ATTRIBUTE_LENGTH);
+                let attributes = attributes.take(32).map(str::to_ascii_lowercase).collect();
                 let separator = separator.text().filter(|_| !separator.is("NIL"));
                 let separator = separator.and_then(|text| text.chars().next());
                 match name(rest) {
-                    Some(name) => drop(self.listed.insert(name, Listed { marks, separator })),
-                    None => self.unread += 1,
+                    Some(name) => {
+                        drop(self.listed.insert(name, ListEntry { attributes, separator }))
+                    }
+                    None => self.unparsed += 1,
                 }
             }
-            [word, ..] if word.is("LIST") => self.unread += 1,
+            [word, ..] if word.is("LIST") => self.unparsed += 1,
             _ => {}
         }
         if self.listed.len().max(self.subscribed.len()) > MAX_FOLDERS {
-            return Err(Trouble::Lasting(format!(
+            return Err(SourceError::Permanent(format!(
                 "the server lists more than {MAX_FOLDERS} folders"
             )));
         }
@@ -110,67 +115,76 @@ impl Tree {
     }
 
     /// Returns the user's personal mail folders.
-    pub(super) fn folders(&self) -> Listing<Folder> {
+    pub(super) fn folders(&self) -> Listing<SourceFolder> {
         let all = self.listed.iter().filter_map(|(name, listed)| self.folder(name, listed));
-        let mut found: Vec<_> = all.collect();
+        let mut items: Vec<_> = all.collect();
         if !self.listed.contains_key(b"INBOX".as_slice()) {
-            found.extend(self.folder(b"INBOX", &Listed { marks: Vec::new(), separator: None }));
+            items.extend(
+                self.folder(b"INBOX", &ListEntry { attributes: Vec::new(), separator: None }),
+            );
         }
-        let problem = (self.unread > 0).then(|| Problem {
-            what: format!("{} folders", self.unread),
-            why: "the server names them in a way that cannot be read".into(),
+        let problem = (self.unparsed > 0).then(|| ImportProblem {
+            subject: format!("{} folders", self.unparsed),
+            reason: "the server names them in a way that cannot be read".into(),
         });
-        let none = self.listed.is_empty().then(|| Problem {
-            what: "all folders but INBOX".into(),
-            why: "the server lists no folder at all: look at the mailbox with a mail program"
+        let none = self.listed.is_empty().then(|| ImportProblem {
+            subject: "all folders but INBOX".into(),
+            reason: "the server lists no folder at all: look at the mailbox with a mail program"
                 .into(),
         });
-        Listing { found, problems: problem.or(none).into_iter().collect() }
+        Listing { items, problems: problem.or(none).into_iter().collect() }
     }
 
-    fn folder(&self, name: &[u8], listed: &Listed) -> Option<Folder> {
+    fn folder(&self, name: &[u8], listed: &ListEntry) -> Option<SourceFolder> {
         // The last two attributes mark virtual folders, whose messages are in other folders.
-        let passed = ["\\noselect", "\\nonexistent", "\\flagged", "\\important"];
+        let skipped = ["\\noselect", "\\nonexistent", "\\flagged", "\\important"];
         let is_view = listed.has("\\all") && !self.is_gmail;
-        if name.is_empty() || is_view || passed.iter().any(|mark| listed.has(mark)) {
+        if name.is_empty() || is_view || skipped.iter().any(|attribute| listed.has(attribute)) {
             return None;
         }
         let is_inbox = name == b"INBOX";
-        let spaces = self.spaces.iter().filter(|(prefix, _)| name.starts_with(prefix));
-        let space = spaces.max_by_key(|(prefix, is_own)| (prefix.len(), *is_own));
-        let own = match space {
+        let namespaces = self.namespaces.iter().filter(|(prefix, _)| name.starts_with(prefix));
+        let namespace = namespaces.max_by_key(|(prefix, is_personal)| (prefix.len(), *is_personal));
+        let relative = match namespace {
             _ if is_inbox => name,
             Some((_, false)) => return None,
             // Only the prefix of the first personal namespace is removed.
-            Some(space) if Some(space) == self.spaces.first() => name.get(space.0.len()..)?,
+            Some(namespace) if Some(namespace) == self.namespaces.first() => {
+                name.get(namespace.0.len()..)?
+            }
             _ => name,
         };
-        let own = readable(own);
+        let relative = decode_name(relative);
         let path = match listed.separator {
-            Some(separator) => own.split(separator).map(str::to_owned).collect(),
-            None => vec![own],
+            Some(separator) => relative.split(separator).map(str::to_owned).collect(),
+            None => vec![relative],
         };
-        let role = match ROLES.iter().find(|(mark, _)| listed.has(mark)) {
-            _ if is_inbox => Role::Inbox,
+        let role = match ROLES.iter().find(|(attribute, _)| listed.has(attribute)) {
+            _ if is_inbox => FolderRole::Inbox,
             Some((_, role)) => *role,
-            None if listed.has("\\all") => Role::Archive,
-            None => Role::Mail,
+            None if listed.has("\\all") => FolderRole::Archive,
+            None => FolderRole::Mail,
         };
         let subscribed = is_inbox || self.subscribed.is_empty() || self.subscribed.contains(name);
         let key = name.iter().copied().map(char::from).collect();
-        Some(Folder { key, path, role, subscribed, colour: None })
+        Some(SourceFolder { key, path, role, subscribed, colour: None })
     }
 
     /// For Gmail's All Mail folder, returns the labels whose messages are imported with other
     /// folders. A message with none of these labels exists only in All Mail.
-    pub(super) fn labels_elsewhere(&self, folder: &Folder) -> Option<HashSet<Vec<u8>>> {
-        self.listed.get(&raw(&folder.key)).filter(|listed| self.is_gmail && listed.has("\\all"))?;
-        let label = |folder: Folder| match folder.role {
-            Role::Inbox => b"\\Inbox".to_vec(),
-            Role::Sent => b"\\Sent".to_vec(),
-            Role::Drafts => b"\\Draft".to_vec(),
-            _ => raw(&folder.key),
+    pub(super) fn labels_of_other_folders(
+        &self,
+        folder: &SourceFolder,
+    ) -> Option<HashSet<Vec<u8>>> {
+        self.listed
+            .get(&key_to_bytes(&folder.key))
+            .filter(|listed| self.is_gmail && listed.has("\\all"))?;
+        let label = |folder: SourceFolder| match folder.role {
+            FolderRole::Inbox => b"\\Inbox".to_vec(),
+            FolderRole::Sent => b"\\Sent".to_vec(),
+            FolderRole::Drafts => b"\\Draft".to_vec(),
+            _ => key_to_bytes(&folder.key),
         };
-        Some(self.folders().found.into_iter().map(label).collect())
+        Some(self.folders().items.into_iter().map(label).collect())
     }
 }

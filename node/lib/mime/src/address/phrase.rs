@@ -34,7 +34,7 @@ pub fn encode(text: &str) -> String {
 
 /// Formats text as a phrase, such as a display name. Uses atoms if possible, then a quoted string,
 /// and otherwise encoded words.
-pub(crate) fn phrase(text: &str) -> String {
+pub(crate) fn format_phrase(text: &str) -> String {
     let text = decode_words(text);
     let text = text.replace(char::is_control, " ");
     let text = text.trim();
@@ -45,11 +45,11 @@ pub(crate) fn phrase(text: &str) -> String {
     } else if text.is_empty() {
         String::new()
     } else {
-        quoted(text)
+        quote(text)
     }
 }
 
-pub(crate) fn quoted(text: &str) -> String {
+pub(crate) fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encoded_words_go_there_and_back() {
+    fn encoded_words_round_trip() {
         for text in [
             "Grüße",
             "Bär, Anna",

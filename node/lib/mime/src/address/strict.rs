@@ -12,17 +12,17 @@ const MAX_COMMENTS: usize = 8;
 /// groups, unbalanced quotes, text that is neither a name nor an address, and encoded words with
 /// characters that other parsers treat as delimiters.
 pub fn mailbox_list(value: &str) -> Option<Vec<String>> {
-    list(value, false, MAX_ADDRESSES)
+    parse_list(value, false, MAX_ADDRESSES)
 }
 
 /// Like [`mailbox_list`], but parses an address-list, which may contain groups.
 pub fn address_list(value: &str) -> Option<Vec<String>> {
-    list(value, true, usize::MAX)
+    parse_list(value, true, usize::MAX)
 }
 
 /// The delimiter that ends a list element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum Terminator {
     Value,
     Comma,
     Colon,
@@ -31,36 +31,41 @@ enum End {
 
 /// The content of a list element.
 #[derive(Debug, PartialEq, Eq)]
-enum Piece {
-    Nothing,
+enum Element {
+    Empty,
     Phrase,
     Address(String),
 }
 
-fn list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
-    let mut tokens = Tokens::of(value);
+fn parse_list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
+    let mut tokens = Tokens::new(value);
     let mut addresses = Vec::new();
     // `after` is the terminator of the previous element.
-    let (mut in_group, mut after) = (false, End::Comma);
+    let (mut in_group, mut after) = (false, Terminator::Comma);
     loop {
-        let (piece, end) = piece(&mut tokens)?;
-        match (piece, end) {
-            (Piece::Phrase, End::Colon) if groups && !in_group && after == End::Comma => {
+        let (element, end) = parse_element(&mut tokens)?;
+        match (element, end) {
+            (Element::Phrase, Terminator::Colon)
+                if groups && !in_group && after == Terminator::Comma =>
+            {
                 in_group = true
             }
-            (Piece::Address(address), _) if after != End::Semicolon && end != End::Colon => {
+            (Element::Address(address), _)
+                if after != Terminator::Semicolon && end != Terminator::Colon =>
+            {
                 addresses.push(address)
             }
             // An empty element is valid only in an empty group and after a group.
-            (Piece::Nothing, End::Semicolon) if after == End::Colon => {}
-            (Piece::Nothing, End::Comma | End::Value) if after == End::Semicolon => {}
+            (Element::Empty, Terminator::Semicolon) if after == Terminator::Colon => {}
+            (Element::Empty, Terminator::Comma | Terminator::Value)
+                if after == Terminator::Semicolon => {}
             _ => return None,
         }
         match end {
-            End::Value if !in_group => return Some(addresses),
-            End::Semicolon if in_group => in_group = false,
-            End::Comma if addresses.len() < limit => {}
-            End::Colon if in_group && after == End::Comma => {}
+            Terminator::Value if !in_group => return Some(addresses),
+            Terminator::Semicolon if in_group => in_group = false,
+            Terminator::Comma if addresses.len() < limit => {}
+            Terminator::Colon if in_group && after == Terminator::Comma => {}
             _ => return None,
         }
         after = end;
@@ -68,49 +73,49 @@ fn list(value: &str, groups: bool, limit: usize) -> Option<Vec<String>> {
 }
 
 /// Parses an `addr-spec`, a `[phrase] <addr-spec>` or the name of a group.
-fn piece(tokens: &mut Tokens<'_>) -> Option<(Piece, End)> {
+fn parse_element(tokens: &mut Tokens<'_>) -> Option<(Element, Terminator)> {
     let (mut plain, mut angle) = (String::new(), None);
     let (mut words, mut gap, mut after_quotes) = (0, true, false);
     let end = loop {
-        let Some(token) = tokens.next() else { break End::Value };
+        let Some(token) = tokens.next() else { break Terminator::Value };
         match token {
-            Token::Mark(',') => break End::Comma,
-            Token::Mark(';') => break End::Semicolon,
-            Token::Mark(':') => break End::Colon,
+            Token::Special(',') => break Terminator::Comma,
+            Token::Special(';') => break Terminator::Semicolon,
+            Token::Special(':') => break Terminator::Colon,
             Token::Comment(text) if text.matches('(').count() > MAX_COMMENTS => return None,
             Token::Space | Token::Comment(_) => {
                 gap = true;
                 continue;
             }
             _ if angle.is_some() => return None,
-            Token::Mark('<') => angle = Some(in_brackets(tokens)?),
+            Token::Special('<') => angle = Some(parse_angle_addr(tokens)?),
             // A quoted string is a separate word, unless it is the local part.
-            Token::Quoted(text) if gap && is_clean(text) => plain.push_str(text),
+            Token::Quoted(text) if gap && has_no_controls(text) => plain.push_str(text),
             Token::Word(text) if is_word(text) => plain.push_str(text),
-            Token::Mark('@') => plain.push('@'),
+            Token::Special('@') => plain.push('@'),
             _ => return None,
         }
         let is_word = matches!(token, Token::Word(_));
         words += usize::from(gap || (after_quotes && is_word));
         (gap, after_quotes) = (false, matches!(token, Token::Quoted(_)));
     };
-    let piece = match angle {
+    let element = match angle {
         // An address in the display name is typical of phishing, but is also legal and common.
-        Some(address) => Piece::Address(address),
-        None if words == 0 => Piece::Nothing,
-        None if end == End::Colon => Piece::Phrase,
-        None if words == 1 => Piece::Address(plain),
+        Some(address) => Element::Address(address),
+        None if words == 0 => Element::Empty,
+        None if end == Terminator::Colon => Element::Phrase,
+        None if words == 1 => Element::Address(plain),
         None => return None,
     };
-    Some((piece, end))
+    Some((element, end))
 }
 
-fn in_brackets(tokens: &mut Tokens<'_>) -> Option<String> {
+fn parse_angle_addr(tokens: &mut Tokens<'_>) -> Option<String> {
     let mut address = String::new();
     loop {
         match tokens.next()? {
-            Token::Mark('>') => return Some(address.trim().to_owned()),
-            Token::Mark(mark @ ('@' | ':' | ',')) => address.push(mark),
+            Token::Special('>') => return Some(address.trim().to_owned()),
+            Token::Special(mark @ ('@' | ':' | ',')) => address.push(mark),
             Token::Quoted(text) | Token::Word(text) => address.push_str(text),
             Token::Space => address.push(' '),
             _ => return None,
@@ -118,7 +123,7 @@ fn in_brackets(tokens: &mut Tokens<'_>) -> Option<String> {
     }
 }
 
-fn is_clean(text: &str) -> bool {
+fn has_no_controls(text: &str) -> bool {
     !text.contains(|c: char| c.is_control() && c != '\t')
 }
 
@@ -133,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_can_be_read_in_two_ways_is_refused() {
+    fn ambiguous_address_lists_are_rejected() {
         for (value, expected) in [
             ("a@x.test", Some(&["a@x.test"][..])),
             ("Anna <a@x.test>", Some(&["a@x.test"])),

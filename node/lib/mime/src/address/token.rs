@@ -16,7 +16,7 @@ pub(crate) enum Token<'a> {
     /// An unterminated quoted string or comment, which extends to the end of the value.
     Unclosed(&'a str),
     /// One of `<>,;:@`, or a character that is not allowed at its position.
-    Mark(char),
+    Special(char),
 }
 
 /// An iterator over the tokens of an unfolded field value.
@@ -26,7 +26,7 @@ pub(crate) struct Tokens<'a> {
 }
 
 impl<'a> Tokens<'a> {
-    pub(crate) fn of(value: &'a str) -> Self {
+    pub(crate) fn new(value: &'a str) -> Self {
         Self { rest: value }
     }
 
@@ -49,41 +49,43 @@ impl<'a> Iterator for Tokens<'a> {
                 self.take(length);
                 Token::Space
             }
-            b'"' => match quoted(bytes) {
+            b'"' => match quoted_length(bytes) {
                 Some(length) => Token::Quoted(self.take(length)),
                 None => Token::Unclosed(self.take(bytes.len())),
             },
-            b'(' => match comment(bytes) {
+            b'(' => match comment_length(bytes) {
                 Some(length) => Token::Comment(self.take(length)),
                 None => Token::Unclosed(self.take(bytes.len())),
             },
-            byte if is_mark(*byte) => {
+            byte if is_special(*byte) => {
                 self.take(1);
-                Token::Mark(char::from(*byte))
+                Token::Special(char::from(*byte))
             }
             b'=' if bytes.starts_with(b"=?") => {
-                let length = encoded_word(self.rest).unwrap_or_else(|| word(bytes));
+                let length = encoded_word_length(self.rest).unwrap_or_else(|| word_length(bytes));
                 Token::Word(self.take(length))
             }
-            b'[' => Token::Word(self.take(literal(bytes).unwrap_or_else(|| word(bytes)))),
-            _ => Token::Word(self.take(word(bytes))),
+            b'[' => {
+                Token::Word(self.take(literal_length(bytes).unwrap_or_else(|| word_length(bytes))))
+            }
+            _ => Token::Word(self.take(word_length(bytes))),
         };
         Some(token)
     }
 }
 
-const fn is_mark(byte: u8) -> bool {
+const fn is_special(byte: u8) -> bool {
     matches!(byte, b'<' | b'>' | b',' | b';' | b':' | b'@' | b')')
 }
 
-fn word(bytes: &[u8]) -> usize {
-    let ends = |byte: &u8| is_mark(*byte) || matches!(byte, b' ' | b'\t' | b'"' | b'(');
+fn word_length(bytes: &[u8]) -> usize {
+    let ends = |byte: &u8| is_special(*byte) || matches!(byte, b' ' | b'\t' | b'"' | b'(');
     let length = bytes.iter().skip(1).position(ends);
     length.map_or(bytes.len(), |length| length + 1)
 }
 
 /// Returns the length of a quoted string including its quotes, or `None` if it is unterminated.
-fn quoted(bytes: &[u8]) -> Option<usize> {
+fn quoted_length(bytes: &[u8]) -> Option<usize> {
     let mut escaped = false;
     let end = bytes.iter().skip(1).position(|byte| {
         let closes = *byte == b'"' && !escaped;
@@ -95,7 +97,7 @@ fn quoted(bytes: &[u8]) -> Option<usize> {
 
 /// Returns the length of a comment including its parentheses and nested comments, or `None` if it
 /// is unterminated.
-pub(crate) fn comment(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn comment_length(bytes: &[u8]) -> Option<usize> {
     let (mut depth, mut escaped) = (0_usize, false);
     let end = bytes.iter().position(|byte| {
         match byte {
@@ -111,14 +113,14 @@ pub(crate) fn comment(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Returns the length of an address literal such as `[192.0.2.1]` or `[IPv6:2001:db8::1]`.
-fn literal(bytes: &[u8]) -> Option<usize> {
+fn literal_length(bytes: &[u8]) -> Option<usize> {
     let end = bytes.iter().take(64).position(|byte| matches!(byte, b']' | b' ' | b'<'))?;
     (bytes.get(end) == Some(&b']')).then_some(end + 1)
 }
 
 /// Returns the length of the encoded word at the start of `text`. Some clients put whitespace,
 /// commas and other specials inside it.
-fn encoded_word(text: &str) -> Option<usize> {
+fn encoded_word_length(text: &str) -> Option<usize> {
     let inner = text.strip_prefix("=?")?;
     let (charset, rest) =
         inner.split_at_checked(inner.bytes().take(64).position(|b| b == b'?')?)?;
@@ -139,12 +141,12 @@ fn encoded_word(text: &str) -> Option<usize> {
 
 /// Returns the text of a token without its quotes or parentheses and without the backslashes of
 /// quoted pairs.
-pub(crate) fn content(token: Token<'_>) -> String {
+pub(crate) fn unquote(token: Token<'_>) -> String {
     let inner = match token {
         Token::Quoted(text) | Token::Comment(text) => text.get(1..text.len() - 1),
         Token::Unclosed(text) => text.get(1..),
         Token::Word(text) => return text.to_owned(),
-        Token::Space | Token::Mark(_) => None,
+        Token::Space | Token::Special(_) => None,
     };
     let mut out = String::new();
     let mut chars = inner.unwrap_or_default().chars();

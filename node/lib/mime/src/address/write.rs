@@ -1,11 +1,11 @@
 //! Formats address lists according to RFC 5322 §3.4.
 
-use super::phrase::{self, is_atom, quoted};
+use super::phrase::{self, is_atom, quote};
 use crate::MailAddress;
 
 /// The width at which a list is folded, so that a line with the field name stays within the
 /// recommended length (RFC 5322 §2.1.1).
-const LINE: usize = 66;
+const FOLD_WIDTH: usize = 66;
 
 /// Formats an address list as a folded field value. Non-ASCII display names become encoded words.
 pub fn write(list: &[MailAddress]) -> String {
@@ -17,10 +17,10 @@ pub fn write(list: &[MailAddress]) -> String {
             }
             continue;
         }
-        let mut text = one(address);
+        let mut text = format_address(address);
         if !std::mem::take(&mut first) {
             out.push(',');
-            let is_long = line + text.len() > LINE;
+            let is_long = line + text.len() > FOLD_WIDTH;
             out.push_str(if is_long { "\r\n\t" } else { " " });
             line = if is_long { 0 } else { line + 2 };
         }
@@ -37,12 +37,12 @@ pub fn write(list: &[MailAddress]) -> String {
     out
 }
 
-fn one(address: &MailAddress) -> String {
+fn format_address(address: &MailAddress) -> String {
     let mailbox = address.mailbox.as_deref().unwrap_or_default();
-    let Some(host) = &address.host else { return phrase::phrase(mailbox) };
-    let local = if is_dot_atom(mailbox) { mailbox.to_owned() } else { quoted(mailbox) };
+    let Some(host) = &address.host else { return phrase::format_phrase(mailbox) };
+    let local = if is_dot_atom(mailbox) { mailbox.to_owned() } else { quote(mailbox) };
     let spec = if host.is_empty() { local } else { format!("{local}@{host}") };
-    match address.name.as_deref().map(phrase::phrase) {
+    match address.name.as_deref().map(phrase::format_phrase) {
         Some(name) if !name.is_empty() => format!("{name} <{spec}>"),
         _ => spec,
     }
@@ -55,10 +55,10 @@ fn is_dot_atom(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::addresses;
+    use crate::parse_addresses;
 
     #[test]
-    fn what_was_meant_is_written_properly_and_reads_back() {
+    fn recovered_addresses_are_written_conformantly_and_round_trip() {
         for (value, written) in [
             ("ann@x.test; ben@x.test", "ann@x.test, ben@x.test"),
             ("Berg, Anna <anna@x.test>", "\"Berg, Anna\" <anna@x.test>"),
@@ -74,9 +74,9 @@ mod tests {
             ("undisclosed-recipients:", "undisclosed-recipients: ;"),
             ("say \"hi\\\\\" <a@x.test>", "\"say hi\\\\\" <a@x.test>"),
         ] {
-            let list = addresses(value, 100);
+            let list = parse_addresses(value, 100);
             assert_eq!(write(&list), written, "{value}");
-            let again = addresses(written, 100);
+            let again = parse_addresses(written, 100);
             let plain = |list: &[MailAddress]| -> Vec<_> {
                 list.iter()
                     .map(|a| {
@@ -90,10 +90,10 @@ mod tests {
             };
             assert_eq!(plain(&again), plain(&list), "{written}");
         }
-        let long = write(&addresses(&"somebody@example.test;".repeat(50), 100));
+        let long = write(&parse_addresses(&"somebody@example.test;".repeat(50), 100));
         assert!(
             long.split("\r\n").all(|line| line.len() <= 78)
-                && addresses(&long.replace("\r\n", ""), 100).len() == 50
+                && parse_addresses(&long.replace("\r\n", ""), 100).len() == 50
         );
     }
 }

@@ -4,16 +4,16 @@ use std::borrow::Cow;
 
 use mail_parser::decoders::base64::base64_decode;
 
-use crate::{Part, charset, quoted_printable};
+use crate::{BodyPart, charset, decode_quoted_printable};
 
-impl Part {
+impl BodyPart {
     /// Returns the decoded bytes of the part, which must belong to `message`. An unknown transfer
     /// encoding is treated as the identity encoding.
     pub fn content<'a>(&self, message: &'a [u8]) -> Cow<'a, [u8]> {
         let raw = message.get(self.body as usize..self.end as usize).unwrap_or_default();
         match self.encoding.as_str() {
             "base64" => base64_decode(raw).unwrap_or_else(|| base64(raw)).into(),
-            "quoted-printable" => quoted_printable(raw).into(),
+            "quoted-printable" => decode_quoted_printable(raw).into(),
             _ => raw.into(),
         }
     }
@@ -24,13 +24,13 @@ impl Part {
         let bytes = self.content(message);
         // Many clients declare ASCII but send UTF-8.
         let name = self.param("charset").filter(|name| !name.eq_ignore_ascii_case("us-ascii"));
-        let named = name.as_ref().and_then(|name| charset::decode(name.as_bytes(), &bytes));
-        match (named, std::str::from_utf8(&bytes)) {
+        let decoded = name.as_ref().and_then(|name| charset::decode(name.as_bytes(), &bytes));
+        match (decoded, std::str::from_utf8(&bytes)) {
             (Some(text), _) if !text.contains(char::REPLACEMENT_CHARACTER) => text,
             (_, Ok(text)) => text.to_owned(),
             // One invalid character does not justify decoding the rest with another charset.
-            (Some(text), _) if charset::is_mostly_good(&text) => text,
-            _ => charset::Charset::of(&[]).decode(&bytes).into_owned(),
+            (Some(text), _) if charset::is_mostly_valid(&text) => text,
+            _ => charset::HeaderDecoder::new(&[]).decode(&bytes).into_owned(),
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Part, Structure};
+use super::{BodyPart, MessageStructure};
 
-fn shape(part: &Part) -> String {
+fn shape(part: &BodyPart) -> String {
     let inner: Vec<String> = part.children.iter().map(shape).collect();
     let message = part.message.as_ref().map(|message| format!("<{}>", shape(&message.root)));
     format!(
@@ -30,7 +30,7 @@ fn multipart(kind: &str, boundary: &str, parts: &[&str]) -> String {
 }
 
 #[test]
-fn shapes_of_messages() {
+fn parses_part_trees() {
     let text = "\r\nhello";
     let html = "Content-Type: text/html\r\n\r\n<p>";
     let both = multipart("alternative", "b", &[text, html]);
@@ -62,16 +62,16 @@ fn shapes_of_messages() {
         // Lines end with a bare LF.
         ("Content-Type: multipart/mixed; boundary=x\n\n--x\n\none\n--x--\n".into(), "multipart/mixed(text/plain)"),
     ] {
-        assert_eq!(shape(&Structure::parse(message.as_bytes()).root), expected, "{message}");
+        assert_eq!(shape(&MessageStructure::parse(message.as_bytes()).root), expected, "{message}");
     }
 }
 
 #[test]
-fn offsets_and_lines_are_those_of_the_message() {
+fn offsets_and_line_counts_match_the_message() {
     let message = multipart("mixed", "b", &["A: 1\r\n\r\none\r\ntwo", "\r\n\r\nthree\r\n"]);
-    let root = Structure::parse(message.as_bytes()).root;
-    let body = |part: &Part| &message[part.body as usize..part.end as usize];
-    let header = |part: &Part| &message[part.header as usize..part.body as usize];
+    let root = MessageStructure::parse(message.as_bytes()).root;
+    let body = |part: &BodyPart| &message[part.body as usize..part.end as usize];
+    let header = |part: &BodyPart| &message[part.header as usize..part.body as usize];
     let [first, second] = &root.children[..] else { panic!("{root:?}") };
     assert_eq!((header(first), body(first), first.lines), ("A: 1\r\n\r\n", "one\r\ntwo", 2));
     assert_eq!((header(second), body(second), second.lines), ("\r\n", "\r\nthree\r\n", 2));
@@ -79,8 +79,8 @@ fn offsets_and_lines_are_those_of_the_message() {
 }
 
 #[test]
-fn envelope_and_fields_are_kept_as_they_stand() {
-    let structure = Structure::parse(
+fn envelope_and_content_fields_are_preserved() {
+    let structure = MessageStructure::parse(
         b"Date: Mon, 2 Nov 2026 10:00:00 +0100\r\nSubject: =?utf-8?q?a?=\r\n =?utf-8?q?b?=\r\n\
           From: Ada <ada@x>\r\nTo: b@x\r\nTo: c@x\r\nMessage-ID: <1@x>\r\nSubject: second\r\n\
           Content-Type: text/plain; charset=\"utf-8\"\r\nContent-Disposition: Attachment; filename*=utf-8''a%20b\r\n\
@@ -100,12 +100,12 @@ fn envelope_and_fields_are_kept_as_they_stand() {
     assert_eq!((part.id.as_deref(), part.md5.as_deref()), (Some("<c@x>"), Some("abc")));
 }
 
-fn count(part: &Part) -> usize {
+fn count(part: &BodyPart) -> usize {
     let message = part.message.as_ref().map_or(0, |message| count(&message.root));
     1 + message + part.children.iter().map(count).sum::<usize>()
 }
 
-fn depth(part: &Part) -> usize {
+fn depth(part: &BodyPart) -> usize {
     let message = part.message.as_ref().map_or(0, |message| depth(&message.root));
     1 + message.max(part.children.iter().map(depth).max().unwrap_or(0))
 }
@@ -138,12 +138,12 @@ fn hostile_messages_stay_within_bounds() {
         ("no line end", "x".repeat(16 << 20)),
     ] {
         let started = cpu_time::ThreadTime::now();
-        let structure = Structure::parse(message.as_bytes());
+        let structure = MessageStructure::parse(message.as_bytes());
         let took = started.elapsed();
         assert!(took < Duration::from_secs(10), "{name}: {took:?}");
-        assert!(count(&structure.root) <= Structure::MAX_PARTS + 1, "{name}");
-        assert!(depth(&structure.root) <= Structure::MAX_DEPTH + 1, "{name}");
-        assert!(structure.envelope.to.len() <= Structure::MAX_ADDRESSES, "{name}");
+        assert!(count(&structure.root) <= MessageStructure::MAX_PARTS + 1, "{name}");
+        assert!(depth(&structure.root) <= MessageStructure::MAX_DEPTH + 1, "{name}");
+        assert!(structure.envelope.to.len() <= MessageStructure::MAX_ADDRESSES, "{name}");
         let size = postcard::to_stdvec(&structure).unwrap().len();
         assert!(size < 2 << 20, "{name}: {size} bytes");
     }
@@ -179,18 +179,18 @@ fn mutated_messages_never_panic_and_keep_their_offsets_in_order() {
                 _ => bytes.truncate(at.max(1)),
             }
         }
-        let structure = Structure::parse(&bytes);
-        in_order(&structure.root, bytes.len());
+        let structure = MessageStructure::parse(&bytes);
+        assert_offsets_ordered(&structure.root, bytes.len());
     }
 }
 
-fn in_order(part: &Part, length: usize) {
+fn assert_offsets_ordered(part: &BodyPart, length: usize) {
     assert!(
         part.header <= part.body && part.body <= part.end && part.end as usize <= length,
         "{part:?}"
     );
     for child in part.children.iter().chain(part.message.iter().map(|message| &message.root)) {
         assert!(part.body <= child.header && child.end <= part.end, "{part:?} {child:?}");
-        in_order(child, length);
+        assert_offsets_ordered(child, length);
     }
 }

@@ -1,8 +1,8 @@
 //! Parses `calendar-data` and `address-data`, which specify what a report returns of each object.
 
-use posthouse_groupware::{Selection, filter::Span};
+use posthouse_groupware::{ComponentSelection, filter::TimeRange};
 
-use super::error::Refused;
+use super::error::RequestError;
 use super::filter;
 use super::name::{CALDAV, CARDDAV, cal, card};
 use super::xml::Element;
@@ -10,29 +10,29 @@ use super::xml::Element;
 /// The options for returning events and tasks. By default, they are returned as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CalendarData {
-    pub dates: Dates,
+    pub recurrence: RecurrenceMode,
     /// The range to which the periods of a VFREEBUSY are limited (`limit-freebusy-set`).
-    pub busy: Option<Span>,
+    pub free_busy_range: Option<TimeRange>,
     /// The parts to return. `None` selects the whole object.
-    pub selection: Option<Selection>,
+    pub selection: Option<ComponentSelection>,
 }
 
 /// The form in which a recurring object is returned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Dates {
+pub enum RecurrenceMode {
     /// The object is returned as stored.
     #[default]
-    All,
+    Unchanged,
     /// Each instance in the range is returned as a separate component, in UTC (`expand`).
-    Expanded(Span),
+    Expanded(TimeRange),
     /// Only the overrides that affect the range are returned with the master component
     /// (`limit-recurrence-set`).
-    Limited(Span),
+    Limited(TimeRange),
 }
 
 /// The options for returning cards. By default, they are returned as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CardData {
+pub struct AddressData {
     /// The vCard version: 3 or 4.
     pub version: Option<u8>,
     /// The property names, each with its `novalue` flag. `None` selects all properties.
@@ -40,7 +40,7 @@ pub struct CardData {
 }
 
 impl CalendarData {
-    pub(super) fn parse(data: &Element) -> Result<Self, Refused> {
+    pub(super) fn parse(data: &Element) -> Result<Self, RequestError> {
         if !matches!(data.attribute("content-type"), None | Some("text/calendar"))
             || !matches!(data.attribute("version"), None | Some("2.0"))
         {
@@ -49,10 +49,16 @@ impl CalendarData {
         let mut found = Self::default();
         for child in data.children() {
             match child.name.parts() {
-                (CALDAV, "expand") => found.dates = Dates::Expanded(closed(child)?),
-                (CALDAV, "limit-recurrence-set") => found.dates = Dates::Limited(closed(child)?),
-                (CALDAV, "limit-freebusy-set") => found.busy = Some(closed(child)?),
-                (CALDAV, "comp") => found.selection = Some(selection(child)?),
+                (CALDAV, "expand") => {
+                    found.recurrence = RecurrenceMode::Expanded(parse_bounded_range(child)?)
+                }
+                (CALDAV, "limit-recurrence-set") => {
+                    found.recurrence = RecurrenceMode::Limited(parse_bounded_range(child)?)
+                }
+                (CALDAV, "limit-freebusy-set") => {
+                    found.free_busy_range = Some(parse_bounded_range(child)?)
+                }
+                (CALDAV, "comp") => found.selection = Some(parse_selection(child)?),
                 _ => {}
             }
         }
@@ -61,26 +67,27 @@ impl CalendarData {
 }
 
 /// Parses a `CALDAV:comp` element.
-fn selection(component: &Element) -> Result<Selection, Refused> {
-    let of = |name| component.children().filter(move |child| child.name == (CALDAV, name));
-    let has = |name| of(name).next().is_some();
+fn parse_selection(component: &Element) -> Result<ComponentSelection, RequestError> {
+    let children_named =
+        |name| component.children().filter(move |child| child.name == (CALDAV, name));
+    let has = |name| children_named(name).next().is_some();
     // An empty element, such as `<comp name="VTIMEZONE"/>`, selects the whole component.
-    let whole = component.children().next().is_none();
-    Ok(Selection {
-        name: filter::name(component)?,
-        properties: match whole || has("allprop") {
+    let is_empty = component.children().next().is_none();
+    Ok(ComponentSelection {
+        name: filter::name_attribute(component)?,
+        properties: match is_empty || has("allprop") {
             true => None,
-            false => Some(of("prop").map(property).collect::<Result<_, _>>()?),
+            false => Some(children_named("prop").map(parse_property).collect::<Result<_, _>>()?),
         },
-        components: match whole || has("allcomp") {
+        components: match is_empty || has("allcomp") {
             true => None,
-            false => Some(of("comp").map(selection).collect::<Result<_, _>>()?),
+            false => Some(children_named("comp").map(parse_selection).collect::<Result<_, _>>()?),
         },
     })
 }
 
-impl CardData {
-    pub(super) fn parse(data: &Element) -> Result<Self, Refused> {
+impl AddressData {
+    pub(super) fn parse(data: &Element) -> Result<Self, RequestError> {
         let unsupported = || Err(card::SUPPORTED_ADDRESS_DATA.into());
         if !matches!(data.attribute("content-type"), None | Some("text/vcard")) {
             return unsupported();
@@ -95,22 +102,22 @@ impl CardData {
             data.children().filter(|one| one.name == (CARDDAV, "prop")).collect();
         let properties = match properties.is_empty() || data.child((CARDDAV, "allprop")).is_some() {
             true => None,
-            false => Some(properties.into_iter().map(property).collect::<Result<_, _>>()?),
+            false => Some(properties.into_iter().map(parse_property).collect::<Result<_, _>>()?),
         };
         Ok(Self { version, properties })
     }
 }
 
-fn property(property: &Element) -> Result<(String, bool), Refused> {
-    Ok((filter::name(property)?, property.attribute("novalue") == Some("yes")))
+fn parse_property(property: &Element) -> Result<(String, bool), RequestError> {
+    Ok((filter::name_attribute(property)?, property.attribute("novalue") == Some("yes")))
 }
 
 /// Parses a time range that must have both bounds, because an unbounded recurrence set cannot be
 /// expanded.
-fn closed(range: &Element) -> Result<Span, Refused> {
-    let span = filter::span(range)?;
+fn parse_bounded_range(range: &Element) -> Result<TimeRange, RequestError> {
+    let span = filter::parse_time_range(range)?;
     match span.from > i64::MIN && span.to < i64::MAX {
         true => Ok(span),
-        false => Err(Refused::Malformed("A time range needs a beginning and an end here.")),
+        false => Err(RequestError::Malformed("A time range needs a beginning and an end here.")),
     }
 }

@@ -1,37 +1,37 @@
 //! Request errors and their response bodies.
 
-use super::name::{DAV, Known, dav};
-use super::writer::Writer;
+use super::name::{DAV, StaticName, dav};
+use super::writer::XmlWriter;
 
 /// A failed precondition or postcondition. Clients decide by its name how to proceed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub enum FailedCondition {
     /// A condition without further details.
-    Named(Known),
+    Named(StaticName),
     /// A condition that refers to resources, such as the one that already has a UID.
-    At(Known, Vec<String>),
+    WithHrefs(StaticName, Vec<String>),
     /// The missing privileges, each with its resource.
-    NeedPrivileges(Vec<(String, Known)>),
+    NeedPrivileges(Vec<(String, StaticName)>),
 }
 
 /// The reason why a request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum RequestError {
     /// The request is malformed, for the given reason.
     Malformed(&'static str),
     /// The request exceeds a size limit.
     TooLarge(&'static str),
     /// The request is well-formed, but a condition has failed.
-    Condition(Condition),
+    FailedCondition(FailedCondition),
 }
 
-impl Refused {
+impl RequestError {
     /// Returns the HTTP status code.
     pub fn status(&self) -> u16 {
         match self {
             Self::Malformed(_) => 400,
             Self::TooLarge(_) => 413,
-            Self::Condition(_) => 403,
+            Self::FailedCondition(_) => 403,
         }
     }
 
@@ -41,37 +41,41 @@ impl Refused {
             Self::Malformed(reason) | Self::TooLarge(reason) => {
                 ("text/plain; charset=utf-8", format!("{reason}\n").into_bytes())
             }
-            Self::Condition(condition) => ("application/xml; charset=utf-8", condition.body()),
+            Self::FailedCondition(condition) => {
+                ("application/xml; charset=utf-8", condition.body())
+            }
         }
     }
 }
 
-impl From<Known> for Refused {
-    fn from(name: Known) -> Self {
-        Self::Condition(Condition::Named(name))
+impl From<StaticName> for RequestError {
+    fn from(name: StaticName) -> Self {
+        Self::FailedCondition(FailedCondition::Named(name))
     }
 }
 
-impl Condition {
+impl FailedCondition {
     /// Returns a response body: a `DAV:error` element that contains the condition.
     pub fn body(&self) -> Vec<u8> {
-        let mut writer = Writer::new((DAV, "error"));
+        let mut writer = XmlWriter::new((DAV, "error"));
         self.write(&mut writer);
         writer.finish()
     }
 
-    pub(super) fn write(&self, writer: &mut Writer) {
-        let hrefs = |writer: &mut Writer, hrefs: &[String]| {
+    pub(super) fn write(&self, writer: &mut XmlWriter) {
+        let hrefs = |writer: &mut XmlWriter, hrefs: &[String]| {
             hrefs.iter().for_each(|href| writer.text((DAV, "href"), href));
         };
         match self {
             Self::Named(name) => writer.empty(*name),
-            Self::At(name, of) => writer.inside(*name, &[], |writer| hrefs(writer, of)),
-            Self::NeedPrivileges(missing) => writer.inside(dav::NEED_PRIVILEGES, &[], |writer| {
+            Self::WithHrefs(name, resources) => {
+                writer.element(*name, &[], |writer| hrefs(writer, resources))
+            }
+            Self::NeedPrivileges(missing) => writer.element(dav::NEED_PRIVILEGES, &[], |writer| {
                 for (href, privilege) in missing {
-                    writer.inside((DAV, "resource"), &[], |writer| {
+                    writer.element((DAV, "resource"), &[], |writer| {
                         writer.text((DAV, "href"), href);
-                        writer.inside((DAV, "privilege"), &[], |writer| writer.empty(*privilege));
+                        writer.element((DAV, "privilege"), &[], |writer| writer.empty(*privilege));
                     });
                 }
             }),
@@ -86,23 +90,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_name_the_condition() {
+    fn error_body_names_the_condition() {
         for (condition, expected) in [
-            (Condition::Named(dav::VALID_SYNC_TOKEN), dav::VALID_SYNC_TOKEN),
+            (FailedCondition::Named(dav::VALID_SYNC_TOKEN), dav::VALID_SYNC_TOKEN),
             (
-                Condition::At(cal::NO_UID_CONFLICT, vec!["/dav/cal/a&b".into()]),
+                FailedCondition::WithHrefs(cal::NO_UID_CONFLICT, vec!["/dav/cal/a&b".into()]),
                 cal::NO_UID_CONFLICT,
             ),
             (
-                Condition::NeedPrivileges(vec![("/dav/".into(), dav::WRITE_CONTENT)]),
+                FailedCondition::NeedPrivileges(vec![("/dav/".into(), dav::WRITE_CONTENT)]),
                 dav::NEED_PRIVILEGES,
             ),
         ] {
-            let refused = Refused::Condition(condition);
-            assert_eq!(refused.status(), 403);
-            let (kind, body) = refused.body();
+            let rejection = RequestError::FailedCondition(condition);
+            assert_eq!(rejection.status(), 403);
+            let (kind, body) = rejection.body();
             assert!(kind.starts_with("application/xml"));
-            let error = Element::read(&body).unwrap();
+            let error = Element::parse(&body).unwrap();
             assert_eq!(error.name, (DAV, "error"));
             let inside: Vec<_> = error.children().collect();
             assert_eq!(inside.len(), 1);
@@ -117,6 +121,6 @@ mod tests {
                 assert!(privilege.child(dav::WRITE_CONTENT).is_some());
             }
         }
-        assert_eq!(Refused::Malformed("no").body().1, b"no\n");
+        assert_eq!(RequestError::Malformed("no").body().1, b"no\n");
     }
 }

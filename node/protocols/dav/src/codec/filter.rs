@@ -1,23 +1,23 @@
 //! Parses the filters of `calendar-query` and `addressbook-query` (RFC 4791 §9.7, RFC 6352 §10.5).
 
 use posthouse_groupware::filter::{
-    CardFilter, ComponentFilter, MatchType, ParameterFilter, PropertyFilter, Span, TextMatch,
+    CardFilter, ComponentFilter, MatchType, ParameterFilter, PropertyFilter, TextMatch, TimeRange,
 };
 use time::{Date, Month};
 
-use super::error::Refused;
-use super::name::{CALDAV, Known, cal, card};
+use super::error::RequestError;
+use super::name::{CALDAV, StaticName, cal, card};
 use super::xml::Element;
 
 /// The maximum number of elements in a filter. Each one is evaluated against every object.
 const MAX_CONDITIONS: usize = 500;
 
 /// Parses `CALDAV:filter`.
-pub(super) fn calendar(filter: &Element) -> Result<ComponentFilter, Refused> {
-    bounded(filter, cal::SUPPORTED_FILTER.into())?;
+pub(super) fn parse_calendar_filter(filter: &Element) -> Result<ComponentFilter, RequestError> {
+    check_size(filter, cal::SUPPORTED_FILTER.into())?;
     let mut inside = filter.children();
     let found = match (inside.next(), inside.next()) {
-        (Some(one), None) if one.name == (CALDAV, "comp-filter") => component(one)?,
+        (Some(one), None) if one.name == (CALDAV, "comp-filter") => parse_comp_filter(one)?,
         _ => return Err(cal::VALID_FILTER.into()),
     };
     // Any other root would match nothing, and the client would conclude that the calendar is empty.
@@ -25,12 +25,12 @@ pub(super) fn calendar(filter: &Element) -> Result<ComponentFilter, Refused> {
 }
 
 /// Parses `CARDDAV:filter`.
-pub(super) fn cards(filter: &Element) -> Result<CardFilter, Refused> {
-    bounded(filter, card::SUPPORTED_FILTER.into())?;
-    let mut found = CardFilter { all: all(filter)?, ..CardFilter::default() };
+pub(super) fn parse_card_filter(filter: &Element) -> Result<CardFilter, RequestError> {
+    check_size(filter, card::SUPPORTED_FILTER.into())?;
+    let mut found = CardFilter { all_of: is_all_of(filter)?, ..CardFilter::default() };
     for child in filter.children() {
         match child.name.parts() {
-            (_, "prop-filter") => found.properties.push(property(child)?),
+            (_, "prop-filter") => found.properties.push(parse_prop_filter(child)?),
             _ => return Err(card::SUPPORTED_FILTER.into()),
         }
     }
@@ -38,12 +38,12 @@ pub(super) fn cards(filter: &Element) -> Result<CardFilter, Refused> {
 }
 
 /// Parses a `time-range`, which may be unbounded at one end.
-pub(super) fn span(range: &Element) -> Result<Span, Refused> {
+pub(super) fn parse_time_range(range: &Element) -> Result<TimeRange, RequestError> {
     let bound = |name, open| match range.attribute(name) {
-        Some(text) => moment(text).ok_or(cal::VALID_FILTER.into()),
-        None => Ok::<_, Refused>(open),
+        Some(text) => parse_utc_time(text).ok_or(cal::VALID_FILTER.into()),
+        None => Ok::<_, RequestError>(open),
     };
-    let span = Span { from: bound("start", i64::MIN)?, to: bound("end", i64::MAX)? };
+    let span = TimeRange { from: bound("start", i64::MIN)?, to: bound("end", i64::MAX)? };
     let endless = span.from == i64::MIN && span.to == i64::MAX;
     match span.from < span.to && !endless {
         true => Ok(span),
@@ -52,15 +52,19 @@ pub(super) fn span(range: &Element) -> Result<Span, Refused> {
 }
 
 /// Parses a `text-match`, or the `match` element of a principal search.
-pub(super) fn text_match(text: &Element) -> Result<TextMatch, Refused> {
-    let exact = match text.attribute("collation") {
+pub(super) fn parse_text_match(text: &Element) -> Result<TextMatch, RequestError> {
+    let case_sensitive = match text.attribute("collation") {
         None | Some("default" | "i;ascii-casemap" | "i;unicode-casemap") => false,
         Some("i;octet") => true,
         Some(_) => {
-            return Err(either(text, cal::SUPPORTED_COLLATION, card::SUPPORTED_COLLATION));
+            return Err(condition_for_namespace(
+                text,
+                cal::SUPPORTED_COLLATION,
+                card::SUPPORTED_COLLATION,
+            ));
         }
     };
-    let how = match text.attribute("match-type") {
+    let match_type = match text.attribute("match-type") {
         None | Some("contains") => MatchType::Contains,
         Some("equals") => MatchType::Equals,
         Some("starts-with") => MatchType::StartsWith,
@@ -68,12 +72,12 @@ pub(super) fn text_match(text: &Element) -> Result<TextMatch, Refused> {
         Some(_) => return Err(unsupported(text)),
     };
     let negate = text.attribute("negate-condition") == Some("yes");
-    Ok(TextMatch { text: text.text().into_owned(), how, exact, negate })
+    Ok(TextMatch { text: text.text().into_owned(), match_type, case_sensitive, negate })
 }
 
 /// Parses a time such as `20260131T120000Z`. Other forms are rejected, because a misinterpreted
 /// time would return the wrong events.
-pub fn moment(text: &str) -> Option<i64> {
+pub fn parse_utc_time(text: &str) -> Option<i64> {
     let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     if date.len() != 8 || time.len() != 6 || !digits(date) || !digits(time) {
@@ -89,14 +93,14 @@ pub fn moment(text: &str) -> Option<i64> {
     Some(moment.assume_utc().unix_timestamp())
 }
 
-fn component(filter: &Element) -> Result<ComponentFilter, Refused> {
-    let mut found = ComponentFilter { name: name(filter)?, ..ComponentFilter::default() };
+fn parse_comp_filter(filter: &Element) -> Result<ComponentFilter, RequestError> {
+    let mut found = ComponentFilter { name: name_attribute(filter)?, ..ComponentFilter::default() };
     for child in filter.children() {
         match child.name.parts() {
-            (CALDAV, "is-not-defined") => found.absent = true,
-            (CALDAV, "time-range") => found.span = Some(span(child)?),
-            (CALDAV, "prop-filter") => found.properties.push(property(child)?),
-            (CALDAV, "comp-filter") => found.components.push(component(child)?),
+            (CALDAV, "is-not-defined") => found.is_not_defined = true,
+            (CALDAV, "time-range") => found.time_range = Some(parse_time_range(child)?),
+            (CALDAV, "prop-filter") => found.properties.push(parse_prop_filter(child)?),
+            (CALDAV, "comp-filter") => found.components.push(parse_comp_filter(child)?),
             _ => return Err(cal::SUPPORTED_FILTER.into()),
         }
     }
@@ -105,57 +109,63 @@ fn component(filter: &Element) -> Result<ComponentFilter, Refused> {
 
 /// Parses a `prop-filter`. CalDAV and CardDAV differ only in the `test` attribute and the number of
 /// text matches.
-fn property(filter: &Element) -> Result<PropertyFilter, Refused> {
-    let calendar = filter.name == (CALDAV, "prop-filter");
+fn parse_prop_filter(filter: &Element) -> Result<PropertyFilter, RequestError> {
+    let is_caldav = filter.name == (CALDAV, "prop-filter");
     let mut found = PropertyFilter {
-        name: name(filter)?,
-        any: !calendar && !all(filter)?,
+        name: name_attribute(filter)?,
+        any_of: !is_caldav && !is_all_of(filter)?,
         ..PropertyFilter::default()
     };
     for child in filter.children() {
         match child.name.parts() {
-            (_, "is-not-defined") => found.absent = true,
-            (CALDAV, "time-range") if calendar => found.span = Some(span(child)?),
-            (_, "text-match") => found.texts.push(text_match(child)?),
-            (_, "param-filter") => found.parameters.push(parameter(child)?),
+            (_, "is-not-defined") => found.is_not_defined = true,
+            (CALDAV, "time-range") if is_caldav => {
+                found.time_range = Some(parse_time_range(child)?)
+            }
+            (_, "text-match") => found.texts.push(parse_text_match(child)?),
+            (_, "param-filter") => found.parameters.push(parse_param_filter(child)?),
             _ => return Err(unsupported(filter)),
         }
     }
     Ok(found)
 }
 
-fn parameter(filter: &Element) -> Result<ParameterFilter, Refused> {
-    let mut found = ParameterFilter { name: name(filter)?, ..ParameterFilter::default() };
+fn parse_param_filter(filter: &Element) -> Result<ParameterFilter, RequestError> {
+    let mut found = ParameterFilter { name: name_attribute(filter)?, ..ParameterFilter::default() };
     for child in filter.children() {
         match child.name.parts() {
-            (_, "is-not-defined") => found.absent = true,
-            (_, "text-match") => found.text = Some(text_match(child)?),
+            (_, "is-not-defined") => found.is_not_defined = true,
+            (_, "text-match") => found.text = Some(parse_text_match(child)?),
             _ => return Err(unsupported(filter)),
         }
     }
     Ok(found)
 }
 
-fn unsupported(filter: &Element) -> Refused {
-    either(filter, cal::SUPPORTED_FILTER, card::SUPPORTED_FILTER)
+fn unsupported(filter: &Element) -> RequestError {
+    condition_for_namespace(filter, cal::SUPPORTED_FILTER, card::SUPPORTED_FILTER)
 }
 
 /// Selects the CalDAV or the CardDAV form of a condition by the namespace of `element`.
-fn either(of: &Element, calendar: Known, card: Known) -> Refused {
-    if of.name.parts().0 == CALDAV { calendar.into() } else { card.into() }
+fn condition_for_namespace(
+    element: &Element,
+    calendar: StaticName,
+    card: StaticName,
+) -> RequestError {
+    if element.name.parts().0 == CALDAV { calendar.into() } else { card.into() }
 }
 
 /// Returns the `name` attribute in upper case. Component, property and parameter names are
 /// case-insensitive.
-pub(super) fn name(element: &Element) -> Result<String, Refused> {
+pub(super) fn name_attribute(element: &Element) -> Result<String, RequestError> {
     match element.attribute("name") {
         Some(name) if !name.is_empty() => Ok(name.to_ascii_uppercase()),
-        _ => Err(Refused::Malformed("A component or property has no name.")),
+        _ => Err(RequestError::Malformed("A component or property has no name.")),
     }
 }
 
 /// Returns whether the `test` attribute is `allof` rather than `anyof`.
-fn all(filter: &Element) -> Result<bool, Refused> {
+fn is_all_of(filter: &Element) -> Result<bool, RequestError> {
     match filter.attribute("test") {
         None | Some("anyof") => Ok(false),
         Some("allof") => Ok(true),
@@ -163,29 +173,29 @@ fn all(filter: &Element) -> Result<bool, Refused> {
     }
 }
 
-fn bounded(filter: &Element, refused: Refused) -> Result<(), Refused> {
+fn check_size(filter: &Element, error: RequestError) -> Result<(), RequestError> {
     fn count(element: &Element) -> usize {
         element.children().map(|child| 1 + count(child)).sum()
     }
-    if count(filter) <= MAX_CONDITIONS { Ok(()) } else { Err(refused) }
+    if count(filter) <= MAX_CONDITIONS { Ok(()) } else { Err(error) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse(inside: &str) -> Result<ComponentFilter, Refused> {
+    fn parse(inside: &str) -> Result<ComponentFilter, RequestError> {
         let xml = format!("<filter xmlns='{CALDAV}'>{inside}</filter>");
-        calendar(&Element::read(xml.as_bytes()).unwrap())
+        parse_calendar_filter(&Element::parse(xml.as_bytes()).unwrap())
     }
 
-    fn parse_cards(inside: &str) -> Result<CardFilter, Refused> {
+    fn parse_cards(inside: &str) -> Result<CardFilter, RequestError> {
         let xml = format!("<filter xmlns='{}' {inside}</filter>", super::super::name::CARDDAV);
-        cards(&Element::read(xml.as_bytes()).unwrap())
+        parse_card_filter(&Element::parse(xml.as_bytes()).unwrap())
     }
 
     #[test]
-    fn calendar_filters_become_values() {
+    fn calendar_filters_are_parsed() {
         let filter = parse(
             r#"<comp-filter name="VCALENDAR"><comp-filter name="vevent">
                 <time-range start="20260101T000000Z" end="20260102T000000Z"/>
@@ -198,28 +208,28 @@ mod tests {
         );
         let event = ComponentFilter {
             name: "VEVENT".into(),
-            span: Some(Span { from: 1_767_225_600, to: 1_767_312_000 }),
+            time_range: Some(TimeRange { from: 1_767_225_600, to: 1_767_312_000 }),
             properties: vec![PropertyFilter {
                 name: "ATTENDEE".into(),
                 texts: vec![TextMatch {
                     text: " Ö ".into(),
-                    how: MatchType::Contains,
-                    exact: true,
+                    match_type: MatchType::Contains,
+                    case_sensitive: true,
                     negate: true,
                 }],
                 parameters: vec![ParameterFilter {
                     name: "PARTSTAT".into(),
-                    absent: true,
+                    is_not_defined: true,
                     text: None,
                 }],
                 ..PropertyFilter::default()
             }],
             components: vec![ComponentFilter {
                 name: "VALARM".into(),
-                absent: true,
+                is_not_defined: true,
                 ..ComponentFilter::default()
             }],
-            absent: false,
+            is_not_defined: false,
         };
         let expected = ComponentFilter {
             name: "VCALENDAR".into(),
@@ -230,13 +240,13 @@ mod tests {
     }
 
     #[test]
-    fn filters_that_cannot_be_kept_are_refused() {
+    fn invalid_and_unsupported_filters_are_rejected() {
         let range = |range: &str| {
             parse(&format!("<comp-filter name='VCALENDAR'><time-range {range}/></comp-filter>"))
         };
-        let open = |from, to| Some(Span { from, to });
-        assert_eq!(range("start='19700101T000001Z'").unwrap().span, open(1, i64::MAX));
-        assert_eq!(range("end='19691231T235959Z'").unwrap().span, open(i64::MIN, -1));
+        let open = |from, to| Some(TimeRange { from, to });
+        assert_eq!(range("start='19700101T000001Z'").unwrap().time_range, open(1, i64::MAX));
+        assert_eq!(range("end='19691231T235959Z'").unwrap().time_range, open(i64::MIN, -1));
         for bad in [
             "",
             "start='20260102T000000Z' end='20260101T000000Z'",
@@ -267,23 +277,23 @@ mod tests {
         let many = "<comp-filter name='VEVENT'/>".repeat(MAX_CONDITIONS);
         let many = parse(&format!("<comp-filter name='VCALENDAR'>{many}</comp-filter>"));
         assert_eq!(many, Err(cal::SUPPORTED_FILTER.into()));
-        assert!(matches!(parse("<comp-filter/>"), Err(Refused::Malformed(_))));
+        assert!(matches!(parse("<comp-filter/>"), Err(RequestError::Malformed(_))));
     }
 
     #[test]
-    fn card_filters_become_values() {
+    fn card_filters_are_parsed() {
         assert_eq!(parse_cards(">"), Ok(CardFilter::default()));
         let filter = parse_cards(
             r#"test="allof"><prop-filter name="FN"><text-match match-type="starts-with">a</text-match></prop-filter>
             <prop-filter name="EMAIL" test="allof"><text-match>b</text-match><text-match match-type="equals">c</text-match></prop-filter>"#,
         )
         .unwrap();
-        assert!(filter.all);
+        assert!(filter.all_of);
         let [name, mail] = &*filter.properties else { panic!("{filter:?}") };
-        assert!(name.any && !mail.any);
-        assert_eq!(name.texts[0].how, MatchType::StartsWith);
+        assert!(name.any_of && !mail.any_of);
+        assert_eq!(name.texts[0].match_type, MatchType::StartsWith);
         assert_eq!(
-            mail.texts.iter().map(|text| text.how).collect::<Vec<_>>(),
+            mail.texts.iter().map(|text| text.match_type).collect::<Vec<_>>(),
             [MatchType::Contains, MatchType::Equals]
         );
         for bad in ["test='some'>", "><comp-filter name='VEVENT'/>"] {

@@ -17,54 +17,54 @@ pub const APPLE: &str = "http://apple.com/ns/ical/";
 pub(super) const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
 /// A borrowed namespace and local name.
-pub type Parts<'a> = (&'a str, &'a str);
+pub type NameRef<'a> = (&'a str, &'a str);
 /// A name that is known at compile time.
-pub type Known = Parts<'static>;
+pub type StaticName = NameRef<'static>;
 
 /// An owned XML name, known or not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Name {
-    space: Cow<'static, str>,
+pub struct XmlName {
+    namespace: Cow<'static, str>,
     local: Box<str>,
 }
 
-impl Name {
+impl XmlName {
     /// Creates a name. `namespace` is empty for a name without a namespace.
-    pub fn new(space: &str, local: &str) -> Self {
+    pub fn new(namespace: &str, local: &str) -> Self {
         let known =
-            [DAV, CALDAV, CARDDAV, CS, APPLE, XML, ""].into_iter().find(|one| *one == space);
-        let space = known.map_or_else(|| Cow::Owned(space.to_owned()), Cow::Borrowed);
-        Self { space, local: local.into() }
+            [DAV, CALDAV, CARDDAV, CS, APPLE, XML, ""].into_iter().find(|one| *one == namespace);
+        let namespace = known.map_or_else(|| Cow::Owned(namespace.to_owned()), Cow::Borrowed);
+        Self { namespace, local: local.into() }
     }
 
     /// Returns the namespace and local name, for comparison with the constants.
-    pub fn parts(&self) -> Parts<'_> {
-        (&self.space, &self.local)
+    pub fn parts(&self) -> NameRef<'_> {
+        (&self.namespace, &self.local)
     }
 
     /// Parses the output of [`fmt::Display`].
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         // A namespace can contain a brace, but a local name cannot.
-        let (space, local) = text.strip_prefix('{')?.rsplit_once('}')?;
-        super::xml::is_name(local).then(|| Self::new(space, local))
+        let (namespace, local) = text.strip_prefix('{')?.rsplit_once('}')?;
+        super::xml::is_valid_name(local).then(|| Self::new(namespace, local))
     }
 }
 
 /// Formats the name as `{DAV:}displayname`, which is its key in the store.
-impl fmt::Display for Name {
+impl fmt::Display for XmlName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{{{}}}{}", self.space, self.local)
+        write!(f, "{{{}}}{}", self.namespace, self.local)
     }
 }
 
-impl From<Parts<'_>> for Name {
-    fn from((space, local): Parts<'_>) -> Self {
-        Self::new(space, local)
+impl From<NameRef<'_>> for XmlName {
+    fn from((namespace, local): NameRef<'_>) -> Self {
+        Self::new(namespace, local)
     }
 }
 
-impl PartialEq<Parts<'_>> for Name {
-    fn eq(&self, other: &Parts<'_>) -> bool {
+impl PartialEq<NameRef<'_>> for XmlName {
+    fn eq(&self, other: &NameRef<'_>) -> bool {
         self.parts() == *other
     }
 }
@@ -73,7 +73,7 @@ macro_rules! names {
     ($space:ident: $($constant:ident $local:literal)*) => {
         $(
             #[doc = concat!("`", $local, "`")]
-            pub const $constant: super::Known = (super::$space, $local);
+            pub const $constant: super::StaticName = (super::$space, $local);
         )*
     };
 }
@@ -269,16 +269,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_match_and_come_back() {
-        let name = Name::new("DAV:", "getetag");
+    fn names_compare_and_round_trip() {
+        let name = XmlName::new("DAV:", "getetag");
         assert!(matches!(name.parts(), dav::GET_ETAG));
         assert!(name == dav::GET_ETAG && name != cal::SCHEDULE_TAG);
         assert_eq!(name.to_string(), "{DAV:}getetag");
-        for name in [name, Name::new("", "x"), Name::new("urn:{odd}", "größe")] {
-            assert_eq!(Name::read(&name.to_string()), Some(name));
+        for name in [name, XmlName::new("", "x"), XmlName::new("urn:{odd}", "größe")] {
+            assert_eq!(XmlName::parse(&name.to_string()), Some(name));
         }
         for bad in ["getetag", "{DAV:}", "{DAV:}a b", "{DAV:", ""] {
-            assert_eq!(Name::read(bad), None, "{bad}");
+            assert_eq!(XmlName::parse(bad), None, "{bad}");
         }
     }
 }

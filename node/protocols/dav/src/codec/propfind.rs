@@ -1,7 +1,7 @@
 //! Parses PROPFIND requests (RFC 4918 §9.1).
 
-use super::error::Refused;
-use super::name::{DAV, Name};
+use super::error::RequestError;
+use super::name::{DAV, XmlName};
 use super::xml::Element;
 
 /// The maximum number of properties in one request. Each one is looked up for every resource. Apple
@@ -12,33 +12,34 @@ const MAX_PROPERTIES: usize = 250;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Propfind {
     /// `prop`: the listed properties.
-    Properties(Vec<Name>),
+    Properties(Vec<XmlName>),
     /// `allprop`: the default properties, and those listed in `include`.
-    All(Vec<Name>),
+    All(Vec<XmlName>),
     /// `propname`: the names of all properties, without values.
     Names,
 }
 
 impl Propfind {
     /// Parses a request body. An empty body means `allprop`.
-    pub fn parse(body: &[u8]) -> Result<Self, Refused> {
+    pub fn parse(body: &[u8]) -> Result<Self, RequestError> {
         if body.trim_ascii().is_empty() {
             return Ok(Self::All(Vec::new()));
         }
-        let root = Element::read(body)?;
+        let root = Element::parse(body)?;
         match root.name == (DAV, "propfind") {
-            true => Self::find(&root)?.ok_or(Refused::Malformed("No property is asked for.")),
-            false => Err(Refused::Malformed("This is not a DAV:propfind.")),
+            true => Self::from_element(&root)?
+                .ok_or(RequestError::Malformed("No property is asked for.")),
+            false => Err(RequestError::Malformed("This is not a DAV:propfind.")),
         }
     }
 
     /// Parses the property selection within `root`. Reports use the same elements.
-    pub(super) fn find(root: &Element) -> Result<Option<Self>, Refused> {
+    pub(super) fn from_element(root: &Element) -> Result<Option<Self>, RequestError> {
         if let Some(properties) = root.child((DAV, "prop")) {
-            return Ok(Some(Self::Properties(names(properties)?)));
+            return Ok(Some(Self::Properties(child_names(properties)?)));
         }
         if root.child((DAV, "allprop")).is_some() {
-            let include = root.child((DAV, "include")).map(names).transpose()?;
+            let include = root.child((DAV, "include")).map(child_names).transpose()?;
             return Ok(Some(Self::All(include.unwrap_or_default())));
         }
         Ok(root.child((DAV, "propname")).map(|_| Self::Names))
@@ -46,14 +47,14 @@ impl Propfind {
 }
 
 /// Returns the distinct names of the child elements.
-pub(super) fn names(of: &Element) -> Result<Vec<Name>, Refused> {
+pub(super) fn child_names(parent: &Element) -> Result<Vec<XmlName>, RequestError> {
     let mut names = Vec::new();
-    for child in of.children() {
+    for child in parent.children() {
         if !names.contains(&child.name) {
             names.push(child.name.clone());
         }
         if names.len() > MAX_PROPERTIES {
-            return Err(Refused::TooLarge("Too many properties are asked for."));
+            return Err(RequestError::TooLarge("Too many properties are asked for."));
         }
     }
     Ok(names)
@@ -64,12 +65,12 @@ mod tests {
     use super::super::name::{CS, cal, cs, dav};
     use super::*;
 
-    fn names(of: &[super::super::name::Known]) -> Vec<Name> {
-        of.iter().map(|name| Name::from(*name)).collect()
+    fn names(parent: &[super::super::name::StaticName]) -> Vec<XmlName> {
+        parent.iter().map(|name| XmlName::from(*name)).collect()
     }
 
     #[test]
-    fn all_forms_are_read() {
+    fn all_propfind_forms_are_parsed() {
         for (body, expected) in [
             ("", Propfind::All(vec![])),
             (" \r\n", Propfind::All(vec![])),
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn others_are_refused() {
+    fn malformed_and_oversized_bodies_are_rejected() {
         for bad in [
             "<propfind/>",
             "<propfind xmlns='DAV:'/>",
@@ -120,12 +121,12 @@ mod tests {
             "x",
         ] {
             let refused = Propfind::parse(bad.as_bytes());
-            assert!(matches!(refused, Err(Refused::Malformed(_))), "{bad} {refused:?}");
+            assert!(matches!(refused, Err(RequestError::Malformed(_))), "{bad} {refused:?}");
         }
         let many: String = (0..=MAX_PROPERTIES).map(|number| format!("<p{number}/>")).collect();
         let many = format!("<propfind xmlns='DAV:'><prop xmlns='{CS}'>{many}</prop></propfind>");
         assert!(Propfind::parse(many.as_bytes()).is_err());
         let many = many.replace("<prop xmlns='http://calendarserver.org/ns/'>", "<prop>");
-        assert!(matches!(Propfind::parse(many.as_bytes()), Err(Refused::TooLarge(_))));
+        assert!(matches!(Propfind::parse(many.as_bytes()), Err(RequestError::TooLarge(_))));
     }
 }

@@ -1,26 +1,26 @@
 //! Parses PROPPATCH, MKCOL and MKCALENDAR requests (RFC 4918 §9.2, RFC 5689, RFC 4791 §5.3.1).
 
-use super::error::Refused;
+use super::error::RequestError;
 use super::filter;
-use super::name::{CALDAV, DAV, Name, XML, cal, card, dav};
+use super::name::{CALDAV, DAV, XML, XmlName, cal, card, dav};
 use super::xml::Element;
 
 /// The property changes of a request, in order. They are applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proppatch(pub Vec<Change>);
+pub struct Proppatch(pub Vec<PropertyChange>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum PropertyChange {
     /// Sets a property to the whole element, including its language. [`Element::to_xml`] serialises
     /// it for storage.
     Set(Element),
-    Remove(Name),
+    Remove(XmlName),
 }
 
 /// A request to create a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mkcol {
-    pub making: Making,
+    pub collection_type: CollectionType,
     /// The supported component types of a calendar, such as `VEVENT` or `VTODO`. The list is empty
     /// if the client specifies none.
     pub components: Vec<String>,
@@ -30,31 +30,35 @@ pub struct Mkcol {
 
 /// The type of collection to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Making {
+pub enum CollectionType {
     /// A collection that is neither a calendar nor an address book.
-    Folder,
+    Plain,
     /// A calendar or a task list.
     Calendar,
     AddressBook,
 }
 
 impl Proppatch {
-    pub fn parse(body: &[u8]) -> Result<Self, Refused> {
-        let root = Element::read(body)?;
+    pub fn parse(body: &[u8]) -> Result<Self, RequestError> {
+        let root = Element::parse(body)?;
         if root.name != (DAV, "propertyupdate") {
-            return Err(Refused::Malformed("This is not a DAV:propertyupdate."));
+            return Err(RequestError::Malformed("This is not a DAV:propertyupdate."));
         }
         let mut changes = Vec::new();
-        for step in root.children() {
-            match step.name.parts() {
-                (DAV, "set") => changes.extend(properties(&root, step).map(Change::Set)),
-                (DAV, "remove") => changes
-                    .extend(properties(&root, step).map(|property| Change::Remove(property.name))),
+        for instruction in root.children() {
+            match instruction.name.parts() {
+                (DAV, "set") => {
+                    changes.extend(properties(&root, instruction).map(PropertyChange::Set))
+                }
+                (DAV, "remove") => changes.extend(
+                    properties(&root, instruction)
+                        .map(|property| PropertyChange::Remove(property.name)),
+                ),
                 _ => {}
             }
         }
         match changes.is_empty() {
-            true => Err(Refused::Malformed("No property is changed.")),
+            true => Err(RequestError::Malformed("No property is changed.")),
             false => Ok(Self(changes)),
         }
     }
@@ -62,24 +66,30 @@ impl Proppatch {
 
 impl Mkcol {
     /// Parses the body of MKCOL, or of MKCALENDAR if `calendar` is set. The body may be empty.
-    pub fn parse(body: &[u8], calendar: bool) -> Result<Self, Refused> {
-        let making = if calendar { Making::Calendar } else { Making::Folder };
-        let mut found = Self { making, components: Vec::new(), properties: Vec::new() };
+    pub fn parse(body: &[u8], calendar: bool) -> Result<Self, RequestError> {
+        let collection_type =
+            if calendar { CollectionType::Calendar } else { CollectionType::Plain };
+        let mut found = Self { collection_type, components: Vec::new(), properties: Vec::new() };
         if body.trim_ascii().is_empty() {
             return Ok(found);
         }
-        let root = Element::read(body)?;
+        let root = Element::parse(body)?;
         if !matches!(root.name.parts(), (DAV, "mkcol") | (CALDAV, "mkcalendar")) {
-            return Err(Refused::Malformed("This is neither DAV:mkcol nor CALDAV:mkcalendar."));
+            return Err(RequestError::Malformed(
+                "This is neither DAV:mkcol nor CALDAV:mkcalendar.",
+            ));
         }
-        let steps = root.children().filter(|step| step.name == (DAV, "set"));
-        for property in steps.flat_map(|step| properties(&root, step)) {
+        let instructions = root.children().filter(|instruction| instruction.name == (DAV, "set"));
+        for property in instructions.flat_map(|instruction| properties(&root, instruction)) {
             match property.name.parts() {
-                dav::RESOURCE_TYPE if !calendar => found.making = making_of(&property)?,
+                dav::RESOURCE_TYPE if !calendar => {
+                    found.collection_type = parse_resource_type(&property)?
+                }
                 dav::RESOURCE_TYPE => {}
                 cal::SUPPORTED_CALENDAR_COMPONENT_SET => {
                     let components = property.children().filter(|one| one.name == (CALDAV, "comp"));
-                    found.components = components.map(filter::name).collect::<Result<_, _>>()?;
+                    found.components =
+                        components.map(filter::name_attribute).collect::<Result<_, _>>()?;
                 }
                 _ => found.properties.push(property),
             }
@@ -88,25 +98,28 @@ impl Mkcol {
     }
 }
 
-fn making_of(kind: &Element) -> Result<Making, Refused> {
-    let mut making = Making::Folder;
+fn parse_resource_type(kind: &Element) -> Result<CollectionType, RequestError> {
+    let mut collection_type = CollectionType::Plain;
     for child in kind.children() {
-        making = match (child.name.parts(), making) {
-            (dav::COLLECTION, _) => making,
-            (cal::CALENDAR, Making::Folder) => Making::Calendar,
-            (card::ADDRESSBOOK, Making::Folder) => Making::AddressBook,
+        collection_type = match (child.name.parts(), collection_type) {
+            (dav::COLLECTION, _) => collection_type,
+            (cal::CALENDAR, CollectionType::Plain) => CollectionType::Calendar,
+            (card::ADDRESSBOOK, CollectionType::Plain) => CollectionType::AddressBook,
             _ => return Err(dav::VALID_RESOURCE_TYPE.into()),
         };
     }
-    Ok(making)
+    Ok(collection_type)
 }
 
 /// Returns the properties of a `set` or `remove` instruction, each with its inherited `xml:lang`.
-fn properties<'a>(root: &'a Element, step: &'a Element) -> impl Iterator<Item = Element> + 'a {
+fn properties<'a>(
+    root: &'a Element,
+    instruction: &'a Element,
+) -> impl Iterator<Item = Element> + 'a {
     let language =
         |of: &Element| of.attributes.iter().find(|(name, _)| *name == (XML, "lang")).cloned();
-    let outer = language(step).or_else(|| language(root));
-    let lists = step.children().filter(|list| list.name == (DAV, "prop"));
+    let outer = language(instruction).or_else(|| language(root));
+    let lists = instruction.children().filter(|list| list.name == (DAV, "prop"));
     lists.flat_map(move |list| {
         let outer = language(list).or_else(|| outer.clone());
         list.children().map(move |property| {
@@ -137,8 +150,12 @@ mod tests {
   <A:set><A:prop><x:odd xmlns:x="urn:x"><x:in/></x:odd></A:prop></A:set>
 </A:propertyupdate>"##;
         let Proppatch(changes) = Proppatch::parse(body.as_bytes()).unwrap();
-        let [Change::Set(color), Change::Set(name), Change::Remove(gone), Change::Set(odd)] =
-            &*changes
+        let [
+            PropertyChange::Set(color),
+            PropertyChange::Set(name),
+            PropertyChange::Remove(gone),
+            PropertyChange::Set(odd),
+        ] = &*changes
         else {
             panic!("{changes:?}")
         };
@@ -158,17 +175,24 @@ mod tests {
             ["", "<propertyupdate xmlns='DAV:'/>", "<set xmlns='DAV:'><prop><a/></prop></set>"]
         {
             assert!(
-                matches!(Proppatch::parse(bad.as_bytes()), Err(Refused::Malformed(_))),
+                matches!(Proppatch::parse(bad.as_bytes()), Err(RequestError::Malformed(_))),
                 "{bad}"
             );
         }
     }
 
     #[test]
-    fn collections_are_made_as_programs_ask() {
-        let empty = Mkcol { making: Making::Calendar, components: vec![], properties: vec![] };
+    fn mkcol_and_mkcalendar_bodies_are_parsed() {
+        let empty = Mkcol {
+            collection_type: CollectionType::Calendar,
+            components: vec![],
+            properties: vec![],
+        };
         assert_eq!(Mkcol::parse(b"", true), Ok(empty.clone()));
-        assert_eq!(Mkcol::parse(b"", false), Ok(Mkcol { making: Making::Folder, ..empty }));
+        assert_eq!(
+            Mkcol::parse(b"", false),
+            Ok(Mkcol { collection_type: CollectionType::Plain, ..empty })
+        );
         // Apple Reminders
         let tasks = r#"<B:mkcalendar xmlns:B="urn:ietf:params:xml:ns:caldav"><A:set xmlns:A="DAV:"><A:prop>
             <B:supported-calendar-component-set><B:comp name="VTODO"/></B:supported-calendar-component-set>
@@ -176,8 +200,8 @@ mod tests {
             <D:calendar-order xmlns:D="http://apple.com/ns/ical/">3</D:calendar-order></A:prop></A:set></B:mkcalendar>"#;
         let tasks = Mkcol::parse(tasks.as_bytes(), true).unwrap();
         assert_eq!(
-            (tasks.making, &*tasks.components),
-            (Making::Calendar, &["VTODO".to_owned()][..])
+            (tasks.collection_type, &*tasks.components),
+            (CollectionType::Calendar, &["VTODO".to_owned()][..])
         );
         let names: Vec<_> = tasks.properties.iter().map(|property| property.name.parts()).collect();
         assert_eq!(names, [dav::DISPLAY_NAME, apple::CALENDAR_ORDER]);
@@ -186,7 +210,7 @@ mod tests {
             "<mkcol xmlns=\"DAV:\" xmlns:CARD=\"{CARDDAV}\"><set><prop><resourcetype><collection/><CARD:addressbook/></resourcetype><displayname>Leute</displayname><CARD:addressbook-description/></prop></set></mkcol>"
         );
         let book = Mkcol::parse(book.as_bytes(), false).unwrap();
-        assert_eq!((book.making, book.properties.len()), (Making::AddressBook, 2));
+        assert_eq!((book.collection_type, book.properties.len()), (CollectionType::AddressBook, 2));
         for kind in ["<collection/><principal/>", "<C:calendar/><CR:addressbook/>"] {
             let odd = format!(
                 "<mkcol xmlns='DAV:' xmlns:C='{CALDAV}' xmlns:CR='{CARDDAV}'><set><prop><resourcetype>{kind}</resourcetype></prop></set></mkcol>"

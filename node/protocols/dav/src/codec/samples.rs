@@ -38,7 +38,7 @@ pub(crate) const APPLE_DELEGATES: &str = r#"<?xml version="1.0" encoding="UTF-8"
 "#;
 
 /// Apple Calendar searches for an attendee.
-pub(crate) const APPLE_PEOPLE: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
+pub(crate) const APPLE_PRINCIPAL_SEARCH: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <A:principal-property-search xmlns:A="DAV:" test="anyof">
   <A:property-search>
     <A:prop><A:displayname/></A:prop>
@@ -90,7 +90,7 @@ pub(crate) const VDIRSYNCER_MULTIGET: &str = r#"<?xml version="1.0" encoding="ut
 pub(crate) const TSDAV_EXPANDED: &str = r#"<c:calendar-query xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:cs="http://calendarserver.org/ns/" xmlns:ca="http://apple.com/ns/ical/" xmlns:d="DAV:"><d:prop><d:getetag/><c:calendar-data><c:expand start="20260101T000000Z" end="20260201T000000Z"/></c:calendar-data></d:prop><c:filter><c:comp-filter name="VCALENDAR"><c:comp-filter name="VEVENT"><c:time-range start="20260101T000000Z" end="20260201T000000Z"/></c:comp-filter></c:comp-filter></c:filter></c:calendar-query>"#;
 
 /// Partial retrieval (RFC 4791 §7.8.1), with other options that few clients use.
-pub(crate) const PARTS: &str = r#"<C:calendar-query xmlns:D="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><D:prop><C:calendar-data content-type="text/calendar" version="2.0">
+pub(crate) const PARTIAL_RETRIEVAL: &str = r#"<C:calendar-query xmlns:D="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><D:prop><C:calendar-data content-type="text/calendar" version="2.0">
 <C:comp name="VCALENDAR"><C:prop name="VERSION"/><C:comp name="VEVENT"><C:prop name="UID"/><C:prop name="DTSTART" novalue="yes"/><C:allcomp/></C:comp><C:comp name="VTIMEZONE"/></C:comp>
 <C:limit-recurrence-set start="20260101T000000Z" end="20260201T000000Z"/><C:limit-freebusy-set start="20260101T000000Z" end="20260201T000000Z"/></C:calendar-data></D:prop>
 <C:filter><C:comp-filter name="VCALENDAR"/></C:filter><C:timezone>BEGIN:VCALENDAR&#13;
@@ -100,7 +100,7 @@ END:VCALENDAR</C:timezone></C:calendar-query>"#;
 pub(crate) const FREE_BUSY: &str = r#"<C:free-busy-query xmlns:C="urn:ietf:params:xml:ns:caldav"><C:time-range start="20260101T000000Z" end="20260102T000000Z"/></C:free-busy-query>"#;
 
 /// Bodies of methods other than REPORT.
-const OTHERS: [&str; 4] = [
+const OTHER_METHODS: [&str; 4] = [
     r#"<A:propfind xmlns:A="DAV:"><A:prop><A:resourcetype/><B:getctag xmlns:B="http://calendarserver.org/ns/"/></A:prop></A:propfind>"#,
     r##"<A:propertyupdate xmlns:A="DAV:" xml:lang="de"><A:set><A:prop><D:calendar-color xmlns:D="http://apple.com/ns/ical/" symbolic-color="red">#FF2968FF</D:calendar-color></A:prop></A:set><A:remove><A:prop><x:y xmlns:x="urn:x"/></A:prop></A:remove></A:propertyupdate>"##,
     r#"<mkcol xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><set><prop><resourcetype><collection/><C:calendar/></resourcetype><displayname>A</displayname><C:supported-calendar-component-set><C:comp name="VTODO"/></C:supported-calendar-component-set></prop></set></mkcol>"#,
@@ -112,7 +112,7 @@ pub(crate) fn all() -> Vec<&'static str> {
         APPLE_SYNC,
         APPLE_MULTIGET,
         APPLE_DELEGATES,
-        APPLE_PEOPLE,
+        APPLE_PRINCIPAL_SEARCH,
         DAVX5_QUERY,
         DAVX5_CARDS,
         THUNDERBIRD_SYNC,
@@ -120,8 +120,8 @@ pub(crate) fn all() -> Vec<&'static str> {
         EVOLUTION_TASKS,
         VDIRSYNCER_MULTIGET,
         TSDAV_EXPANDED,
-        PARTS,
+        PARTIAL_RETRIEVAL,
         FREE_BUSY,
     ];
-    reports.into_iter().chain(OTHERS).collect()
+    reports.into_iter().chain(OTHER_METHODS).collect()
 }

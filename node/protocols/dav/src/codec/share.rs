@@ -1,22 +1,22 @@
 //! Parses the POST requests of Apple's calendar sharing extension, which are sent to a calendar or
 //! a home.
 
-use super::error::Refused;
+use super::error::RequestError;
 use super::name::CS;
 use super::xml::Element;
 
 /// The body of a sharing request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Posted {
+pub enum SharingRequest {
     /// `CS:share`: changes who has access to a calendar.
-    Share(Vec<Invite>),
+    Share(Vec<ShareChange>),
     /// `CS:invite-reply`: the response to a sharing invitation.
     Reply {
         /// The href of the shared calendar.
-        shared: String,
+        calendar_href: String,
         accepted: bool,
         /// The ID of the invitation.
-        to: Option<String>,
+        in_reply_to: Option<String>,
         /// The name that the sharee gives the calendar.
         summary: Option<String>,
     },
@@ -24,16 +24,16 @@ pub enum Posted {
 
 /// A change to one sharee's access.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Invite {
+pub enum ShareChange {
     /// Grants access.
     Set {
         /// A `mailto:` URI or a principal URL.
-        who: String,
+        href: String,
         /// The sharee's display name.
         name: Option<String>,
         /// The name of the calendar for the sharee.
         summary: Option<String>,
-        access: Access,
+        access: ShareAccess,
     },
     /// Revokes all access.
     Remove(String),
@@ -41,61 +41,61 @@ pub enum Invite {
 
 /// The access level of a sharee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum ShareAccess {
     Read,
     Write,
 }
 
-impl Posted {
-    pub fn parse(body: &[u8]) -> Result<Self, Refused> {
-        let root = Element::read(body)?;
+impl SharingRequest {
+    pub fn parse(body: &[u8]) -> Result<Self, RequestError> {
+        let root = Element::parse(body)?;
         match root.name.parts() {
             (CS, "share") => {
                 let entries = root.children().filter_map(|entry| match entry.name.parts() {
-                    (CS, "set") => Some(set(entry)),
-                    (CS, "remove") => Some(href(entry).map(Invite::Remove)),
+                    (CS, "set") => Some(parse_set(entry)),
+                    (CS, "remove") => Some(required_href(entry).map(ShareChange::Remove)),
                     _ => None,
                 });
                 Ok(Self::Share(entries.collect::<Result<_, _>>()?))
             }
             (CS, "invite-reply") => Ok(Self::Reply {
-                shared: match root.child((CS, "hosturl")) {
-                    Some(host) => href(host)?,
-                    None => return Err(Refused::Malformed("The shared calendar is missing.")),
+                calendar_href: match root.child((CS, "hosturl")) {
+                    Some(host) => required_href(host)?,
+                    None => return Err(RequestError::Malformed("The shared calendar is missing.")),
                 },
                 accepted: match ["invite-accepted", "invite-declined"]
                     .map(|name| root.child((CS, name)).is_some())
                 {
                     [true, false] => true,
                     [false, true] => false,
-                    _ => return Err(Refused::Malformed("An answer is yes or no.")),
+                    _ => return Err(RequestError::Malformed("An answer is yes or no.")),
                 },
-                to: text(&root, "in-reply-to"),
-                summary: text(&root, "summary"),
+                in_reply_to: child_text(&root, "in-reply-to"),
+                summary: child_text(&root, "summary"),
             }),
-            _ => Err(Refused::Malformed("This is neither CS:share nor CS:invite-reply.")),
+            _ => Err(RequestError::Malformed("This is neither CS:share nor CS:invite-reply.")),
         }
     }
 }
 
-fn set(entry: &Element) -> Result<Invite, Refused> {
+fn parse_set(entry: &Element) -> Result<ShareChange, RequestError> {
     let has = |name| entry.child((CS, name)).is_some();
     let access = match (has("read"), has("read-write")) {
-        (_, true) => Access::Write,
-        (true, false) => Access::Read,
-        _ => return Err(Refused::Malformed("It is not said what somebody may do.")),
+        (_, true) => ShareAccess::Write,
+        (true, false) => ShareAccess::Read,
+        _ => return Err(RequestError::Malformed("It is not said what somebody may do.")),
     };
-    let (name, summary) = (text(entry, "common-name"), text(entry, "summary"));
-    Ok(Invite::Set { who: href(entry)?, name, summary, access })
+    let (name, summary) = (child_text(entry, "common-name"), child_text(entry, "summary"));
+    Ok(ShareChange::Set { href: required_href(entry)?, name, summary, access })
 }
 
-fn href(of: &Element) -> Result<String, Refused> {
-    let href = of.hrefs().into_iter().next().filter(|href| !href.is_empty());
-    href.ok_or(Refused::Malformed("An address is missing."))
+fn required_href(parent: &Element) -> Result<String, RequestError> {
+    let href = parent.hrefs().into_iter().next().filter(|href| !href.is_empty());
+    href.ok_or(RequestError::Malformed("An address is missing."))
 }
 
-fn text(of: &Element, name: &str) -> Option<String> {
-    let text = of.child((CS, name)).map(|one| one.text().trim().to_owned());
+fn child_text(parent: &Element, name: &str) -> Option<String> {
+    let text = parent.child((CS, name)).map(|one| one.text().trim().to_owned());
     text.filter(|text| !text.is_empty())
 }
 
@@ -105,35 +105,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sharing_is_read() {
+    fn share_and_invite_reply_are_parsed() {
         let body = r#"<?xml version="1.0" encoding="UTF-8"?>
 <B:share xmlns:B="http://calendarserver.org/ns/">
   <B:set><A:href xmlns:A="DAV:">mailto:anna@example.com</A:href><B:common-name>Anna</B:common-name><B:read-write/></B:set>
   <B:set><A:href xmlns:A="DAV:">/dav/principals/x/</A:href><B:summary>Team</B:summary><B:read/></B:set>
   <B:remove><A:href xmlns:A="DAV:">mailto:bert@example.com</A:href></B:remove>
 </B:share>"#;
-        let set = |who: &str, name: Option<&str>, summary: Option<&str>, access| Invite::Set {
-            who: who.into(),
-            name: name.map(Into::into),
-            summary: summary.map(Into::into),
-            access,
-        };
+        let set =
+            |href: &str, name: Option<&str>, summary: Option<&str>, access| ShareChange::Set {
+                href: href.into(),
+                name: name.map(Into::into),
+                summary: summary.map(Into::into),
+                access,
+            };
         let expected = vec![
-            set("mailto:anna@example.com", Some("Anna"), None, Access::Write),
-            set("/dav/principals/x/", None, Some("Team"), Access::Read),
-            Invite::Remove("mailto:bert@example.com".into()),
+            set("mailto:anna@example.com", Some("Anna"), None, ShareAccess::Write),
+            set("/dav/principals/x/", None, Some("Team"), ShareAccess::Read),
+            ShareChange::Remove("mailto:bert@example.com".into()),
         ];
-        assert_eq!(Posted::parse(body.as_bytes()), Ok(Posted::Share(expected)));
+        assert_eq!(SharingRequest::parse(body.as_bytes()), Ok(SharingRequest::Share(expected)));
         let reply = format!(
             "<s:invite-reply xmlns:s='{CS}' xmlns='{DAV}'><href>mailto:anna@example.com</href><s:invite-accepted/><s:hosturl><href>/dav/cal/x/work/</href></s:hosturl><s:in-reply-to>7</s:in-reply-to></s:invite-reply>"
         );
-        let expected = Posted::Reply {
-            shared: "/dav/cal/x/work/".into(),
+        let expected = SharingRequest::Reply {
+            calendar_href: "/dav/cal/x/work/".into(),
             accepted: true,
-            to: Some("7".into()),
+            in_reply_to: Some("7".into()),
             summary: None,
         };
-        assert_eq!(Posted::parse(reply.as_bytes()), Ok(expected));
+        assert_eq!(SharingRequest::parse(reply.as_bytes()), Ok(expected));
         for bad in [
             reply.replace("<s:invite-accepted/>", ""),
             reply.replace("hosturl", "host"),
@@ -141,7 +142,10 @@ mod tests {
             body.replace("mailto:bert@example.com", ""),
             body.replace("share", "other"),
         ] {
-            assert!(matches!(Posted::parse(bad.as_bytes()), Err(Refused::Malformed(_))), "{bad}");
+            assert!(
+                matches!(SharingRequest::parse(bad.as_bytes()), Err(RequestError::Malformed(_))),
+                "{bad}"
+            );
         }
     }
 }

@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::multistatus::{Answer, propstats};
-use super::name::{CALDAV, CS, DAV, Known, Parts, cal, dav};
-use super::writer::Writer;
+use super::multistatus::{PropertyResult, write_propstats};
+use super::name::{CALDAV, CS, DAV, NameRef, StaticName, cal, dav};
+use super::writer::XmlWriter;
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Value<'a> {
+pub enum PropertyValue<'a> {
     /// An empty element. A PROPPATCH response also uses this value.
     Empty,
     Text(Cow<'a, str>),
@@ -18,26 +18,26 @@ pub enum Value<'a> {
     Hrefs(Vec<String>),
     /// Empty elements, as in `resourcetype`, `schedule-calendar-transp` and
     /// `allowed-sharing-modes`.
-    Names(Vec<Known>),
+    Names(Vec<StaticName>),
     /// The value of `current-user-privilege-set`.
-    Privileges(Vec<Known>),
+    Privileges(Vec<StaticName>),
     /// The value of `supported-privilege-set`: all privileges that this server supports.
     AllPrivileges,
     /// The value of `supported-report-set`.
-    Reports(Vec<Known>),
+    Reports(Vec<StaticName>),
     /// The value of `supported-calendar-component-set`.
     Components(Vec<Cow<'a, str>>),
     /// Strings, each in its own element, as in `email-address-set` and `supported-collation-set`.
-    Texts(Known, Vec<String>),
+    Texts(StaticName, Vec<String>),
     /// Media types with versions, each in its own element, as in `supported-calendar-data` and
     /// `supported-address-data`.
-    Formats(Known, &'static [(&'static str, &'static str)]),
+    Formats(StaticName, &'static [(&'static str, &'static str)]),
     /// The value of `acl`.
     Acl(Vec<Ace>),
     /// The value of `CS:invite`: the owner, followed by the sharees.
     Sharees(Vec<Sharee>),
     /// Resources with their properties, for `expand-property`.
-    Resources(Vec<(String, Vec<Answer<'a>>)>),
+    Resources(Vec<(String, Vec<PropertyResult<'a>>)>),
     /// The whole property element, as serialised by [`super::Element::to_xml`].
     Raw(Cow<'a, str>),
 }
@@ -46,9 +46,9 @@ pub enum Value<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ace {
     /// The URL of the principal.
-    pub who: String,
+    pub principal: String,
     /// The granted privileges.
-    pub privileges: Vec<Known>,
+    pub privileges: Vec<StaticName>,
     /// Whether the entry cannot be removed.
     pub protected: bool,
 }
@@ -57,49 +57,49 @@ pub struct Ace {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sharee {
     /// A `mailto:` URI or a principal URL.
-    pub who: String,
+    pub href: String,
     /// The display name.
     pub name: String,
     /// The access level, or `None` for the owner.
-    pub access: Option<super::Access>,
+    pub access: Option<super::ShareAccess>,
     /// Whether the sharee has accepted, or `None` if there is no response yet.
     pub accepted: Option<bool>,
 }
 
-impl<'a> From<&'a str> for Value<'a> {
+impl<'a> From<&'a str> for PropertyValue<'a> {
     fn from(text: &'a str) -> Self {
         Self::Text(text.into())
     }
 }
 
-impl From<String> for Value<'_> {
+impl From<String> for PropertyValue<'_> {
     fn from(text: String) -> Self {
         Self::Text(text.into())
     }
 }
 
-impl Value<'_> {
+impl PropertyValue<'_> {
     /// Writes a property with this value.
-    pub(super) fn write(&self, writer: &mut Writer, name: Parts<'_>) {
+    pub(super) fn write(&self, writer: &mut XmlWriter, name: NameRef<'_>) {
         match self {
             Self::Empty => writer.empty(name),
             Self::Text(text) => writer.text(name, text),
             Self::Raw(xml) => writer.raw(xml),
-            _ => writer.inside(name, &[], |writer| self.write_inside(writer)),
+            _ => writer.element(name, &[], |writer| self.write_children(writer)),
         }
     }
 
-    fn write_inside(&self, writer: &mut Writer) {
+    fn write_children(&self, writer: &mut XmlWriter) {
         match self {
             Self::Empty | Self::Text(_) | Self::Raw(_) => {}
             Self::Hrefs(hrefs) => hrefs.iter().for_each(|href| writer.text((DAV, "href"), href)),
             Self::Names(names) => names.iter().for_each(|name| writer.empty(*name)),
-            Self::Privileges(names) => privileges(writer, names),
-            Self::AllPrivileges => tree(writer, &PRIVILEGES),
+            Self::Privileges(names) => write_privileges(writer, names),
+            Self::AllPrivileges => write_privilege_tree(writer, &PRIVILEGES),
             Self::Reports(names) => {
                 for name in names {
-                    writer.inside((DAV, "supported-report"), &[], |writer| {
-                        writer.inside((DAV, "report"), &[], |writer| writer.empty(*name));
+                    writer.element((DAV, "supported-report"), &[], |writer| {
+                        writer.element((DAV, "report"), &[], |writer| writer.empty(*name));
                     });
                 }
             }
@@ -114,13 +114,13 @@ impl Value<'_> {
                     writer.empty_with(*name, &[("content-type", kind), ("version", version)]);
                 }
             }
-            Self::Acl(entries) => entries.iter().for_each(|entry| ace(writer, entry)),
-            Self::Sharees(all) => all.iter().for_each(|one| sharee(writer, one)),
+            Self::Acl(entries) => entries.iter().for_each(|entry| write_ace(writer, entry)),
+            Self::Sharees(all) => all.iter().for_each(|one| write_sharee(writer, one)),
             Self::Resources(resources) => {
-                for (href, answers) in resources {
-                    writer.inside((DAV, "response"), &[], |writer| {
+                for (href, results) in resources {
+                    writer.element((DAV, "response"), &[], |writer| {
                         writer.text((DAV, "href"), href);
-                        propstats(writer, answers, false);
+                        write_propstats(writer, results, false);
                     });
                 }
             }
@@ -137,26 +137,28 @@ pub fn http_date(seconds: i64) -> String {
     date.ok().and_then(|date| date.format(format).ok()).unwrap_or_default()
 }
 
-fn privileges(writer: &mut Writer, names: &[Known]) {
+fn write_privileges(writer: &mut XmlWriter, names: &[StaticName]) {
     for name in names {
-        writer.inside((DAV, "privilege"), &[], |writer| writer.empty(*name));
+        writer.element((DAV, "privilege"), &[], |writer| writer.empty(*name));
     }
 }
 
-fn ace(writer: &mut Writer, entry: &Ace) {
-    writer.inside((DAV, "ace"), &[], |writer| {
-        writer.inside((DAV, "principal"), &[], |writer| writer.text((DAV, "href"), &entry.who));
-        writer.inside((DAV, "grant"), &[], |writer| privileges(writer, &entry.privileges));
+fn write_ace(writer: &mut XmlWriter, entry: &Ace) {
+    writer.element((DAV, "ace"), &[], |writer| {
+        writer.element((DAV, "principal"), &[], |writer| {
+            writer.text((DAV, "href"), &entry.principal)
+        });
+        writer.element((DAV, "grant"), &[], |writer| write_privileges(writer, &entry.privileges));
         if entry.protected {
             writer.empty((DAV, "protected"));
         }
     });
 }
 
-fn sharee(writer: &mut Writer, one: &Sharee) {
+fn write_sharee(writer: &mut XmlWriter, one: &Sharee) {
     let element = if one.access.is_some() { "user" } else { "organizer" };
-    writer.inside((CS, element), &[], |writer| {
-        writer.text((DAV, "href"), &one.who);
+    writer.element((CS, element), &[], |writer| {
+        writer.text((DAV, "href"), &one.href);
         writer.text((CS, "common-name"), &one.name);
         let Some(access) = one.access else { return };
         writer.empty(match one.accepted {
@@ -164,17 +166,17 @@ fn sharee(writer: &mut Writer, one: &Sharee) {
             Some(true) => (CS, "invite-accepted"),
             Some(false) => (CS, "invite-declined"),
         });
-        writer.inside((CS, "access"), &[], |writer| {
+        writer.element((CS, "access"), &[], |writer| {
             writer.empty(match access {
-                super::Access::Read => (CS, "read"),
-                super::Access::Write => (CS, "read-write"),
+                super::ShareAccess::Read => (CS, "read"),
+                super::ShareAccess::Write => (CS, "read-write"),
             });
         });
     });
 }
 
 /// A privilege, its description, and the privileges that it aggregates.
-struct Privilege(Known, &'static str, &'static [Self]);
+struct Privilege(StaticName, &'static str, &'static [Self]);
 
 const PRIVILEGES: Privilege = Privilege(
     dav::ALL,
@@ -205,10 +207,13 @@ const PRIVILEGES: Privilege = Privilege(
     ],
 );
 
-fn tree(writer: &mut Writer, Privilege(name, meaning, inside): &Privilege) {
-    writer.inside((DAV, "supported-privilege"), &[], |writer| {
-        privileges(writer, &[*name]);
-        writer.text((DAV, "description"), meaning);
-        inside.iter().for_each(|one| tree(writer, one));
+fn write_privilege_tree(
+    writer: &mut XmlWriter,
+    Privilege(name, description, children): &Privilege,
+) {
+    writer.element((DAV, "supported-privilege"), &[], |writer| {
+        write_privileges(writer, &[*name]);
+        writer.text((DAV, "description"), description);
+        children.iter().for_each(|one| write_privilege_tree(writer, one));
     });
 }

@@ -1,6 +1,6 @@
 //! An XML writer. Text is always escaped, and characters that XML cannot represent are dropped.
 
-use super::name::{APPLE, CALDAV, CARDDAV, CS, DAV, Known, Parts};
+use super::name::{APPLE, CALDAV, CARDDAV, CS, DAV, NameRef, StaticName};
 
 /// The namespace prefixes that the root element declares.
 const PREFIXES: [(&str, &str); 5] =
@@ -8,19 +8,19 @@ const PREFIXES: [(&str, &str); 5] =
 
 /// An append-only XML document.
 #[derive(Debug)]
-pub struct Writer {
+pub struct XmlWriter {
     out: Vec<u8>,
-    root: Known,
+    root: StaticName,
 }
 
-impl Writer {
+impl XmlWriter {
     /// Starts a document, which [`XmlWriter::finish`] completes.
-    pub fn new(root: Known) -> Self {
+    pub fn new(root: StaticName) -> Self {
         let mut writer =
             Self { out: b"<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<".to_vec(), root };
-        writer.qualified(root);
-        for (space, prefix) in PREFIXES {
-            writer.attribute(&format!("xmlns:{prefix}"), space);
+        writer.write_name(root);
+        for (namespace, prefix) in PREFIXES {
+            writer.attribute(&format!("xmlns:{prefix}"), namespace);
         }
         writer.out.push(b'>');
         writer
@@ -30,7 +30,7 @@ impl Writer {
     /// has not returned.
     pub fn finish(mut self) -> Vec<u8> {
         self.out.extend_from_slice(b"</");
-        self.qualified(self.root);
+        self.write_name(self.root);
         self.out.extend_from_slice(b">\n");
         self.out
     }
@@ -50,33 +50,33 @@ impl Writer {
     }
 
     /// Writes an element with attributes, whose content `write` produces.
-    pub fn inside(
+    pub fn element(
         &mut self,
-        name: Parts<'_>,
+        name: NameRef<'_>,
         attributes: &[(&str, &str)],
         write: impl FnOnce(&mut Self),
     ) {
-        self.begin(name, attributes);
+        self.start_tag(name, attributes);
         self.out.push(b'>');
         write(self);
         self.out.extend_from_slice(b"</");
-        self.qualified(name);
+        self.write_name(name);
         self.out.push(b'>');
     }
 
     /// Writes an element that contains text.
-    pub fn text(&mut self, name: Parts<'_>, text: &str) {
-        self.inside(name, &[], |writer| escape(&mut writer.out, text, false));
+    pub fn text(&mut self, name: NameRef<'_>, text: &str) {
+        self.element(name, &[], |writer| escape(&mut writer.out, text, false));
     }
 
     /// Writes an empty element.
-    pub fn empty(&mut self, name: Parts<'_>) {
+    pub fn empty(&mut self, name: NameRef<'_>) {
         self.empty_with(name, &[]);
     }
 
     /// Writes an empty element with attributes.
-    pub fn empty_with(&mut self, name: Parts<'_>, attributes: &[(&str, &str)]) {
-        self.begin(name, attributes);
+    pub fn empty_with(&mut self, name: NameRef<'_>, attributes: &[(&str, &str)]) {
+        self.start_tag(name, attributes);
         self.out.extend_from_slice(b"/>");
     }
 
@@ -85,9 +85,9 @@ impl Writer {
         self.out.extend_from_slice(xml.as_bytes());
     }
 
-    fn begin(&mut self, name: Parts<'_>, attributes: &[(&str, &str)]) {
+    fn start_tag(&mut self, name: NameRef<'_>, attributes: &[(&str, &str)]) {
         self.out.push(b'<');
-        self.qualified(name);
+        self.write_name(name);
         if !name.0.is_empty() && prefix(name.0).is_none() {
             self.attribute("xmlns:x", name.0);
         }
@@ -96,9 +96,9 @@ impl Writer {
         }
     }
 
-    fn qualified(&mut self, (space, local): Parts<'_>) {
-        if !space.is_empty() {
-            self.out.extend_from_slice(prefix(space).unwrap_or("x").as_bytes());
+    fn write_name(&mut self, (namespace, local): NameRef<'_>) {
+        if !namespace.is_empty() {
+            self.out.extend_from_slice(prefix(namespace).unwrap_or("x").as_bytes());
             self.out.push(b':');
         }
         self.out.extend_from_slice(local.as_bytes());
@@ -109,8 +109,8 @@ impl Writer {
     }
 }
 
-fn prefix(space: &str) -> Option<&'static str> {
-    PREFIXES.iter().find(|(known, _)| *known == space).map(|(_, prefix)| *prefix)
+fn prefix(namespace: &str) -> Option<&'static str> {
+    PREFIXES.iter().find(|(known, _)| *known == namespace).map(|(_, prefix)| *prefix)
 }
 
 /// Writes ` name="value"`.
@@ -128,7 +128,7 @@ pub(super) fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
     let bytes = text.as_bytes();
     let mut from = 0;
     for (at, byte) in bytes.iter().enumerate() {
-        let (instead, length): (&[u8], usize) = match byte {
+        let (replacement, length): (&[u8], usize) = match byte {
             b'&' => (b"&amp;", 1),
             b'<' => (b"&lt;", 1),
             b'>' => (b"&gt;", 1),
@@ -143,15 +143,15 @@ pub(super) fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
             _ => continue,
         };
         out.extend_from_slice(bytes.get(from..at).unwrap_or_default());
-        out.extend_from_slice(instead);
+        out.extend_from_slice(replacement);
         from = at + length;
     }
     out.extend_from_slice(bytes.get(from..).unwrap_or_default());
 }
 
 /// Returns whether XML cannot represent a character, even as a character reference.
-pub(super) fn impossible(letter: char) -> bool {
-    matches!(letter, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
+pub(super) fn is_illegal_char(ch: char) -> bool {
+    matches!(ch, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
 }
 
 #[cfg(test)]
@@ -161,16 +161,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn output_round_trips_through_the_parser() {
         let text = "BEGIN:VCALENDAR\r\nSUMMARY:a < b & \"c\" ]]> \u{1}\u{fffe}\u{ffff}é\u{fffd}\u{1f600}\tü\r\n";
         let clean = text.replace(['\u{1}', '\u{fffe}', '\u{ffff}'], "");
-        let mut writer = Writer::new((DAV, "error"));
+        let mut writer = XmlWriter::new((DAV, "error"));
         writer.text(dav::DISPLAY_NAME, text);
-        writer.inside(("urn:a&\"b", "odd"), &[("name", "a\r\n\t\"<b")], |writer| {
+        writer.element(("urn:a&\"b", "odd"), &[("name", "a\r\n\t\"<b")], |writer| {
             writer.empty(("", "plain"));
             writer.empty_with(("urn:c", "other"), &[("z", "1")]);
         });
-        let root = Element::read(&writer.finish()).unwrap();
+        let root = Element::parse(&writer.finish()).unwrap();
         assert_eq!(root.child(dav::DISPLAY_NAME).unwrap().text(), clean);
         let odd = root.child(("urn:a&\"b", "odd")).unwrap();
         assert_eq!(odd.attribute("name"), Some("a\r\n\t\"<b"));

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
-mod meetings;
+mod scheduling;
 mod sharing;
 mod support;
 mod syncing;

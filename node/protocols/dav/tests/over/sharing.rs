@@ -1,77 +1,94 @@
 //! Tests shared folders and published calendars.
 
 use posthouse_directory::{
-    Access, Change, Deputy, Kind, Publication, ResourceInfo, Share, State, User,
+    AccountKind, AccountState, Change, Delegate, Publication, ResourceInfo, Share, ShareAccess,
+    User,
 };
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request, Response};
 
-use crate::support::{SPACES, Site, event, query};
+use crate::support::{NAMESPACES, TestServer, event, query};
 
 const ALARM: &str = "BEGIN:VALARM\nTRIGGER:-PT5M\nEND:VALARM";
 
 #[tokio::test]
-async fn who_sees_when_i_am_busy_learns_nothing_else() {
-    let site = Site::new().await;
-    let Site { anna, ben, .. } = &site;
-    anna.keep("secret-1", &format!("SUMMARY:secret\nLOCATION:secret\nX-A:secret\n{ALARM}")).await;
-    anna.keep("secret-2", "SUMMARY:secret\nTRANSP:TRANSPARENT").await;
-    let tasks = site.folder(anna.id, FolderUse::Tasks).await;
-    site.change(Share::set(anna.id, tasks, ben.id, Some(Access::Busy))).await;
-    let path = site.share(Some(Access::Busy)).await;
-    assert_eq!(ben.calendars().await, ["Calendar", "Tasks", "Calendar (ANNA)"]);
+async fn free_busy_access_reveals_only_times() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("secret-1", &format!("SUMMARY:secret\nLOCATION:secret\nX-A:secret\n{ALARM}"))
+        .await;
+    anna.put_event("secret-2", "SUMMARY:secret\nTRANSP:TRANSPARENT").await;
+    let tasks = site.folder_id(anna.id, FolderUse::Tasks).await;
+    site.change(Share::set(anna.id, tasks, ben.id, Some(ShareAccess::Busy))).await;
+    let path = site.share(Some(ShareAccess::Busy)).await;
+    assert_eq!(ben.calendar_names().await, ["Calendar", "Tasks", "Calendar (ANNA)"]);
 
     let synced = ben.sync(&path, "", "<getetag/><C:calendar-data/>").await;
-    let [href] = &synced.all("href")[..] else { panic!("{synced:?}") };
+    let [href] = &synced.element_texts("href")[..] else { panic!("{synced:?}") };
     let multiget = format!(
-        "<C:calendar-multiget {SPACES}><prop><C:calendar-data/></prop><href>{href}</href></C:calendar-multiget>"
+        "<C:calendar-multiget {NAMESPACES}><prop><C:calendar-data/></prop><href>{href}</href></C:calendar-multiget>"
     );
-    for answer in [
+    for response in [
         ben.get(href).await,
         ben.get(&path).await,
         ben.send("REPORT", &path, &[], &multiget).await,
         ben.send("REPORT", &path, &[], &query("", "")).await,
     ] {
-        let text = &answer.text;
-        assert!(text.contains("SUMMARY:Busy") && text.contains("20900102T090000Z"), "{answer:?}");
+        let text = &response.text;
+        assert!(text.contains("SUMMARY:Busy") && text.contains("20900102T090000Z"), "{response:?}");
         assert!(!text.contains("secret") && !text.contains("VALARM"), "{text}");
     }
-    assert_eq!(ben.find(&path, "1", "<getetag/>").await.all("href"), [path.clone(), href.clone()]);
+    assert_eq!(
+        ben.propfind(&path, "1", "<getetag/>").await.element_texts("href"),
+        [path.clone(), href.clone()]
+    );
     assert_eq!(ben.get(&format!("{path}secret-1.ics")).await.status, 404);
     for name in ["UID", "SUMMARY", "LOCATION"] {
         let filter = format!(
             "<C:prop-filter name='{name}'><C:text-match>secret</C:text-match></C:prop-filter>"
         );
-        assert!(!ben.send("REPORT", &path, &[], &query("", &filter)).await.has("href"), "{name}");
+        assert!(
+            !ben.send("REPORT", &path, &[], &query("", &filter)).await.has_element("href"),
+            "{name}"
+        );
     }
     let own = anna.get(&anna.path("calendar/secret-1.ics")).await;
-    assert!(!synced.all("getetag")[0].contains(own.header("etag").trim_matches('"')));
-    let rights = ben.find(&path, "0", "<current-user-privilege-set/>").await;
-    assert!(rights.has("read-free-busy") && !rights.has("read") && !rights.has("bind"));
+    assert!(!synced.element_texts("getetag")[0].contains(own.header("etag").trim_matches('"')));
+    let rights = ben.propfind(&path, "0", "<current-user-privilege-set/>").await;
+    assert!(
+        rights.has_element("read-free-busy")
+            && !rights.has_element("read")
+            && !rights.has_element("bind")
+    );
 
     // A cancelled event is reported to Ben as removed. A change of his access invalidates his sync
     // token.
-    let token = &synced.all("sync-token")[0];
-    anna.keep("secret-1", "STATUS:CANCELLED").await;
-    let news = ben.sync(&path, token, "<getetag/>").await;
+    let token = &synced.element_texts("sync-token")[0];
+    anna.put_event("secret-1", "STATUS:CANCELLED").await;
+    let changes = ben.sync(&path, token, "<getetag/>").await;
     assert!(
-        news.all("href") == [href.clone()] && news.all("status")[0].contains("404"),
-        "{news:?}"
+        changes.element_texts("href") == [href.clone()]
+            && changes.element_texts("status")[0].contains("404"),
+        "{changes:?}"
     );
-    site.share(Some(Access::Read)).await;
-    assert!(ben.sync(&path, token, "<getetag/>").await.has("valid-sync-token"));
+    site.share(Some(ShareAccess::Read)).await;
+    assert!(ben.sync(&path, token, "<getetag/>").await.has_element("valid-sync-token"));
 }
 
 #[tokio::test]
-async fn private_events_alarms_and_colours_stay_ones_own() {
-    let site = Site::new().await;
-    let Site { anna, ben, .. } = &site;
-    anna.keep("private", "SUMMARY:Dentist\nCLASS:PRIVATE").await;
-    anna.keep("open", &format!("SUMMARY:Tea\n{ALARM}")).await;
-    let path = site.share(Some(Access::Own)).await;
+async fn private_events_alarms_and_colours_are_not_shared() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("private", "SUMMARY:Dentist\nCLASS:PRIVATE").await;
+    anna.put_event("open", &format!("SUMMARY:Tea\n{ALARM}")).await;
+    let path = site.share(Some(ShareAccess::Own)).await;
     let (private, open) = (format!("{path}private.ics"), format!("{path}open.ics"));
     assert!(ben.get(&private).await.text.contains("SUMMARY:Busy"));
     assert!(!ben.get(&path).await.text.contains("Dentist"));
-    assert!(!ben.find(&private, "0", "<current-user-privilege-set/>").await.has("write-content"));
+    assert!(
+        !ben.propfind(&private, "0", "<current-user-privilege-set/>")
+            .await
+            .has_element("write-content")
+    );
     assert_eq!(ben.put(&private, &event("private", "SUMMARY:x")).await.status, 403);
     assert_eq!(ben.send("DELETE", &private, &[], "").await.status, 403);
     let to = ben.path("calendar/copy.ics");
@@ -85,26 +102,26 @@ async fn private_events_alarms_and_colours_stay_ones_own() {
     let both = [(anna, anna.path("calendar/"), "#111111"), (ben, path, "#222222")];
     for (who, path, colour) in &both {
         let set = format!("<set><prop><A:calendar-color>{colour}</A:calendar-color></prop></set>");
-        let set = format!("<propertyupdate {SPACES}>{set}</propertyupdate>");
+        let set = format!("<propertyupdate {NAMESPACES}>{set}</propertyupdate>");
         assert_eq!(who.send("PROPPATCH", path, &[], &set).await.status, 207);
     }
     for (who, path, colour) in &both {
         assert_eq!(
-            who.find(path, "0", "<A:calendar-color/>").await.all("calendar-color"),
+            who.propfind(path, "0", "<A:calendar-color/>").await.element_texts("calendar-color"),
             [*colour]
         );
     }
 }
 
 #[tokio::test]
-async fn apples_programs_share_and_whoever_removes_takes_nothing_from_others() {
-    let site = Site::new().await;
-    let Site { anna, ben, .. } = &site;
+async fn apple_sharing_works_and_unmounting_affects_only_the_sharee() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
     let own = anna.path("team/");
     assert_eq!(anna.send("MKCALENDAR", &own, &[], "").await.status, 201);
     let invite = async |who: &str| {
         let body = format!(
-            "<S:share {SPACES}><S:set><href>mailto:{who}</href><S:read-write/></S:set></S:share>"
+            "<S:share {NAMESPACES}><S:set><href>mailto:{who}</href><S:read-write/></S:set></S:share>"
         );
         anna.send("POST", &own, &[("content-type", "text/xml")], &body).await.status
     };
@@ -114,17 +131,20 @@ async fn apples_programs_share_and_whoever_removes_takes_nothing_from_others() {
     let path = ben.path(&format!("shared-{folder}/"));
     assert_eq!(ben.put(&format!("{path}a.ics"), &event("a", "SUMMARY:a")).await.status, 201);
     for who in [Share::EVERYBODY, Share::domain(site.domain)] {
-        site.change(Share::set(anna.id, folder, who, Some(Access::Read))).await;
+        site.change(Share::set(anna.id, folder, who, Some(ShareAccess::Read))).await;
     }
-    let told = anna.find(&own, "0", "<S:invite/>").await;
-    assert_eq!(told.all("href")[1..], ["mailto:anna@example.test", "mailto:ben@example.test"]);
+    let invite_property = anna.propfind(&own, "0", "<S:invite/>").await;
+    assert_eq!(
+        invite_property.element_texts("href")[1..],
+        ["mailto:anna@example.test", "mailto:ben@example.test"]
+    );
 
     assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
-    assert_eq!(ben.calendars().await, ["Calendar", "Tasks"]);
+    assert_eq!(ben.calendar_names().await, ["Calendar", "Tasks"]);
     assert_eq!(site.directory.shares_of(anna.id).len(), 2);
     assert_eq!(anna.get(&format!("{own}a.ics")).await.status, 200);
     assert_eq!(invite("ben@example.test").await, 200);
-    assert_eq!(ben.calendars().await, ["Calendar", "Tasks", "team (ANNA)"]);
+    assert_eq!(ben.calendar_names().await, ["Calendar", "Tasks", "team (ANNA)"]);
 
     let published = Publication { secret: "s".into(), busy_only: false };
     site.change(Publication::set(anna.id, folder, Some(&published))).await;
@@ -134,96 +154,104 @@ async fn apples_programs_share_and_whoever_removes_takes_nothing_from_others() {
 }
 
 #[tokio::test]
-async fn shared_mailboxes_rooms_and_public_folders_are_in_the_home() {
-    let site = Site::new().await;
+async fn shared_mailboxes_rooms_and_public_folders_are_mounted() {
+    let site = TestServer::new().await;
     let ben = &site.ben;
-    let nobody = |cause: &str| (Kind::User(User::default()), State::Disabled(cause.into()));
-    let (kind, state) = nobody(State::SHARED);
-    let info = site.add("info", kind, state).await;
-    site.change(Deputy { owner: info, who: ben.id }.set(true)).await;
-    assert_eq!(ben.calendars().await[2..], ["Calendar (INFO)", "Tasks (INFO)"]);
-    let path = ben.path(&format!("shared-{}/", site.folder(info, FolderUse::Calendar).await));
+    let disabled_user =
+        |cause: &str| (AccountKind::User(User::default()), AccountState::Disabled(cause.into()));
+    let (kind, state) = disabled_user(AccountState::SHARED);
+    let info = site.add_account("info", kind, state).await;
+    site.change(Delegate { owner: info, delegate: ben.id }.set(true)).await;
+    assert_eq!(ben.calendar_names().await[2..], ["Calendar (INFO)", "Tasks (INFO)"]);
+    let path = ben.path(&format!("shared-{}/", site.folder_id(info, FolderUse::Calendar).await));
     let private = format!("{path}a.ics");
     assert_eq!(ben.put(&private, &event("a", "SUMMARY:Ours\nCLASS:PRIVATE")).await.status, 201);
     assert!(ben.get(&private).await.text.contains("Ours"), "nobody else could see it");
     assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
-    assert_eq!(ben.calendars().await[2..], ["Tasks (INFO)"]);
-    site.change(Deputy { owner: info, who: ben.id }.set(false)).await;
+    assert_eq!(ben.calendar_names().await[2..], ["Tasks (INFO)"]);
+    site.change(Delegate { owner: info, delegate: ben.id }.set(false)).await;
     assert_eq!(ben.get(&private).await.status, 404);
 
-    let room = site.add("room", Kind::Resource(ResourceInfo::default()), State::Enabled).await;
+    let room = site
+        .add_account("room", AccountKind::Resource(ResourceInfo::default()), AccountState::Enabled)
+        .await;
     site.change(Share::subscribe(ben.id, room, Share::ALL, Some(true))).await;
-    assert_eq!(ben.calendars().await[2..], ["Calendar (ROOM)"]);
-    let path = ben.path(&format!("shared-{}/", site.folder(room, FolderUse::Calendar).await));
+    assert_eq!(ben.calendar_names().await[2..], ["Calendar (ROOM)"]);
+    let path = ben.path(&format!("shared-{}/", site.folder_id(room, FolderUse::Calendar).await));
     assert_eq!(ben.put(&format!("{path}a.ics"), &event("a", "SUMMARY:a")).await.status, 403);
     assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
-    assert_eq!(site.directory.opened(ben.id, room), None);
+    assert_eq!(site.directory.mailbox_access(ben.id, room), None);
 
-    let (kind, state) = nobody(State::PUBLIC);
-    let public = site.add("public", kind, state).await;
-    site.make_mailbox(public, None).await;
+    let (kind, state) = disabled_user(AccountState::PUBLIC);
+    let public = site.add_account("public", kind, state).await;
+    site.create_mailbox(public, None).await;
     let (name, value) = (Property::NAME.to_owned(), Some("Holidays".to_owned()));
     let properties = vec![Property { viewer: None, name, value }];
-    let change = ObjectChange::Make { purpose: FolderUse::Calendar, slug: "h".into(), properties };
+    let change =
+        ObjectChange::CreateFolder { purpose: FolderUse::Calendar, slug: "h".into(), properties };
     let mailbox = MailboxId(public.0);
     site.stores.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
-    let all = Share::set(public, Share::ALL, Share::domain(site.domain), Some(Access::Write));
+    let all = Share::set(public, Share::ALL, Share::domain(site.domain), Some(ShareAccess::Write));
     site.change(all).await;
-    assert_eq!(ben.calendars().await[2..], ["Holidays"]);
-    let path =
-        ben.find(&ben.path(""), "1", "<displayname/>").await.all("href")[3].clone() + "a.ics";
+    assert_eq!(ben.calendar_names().await[2..], ["Holidays"]);
+    let path = ben.propfind(&ben.path(""), "1", "<displayname/>").await.element_texts("href")[3]
+        .clone()
+        + "a.ics";
     assert_eq!(ben.put(&path, &event("a", "ATTENDEE:mailto:a@far.test")).await.status, 201);
     assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
-    let there = site.stores.request(Request::ObjectFolders { mailbox, viewer: None }).await;
-    assert!(matches!(there, Ok(Response::ObjectFolders(all)) if all.len() == 1));
+    let folders = site.stores.request(Request::ObjectFolders { mailbox, viewer: None }).await;
+    assert!(matches!(folders, Ok(Response::ObjectFolders(all)) if all.len() == 1));
 }
 
 #[tokio::test]
-async fn a_published_calendar_is_read_by_its_address_until_that_is_taken_back() {
-    let site = Site::new().await;
-    let Site { anna, stranger, .. } = &site;
-    anna.keep("open", &format!("SUMMARY:Tea\n{ALARM}")).await;
-    anna.keep("private", "SUMMARY:Dentist\nCLASS:PRIVATE").await;
-    let folder = site.folder(anna.id, FolderUse::Calendar).await;
+async fn published_calendar_is_readable_until_its_url_is_revoked() {
+    let site = TestServer::new().await;
+    let TestServer { anna, anonymous, .. } = &site;
+    anna.put_event("open", &format!("SUMMARY:Tea\n{ALARM}")).await;
+    anna.put_event("private", "SUMMARY:Dentist\nCLASS:PRIVATE").await;
+    let folder = site.folder_id(anna.id, FolderUse::Calendar).await;
     let publish = async |secret: &str, busy_only| {
         let publication = Publication { secret: secret.into(), busy_only };
         site.change(Publication::set(anna.id, folder, Some(&publication))).await;
         publication.path(anna.id, folder)
     };
     let path = publish("first", false).await;
-    let file = stranger.get(&path).await;
+    let file = anonymous.get(&path).await;
     assert!(file.text.contains("SUMMARY:Tea") && file.text.contains("SUMMARY:Busy"), "{file:?}");
     assert!(!file.text.contains("Dentist") && !file.text.contains("VALARM"));
-    let known = [("if-none-match", file.header("etag"))];
-    assert_eq!(stranger.send("GET", &path, &known, "").await.status, 304);
-    let head = stranger.send("HEAD", &path, &[], "").await;
+    let if_none_match = [("if-none-match", file.header("etag"))];
+    assert_eq!(anonymous.send("GET", &path, &if_none_match, "").await.status, 304);
+    let head = anonymous.send("HEAD", &path, &[], "").await;
     assert_eq!((head.header("etag"), &*head.text), (file.header("etag"), ""));
     for method in ["PUT", "DELETE", "POST", "PROPPATCH", "MOVE"] {
         assert_eq!(anna.send(method, &path, &[], "").await.status, 405);
     }
     publish("first", true).await;
-    let times = stranger.send("GET", &path, &known, "").await;
+    let times = anonymous.send("GET", &path, &if_none_match, "").await;
     assert!(
         times.text.contains("Busy") && !times.text.contains("Tea") && !times.text.contains("open")
     );
-    anna.keep("more", "SUMMARY:More").await;
-    let known = [("if-none-match", times.header("etag"))];
-    assert_eq!(stranger.send("GET", &path, &known, "").await.status, 200);
+    anna.put_event("more", "SUMMARY:More").await;
+    let if_none_match = [("if-none-match", times.header("etag"))];
+    assert_eq!(anonymous.send("GET", &path, &if_none_match, "").await.status, 200);
 
     let new = publish("second", false).await;
     let mut wrong = vec![path, format!("{new}/"), new.replace(&format!("/{folder}/"), "/999/")];
     wrong.extend([new.replace("second", ""), "/dav/published/x".into()]);
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for path in &wrong {
-        answers.push(stranger.get(path).await);
+        responses.push(anonymous.get(path).await);
     }
     let mut left = (*site.directory.account(anna.id).unwrap()).clone();
-    left.state = State::Disabled("has left".into());
+    left.state = AccountState::Disabled("has left".into());
     site.change(Change::PutAccount(Box::new(left))).await;
-    answers.push(stranger.get(&new).await);
+    responses.push(anonymous.get(&new).await);
     site.change(Change::RemoveAccount(anna.id)).await;
-    answers.push(stranger.get(&new).await);
-    for answer in &answers {
-        assert_eq!((answer.status, &answer.headers, &*answer.text), (404, &answers[0].headers, ""));
+    responses.push(anonymous.get(&new).await);
+    for response in &responses {
+        assert_eq!(
+            (response.status, &response.headers, &*response.text),
+            (404, &responses[0].headers, "")
+        );
     }
 }

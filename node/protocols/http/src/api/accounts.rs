@@ -4,15 +4,15 @@ use std::{collections::HashSet, sync::Arc};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, Change, ChangeRefusal, DomainId, Kind, Listing, MailLimits, Origin, Person,
-    Rights, SendAs, State, User, fresh_id, key, name,
+    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change,
+    ChangeRefusedError, DomainId, MailLimits, Person, Rights, SendAs, User, key, name, new_id,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::above;
-use crate::{Caller, Context, Problem, validate};
+use super::escalation;
+use crate::{Caller, HttpContext, Problem, validate};
 
 /// The administrative rights of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -68,7 +68,7 @@ pub(crate) struct Page {
     limit: usize,
     /// The sort key for the whole list. The default is the login name.
     #[param(inline)]
-    sort: Option<super::order::SortBy>,
+    sort: Option<super::sort::SortBy>,
     /// Reverses the order given by `sort`.
     #[serde(default)]
     descending: bool,
@@ -118,19 +118,19 @@ pub(crate) struct AccountView {
 }
 
 impl AccountView {
-    pub(crate) fn of(context: &Context, account: &Account) -> Self {
+    pub(crate) fn new(context: &HttpContext, account: &Account) -> Self {
         let domain_name = domain_name(context, account.domain);
         let mail = match account.kind {
-            Kind::Alias(_) => format!("{}@{domain_name}", account.name),
+            AccountKind::Alias(_) => format!("{}@{domain_name}", account.name),
             _ => context.directory.address_of(account).unwrap_or_default(),
         };
         let (mapped, dn) = match &account.origin {
-            Origin::Local => (false, String::new()),
-            Origin::Mapped { dn, .. } => (true, dn.clone()),
+            AccountOrigin::Local => (false, String::new()),
+            AccountOrigin::Mapped { dn, .. } => (true, dn.clone()),
         };
         let (enabled, disabled_because) = match &account.state {
-            State::Enabled => (true, String::new()),
-            State::Disabled(cause) => (false, cause.clone()),
+            AccountState::Enabled => (true, String::new()),
+            AccountState::Disabled(cause) => (false, cause.clone()),
         };
         Self {
             id: account.id.0,
@@ -153,7 +153,7 @@ impl AccountView {
 }
 
 /// Returns the name of a domain, or an empty string if the domain was removed.
-pub(super) fn domain_name(context: &Context, id: DomainId) -> String {
+pub(super) fn domain_name(context: &HttpContext, id: DomainId) -> String {
     let found = context.directory.domains().into_iter().find(|domain| domain.id == id);
     found.map(|domain| domain.name.clone()).unwrap_or_default()
 }
@@ -192,35 +192,35 @@ const fn yes() -> bool {
 /// Returns one page of the accounts of `kind` that are visible to the caller, and their total
 /// number.
 pub(crate) fn list(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     kind: &'static str,
     page: &Page,
 ) -> (Vec<Arc<Account>>, usize) {
-    list_some(context, caller, kind, page, Listing::default())
+    list_filtered(context, caller, kind, page, AccountFilter::default())
 }
 
 /// Works like [`list`], but also applies the criteria in `filter` that `page` does not set.
-pub(crate) fn list_some(
-    context: &Context,
+pub(crate) fn list_filtered(
+    context: &HttpContext,
     caller: &Caller,
     kind: &'static str,
     page: &Page,
-    which: Listing,
+    filter: AccountFilter,
 ) -> (Vec<Arc<Account>>, usize) {
     let wanted = page.domain.map(DomainId);
-    if let (Some(own), Some(wanted)) = (caller.only_domain(), wanted)
+    if let (Some(own), Some(wanted)) = (caller.domain_scope(), wanted)
         && own != wanted
     {
         return (Vec::new(), 0);
     }
-    let listing = Listing {
-        domain: caller.only_domain().or(wanted),
-        contains: page.search.chars().take(validate::LINE).collect(),
+    let listing = AccountFilter {
+        domain: caller.domain_scope().or(wanted),
+        contains: page.search.chars().take(validate::MAX_LINE_BYTES).collect(),
         kind: Some(kind),
         offset: page.offset,
         limit: page.limit.min(Page::MAX),
-        ..which
+        ..filter
     };
     match page.sort {
         Some(sort) => sort.list(context, &listing, page.descending),
@@ -230,7 +230,7 @@ pub(crate) fn list_some(
 
 /// Returns an account of `kind` if it is visible to the caller.
 pub(crate) fn find(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     kind: &str,
     id: Uuid,
@@ -238,54 +238,63 @@ pub(crate) fn find(
     context
         .directory
         .account(AccountId(id))
-        .filter(|account| kind_name(&account.kind) == kind && caller.sees(account.domain))
+        .filter(|account| kind_name(&account.kind) == kind && caller.can_see(account.domain))
         .ok_or_else(|| Problem::not_found(kind))
 }
 
 /// Works like [`find`], but fails if the account has higher rights than the caller.
-pub(crate) fn find_to_change(
-    context: &Context,
+pub(crate) fn find_modifiable(
+    context: &HttpContext,
     caller: &Caller,
     kind: &str,
     id: Uuid,
 ) -> Result<Arc<Account>, Problem> {
     let account = find(context, caller, kind, id)?;
-    caller.may_change(&account, effective_rights(context, &account))?;
+    caller.check_can_modify(&account, effective_rights(context, &account))?;
     Ok(account)
 }
 
 /// Fails if membership in the group confers higher rights than the caller has.
-pub(crate) fn may_join(context: &Context, caller: &Caller, group: &Account) -> Result<(), Problem> {
-    caller.may_change(group, effective_rights(context, group))
+pub(crate) fn check_can_add_member(
+    context: &HttpContext,
+    caller: &Caller,
+    group: &Account,
+) -> Result<(), Problem> {
+    caller.check_can_modify(group, effective_rights(context, group))
 }
 
 /// Returns the rights that control of an account confers. Control of a group's membership confers
 /// the rights of all groups that contain it. Proxy authorisation and archive search count as full
 /// rights, because they expose the mail of all domains.
-pub(super) fn effective_rights(context: &Context, account: &Account) -> Rights {
-    let (above, rights) = match account.kind {
-        Kind::Group(_) => groups_above(context, account.id),
+pub(super) fn effective_rights(context: &HttpContext, account: &Account) -> Rights {
+    let (ancestors, rights) = match account.kind {
+        AccountKind::Group(_) => ancestor_groups(context, account.id),
         // Disabled groups count, because they can be enabled again.
-        Kind::User(_) => {
-            (groups_above(context, account.id).0, context.directory.rights(account.id))
+        AccountKind::User(_) => {
+            (ancestor_groups(context, account.id).0, context.directory.rights(account.id))
         }
         _ => return Rights::None,
     };
-    let acts = context.auth.proxies().iter().any(|(granted, _)| above.contains(granted));
-    let searches = posthouse_archive::Right::of(&context.directory, account.id).is_some();
-    if acts || searches { Rights::Full } else { rights }
+    let can_impersonate =
+        context.auth.proxies().iter().any(|(granted, _)| ancestors.contains(granted));
+    let can_search_archive =
+        posthouse_archive::SearchRight::for_account(&context.directory, account.id).is_some();
+    if can_impersonate || can_search_archive { Rights::Full } else { rights }
 }
 
 /// Returns the account together with all groups that contain it, including nested and disabled
 /// ones, and the highest rights that these groups confer.
-pub(super) fn groups_above(context: &Context, account: AccountId) -> (HashSet<AccountId>, Rights) {
+pub(super) fn ancestor_groups(
+    context: &HttpContext,
+    account: AccountId,
+) -> (HashSet<AccountId>, Rights) {
     let mut groups = Vec::new();
     loop {
-        let listing = Listing {
+        let listing = AccountFilter {
             kind: Some("group"),
             offset: groups.len(),
             limit: Page::MAX,
-            ..Listing::default()
+            ..AccountFilter::default()
         };
         let (page, _) = context.directory.list(&listing);
         if page.is_empty() {
@@ -293,51 +302,52 @@ pub(super) fn groups_above(context: &Context, account: AccountId) -> (HashSet<Ac
         }
         groups.extend(page);
     }
-    let mut above = HashSet::from([account]);
+    let mut ancestors = HashSet::from([account]);
     let mut rights = Rights::None;
     loop {
-        let before = above.len();
+        let before = ancestors.len();
         for group in &groups {
-            if let Kind::Group(info) = &group.kind
-                && (above.contains(&group.id) || info.members.iter().any(|id| above.contains(id)))
+            if let AccountKind::Group(info) = &group.kind
+                && (ancestors.contains(&group.id)
+                    || info.members.iter().any(|id| ancestors.contains(id)))
             {
-                above.insert(group.id);
+                ancestors.insert(group.id);
                 rights = rights.max(info.rights);
             }
         }
-        if above.len() == before {
-            return (above, rights);
+        if ancestors.len() == before {
+            return (ancestors, rights);
         }
     }
 }
 
-pub(crate) const fn kind_name(kind: &Kind) -> &'static str {
+pub(crate) const fn kind_name(kind: &AccountKind) -> &'static str {
     match kind {
-        Kind::User(_) => "user",
-        Kind::Contact(_) => "contact",
-        Kind::Group(_) => "group",
-        Kind::Alias(_) => "alias",
-        Kind::Resource(_) => "resource",
+        AccountKind::User(_) => "user",
+        AccountKind::Contact(_) => "contact",
+        AccountKind::Group(_) => "group",
+        AccountKind::Alias(_) => "alias",
+        AccountKind::Resource(_) => "resource",
     }
 }
 
 /// Validates the input and builds a new account, or an updated version of `before`.
 pub(crate) fn build(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: Option<&Account>,
     input: &AccountInput,
-    kind: Kind,
+    kind: AccountKind,
 ) -> Result<Account, Problem> {
     let now = context.env.clock.now();
     let mut account = Account {
-        id: before.map_or_else(|| AccountId(fresh_id()), |before| before.id),
+        id: before.map_or_else(|| AccountId(new_id()), |before| before.id),
         domain: domain_for(context, caller, before, input)?,
         name: validate::line("name", &input.name)?.to_lowercase(),
         display_name: validate::line("display_name", &input.display_name)?,
         addresses: Vec::new(),
-        origin: before.map_or(Origin::Local, |before| before.origin.clone()),
-        state: before.map_or(State::Enabled, |before| before.state.clone()),
+        origin: before.map_or(AccountOrigin::Local, |before| before.origin.clone()),
+        state: before.map_or(AccountState::Enabled, |before| before.state.clone()),
         published: input.published,
         description: validate::text("description", &input.description)?,
         kind,
@@ -347,32 +357,33 @@ pub(crate) fn build(
     if account.name.is_empty() {
         return Err(Problem::invalid("name", "the name is missing"));
     }
-    account.addresses = written_out(context, account.domain, "addresses", &input.addresses)?;
-    if let Some(own) = caller.only_domain() {
-        addresses_within(context, own, &account.addresses)?;
+    account.addresses =
+        normalise_addresses(context, account.domain, "addresses", &input.addresses)?;
+    if let Some(own) = caller.domain_scope() {
+        check_addresses_in_domain(context, own, &account.addresses)?;
     }
-    above::mail_stays(context, caller, &account)?;
-    if matches!(account.kind, Kind::Group(_)) {
-        above::rights_stay_within(context, caller, before, &account)?;
+    escalation::check_no_mail_interception(context, caller, &account)?;
+    if matches!(account.kind, AccountKind::Group(_)) {
+        escalation::check_no_cross_domain_grant(context, caller, before, &account)?;
     }
     if let Some(before) = before {
-        unchanged_since(before, input.changed)?;
-        mapped_stays(before, &account)?;
+        check_unchanged_since(before, input.changed)?;
+        check_mapped_fields_unchanged(before, &account)?;
     }
     Ok(account)
 }
 
 /// Returns addresses in their stored form. The domain is appended to local parts that are not valid
 /// names, such as `anna+shop`.
-pub(crate) fn written_out(
-    context: &Context,
+pub(crate) fn normalise_addresses(
+    context: &HttpContext,
     domain: DomainId,
     field: &'static str,
     addresses: &[String],
 ) -> Result<Vec<String>, Problem> {
     let mut all = validate::lines(field, addresses)?;
     for address in &mut all {
-        if name::has_signs(address) && !address.contains('@') {
+        if name::has_special_chars(address) && !address.contains('@') {
             *address = format!("{address}@{}", domain_name(context, domain));
         }
     }
@@ -380,7 +391,7 @@ pub(crate) fn written_out(
 }
 
 fn domain_for(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: Option<&Account>,
     input: &AccountInput,
@@ -393,18 +404,22 @@ fn domain_for(
         (_, Some(before)) => before.domain,
         (Some(id), None) => id,
         (None, None) => caller
-            .only_domain()
+            .domain_scope()
             .or_else(|| domains.iter().find(|domain| domain.primary).map(|domain| domain.id))
             .ok_or_else(|| Problem::not_found("domain"))?,
     };
-    if !caller.sees(domain) || !domains.iter().any(|known| known.id == domain) {
+    if !caller.can_see(domain) || !domains.iter().any(|known| known.id == domain) {
         return Err(Problem::not_found("domain").field("domain"));
     }
     Ok(domain)
 }
 
 /// Prevents a domain administrator from assigning addresses in other domains.
-fn addresses_within(context: &Context, own: DomainId, addresses: &[String]) -> Result<(), Problem> {
+fn check_addresses_in_domain(
+    context: &HttpContext,
+    own: DomainId,
+    addresses: &[String],
+) -> Result<(), Problem> {
     let domains = context.directory.domains();
     let names: Vec<&str> = domains
         .iter()
@@ -426,34 +441,37 @@ fn addresses_within(context: &Context, own: DomainId, addresses: &[String]) -> R
 }
 
 /// Rejects an update that is based on an outdated version of the account.
-pub(crate) fn unchanged_since(before: &Account, changed: Option<u64>) -> Result<(), Problem> {
+pub(crate) fn check_unchanged_since(before: &Account, changed: Option<u64>) -> Result<(), Problem> {
     if changed.is_none_or(|changed| Timestamp(changed) == before.changed) {
         return Ok(());
     }
-    Err(ChangeRefusal::ChangedMeanwhile.into())
+    Err(ChangeRefusedError::ConcurrentModification.into())
 }
 
 /// Rejects changes to fields that an external directory manages, because the next sync would undo
 /// them. Addresses can be added.
-pub(super) fn mapped_stays(before: &Account, after: &Account) -> Result<(), Problem> {
-    if before.origin == Origin::Local {
+pub(super) fn check_mapped_fields_unchanged(
+    before: &Account,
+    after: &Account,
+) -> Result<(), Problem> {
+    if before.origin == AccountOrigin::Local {
         return Ok(());
     }
     let same_person = match (&before.kind, &after.kind) {
-        (Kind::User(a), Kind::User(b)) => a.person == b.person,
-        (Kind::Contact(a), Kind::Contact(b)) => a == b,
-        (Kind::Group(a), Kind::Group(b)) => a.members == b.members,
-        (Kind::Resource(a), Kind::Resource(b)) => {
+        (AccountKind::User(a), AccountKind::User(b)) => a.person == b.person,
+        (AccountKind::Contact(a), AccountKind::Contact(b)) => a == b,
+        (AccountKind::Group(a), AccountKind::Group(b)) => a.members == b.members,
+        (AccountKind::Resource(a), AccountKind::Resource(b)) => {
             (a.kind, a.capacity, &a.place) == (b.kind, b.capacity, &b.place)
         }
         _ => true,
     };
     let same =
         before.name == after.name && before.display_name == after.display_name && same_person;
-    if same { Ok(()) } else { Err(mapped("name, members and personal data")) }
+    if same { Ok(()) } else { Err(mapped_error("name, members and personal data")) }
 }
 
-pub(crate) fn mapped(what: &str) -> Problem {
+pub(crate) fn mapped_error(what: &str) -> Problem {
     Problem::new(
         axum::http::StatusCode::CONFLICT,
         "mapped",
@@ -464,37 +482,45 @@ pub(crate) fn mapped(what: &str) -> Problem {
 
 /// Returns the changes that set an account's mail limits and write an audit entry. The list is
 /// empty if the limits are unchanged.
-pub(crate) fn limit_mail(context: &Context, account: &Account, limits: MailLimits) -> Vec<Change> {
+pub(crate) fn mail_limit_changes(
+    context: &HttpContext,
+    account: &Account,
+    limits: MailLimits,
+) -> Vec<Change> {
     if context.directory.own_mail_limits(account.id) == limits {
         return Vec::new();
     }
-    let whose = qualified(context, account);
+    let owner_name = qualified_name(context, account);
     let reach = if limits.own_domain_only { "inside the own domain only" } else { "everywhere" };
     let size = limits.message_bytes.map(|bytes| format!(", messages of at most {bytes} bytes"));
-    let text = format!("mail of {whose}: {reach}{}", size.unwrap_or_default());
+    let text = format!("mail of {owner_name}: {reach}{}", size.unwrap_or_default());
     vec![limits.set(account.id), Change::Audit(text)]
 }
 
 /// Returns `name@domain`, for the audit log.
-pub(super) fn qualified(context: &Context, account: &Account) -> String {
+pub(super) fn qualified_name(context: &HttpContext, account: &Account) -> String {
     format!("{}@{}", account.name, domain_name(context, account.domain))
 }
 
 /// Returns the changes that grant or revoke the members' permission to send as the group and write
 /// an audit entry. The list is empty if the permission is unchanged.
-pub(crate) fn let_send(context: &Context, group: &Account, wanted: SendAs) -> Vec<Change> {
+pub(crate) fn send_as_changes(
+    context: &HttpContext,
+    group: &Account,
+    wanted: SendAs,
+) -> Vec<Change> {
     if context.directory.send_as(group.id) == wanted {
         return Vec::new();
     }
-    let whose = qualified(context, group);
+    let owner_name = qualified_name(context, group);
     let may = if wanted.members { "may" } else { "may not" };
-    let text = format!("members of group {whose} {may} send as it");
+    let text = format!("members of group {owner_name} {may} send as it");
     vec![wanted.set(group.id), Change::Audit(text)]
 }
 
 /// Converts an entered quota to its stored form. 0 means unlimited, even when a default quota is
 /// configured.
-pub(crate) fn quota_bytes(context: &Context, given: u64) -> Option<u64> {
+pub(crate) fn quota_bytes(context: &HttpContext, given: u64) -> Option<u64> {
     match (given, context.directory.integer(key::QUOTA_BYTES)) {
         (0, 0) => None,
         (0, _) => Some(User::UNLIMITED),
@@ -504,7 +530,7 @@ pub(crate) fn quota_bytes(context: &Context, given: u64) -> Option<u64> {
 
 /// Stores an updated account, unless it has been modified since `before` was read.
 pub(crate) async fn replace(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: &Account,
     account: Account,
@@ -514,35 +540,39 @@ pub(crate) async fn replace(
 
 /// Works like [`replace`], and applies `extra_changes` atomically with the update.
 pub(crate) async fn replace_with(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: &Account,
     account: Account,
-    more: Vec<Change>,
+    extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, Problem> {
-    let changes = [guarded(context, before, account), more].concat();
+    let changes = [guarded_changes(context, before, account), extra_changes].concat();
     store(context, caller, before.id, changes).await
 }
 
 /// Returns the changes that store an updated account. They are rejected as a whole if the account
 /// has been modified since `before` was read.
-pub(super) fn guarded(context: &Context, before: &Account, account: Account) -> Vec<Change> {
-    let same = Change::Unchanged { account: before.id, changed: before.changed };
+pub(super) fn guarded_changes(
+    context: &HttpContext,
+    before: &Account,
+    account: Account,
+) -> Vec<Change> {
+    let same = Change::IfUnchanged { account: before.id, changed: before.changed };
     // Nodes that run an older version do not support this precondition.
-    let guard = context.directory.reaches(same.level()).then_some(same);
+    let guard = context.directory.supports_level(same.level()).then_some(same);
     guard.into_iter().chain([Change::PutAccount(Box::new(account))]).collect()
 }
 
 /// Returns the change that adds and removes group members.
 pub(crate) fn edit_members(
-    context: &Context,
+    context: &HttpContext,
     group: &Account,
     add: &[AccountId],
     remove: &[AccountId],
 ) -> Change {
     let change =
         Change::EditMembers { group: group.id, add: add.to_vec(), remove: remove.to_vec() };
-    if context.directory.reaches(change.level()) {
+    if context.directory.supports_level(change.level()) {
         return change;
     }
     // Nodes that run an older version can only replace the whole group.
@@ -552,7 +582,7 @@ pub(crate) fn edit_members(
 /// Returns a copy of the group with the membership changes applied.
 pub(crate) fn with_members(group: &Account, add: &[AccountId], remove: &[AccountId]) -> Account {
     let mut group = group.clone();
-    if let Kind::Group(info) = &mut group.kind {
+    if let AccountKind::Group(info) = &mut group.kind {
         info.edit(add, remove);
     }
     group
@@ -560,7 +590,7 @@ pub(crate) fn with_members(group: &Account, add: &[AccountId], remove: &[Account
 
 /// Stores a new account.
 pub(crate) async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: Account,
 ) -> Result<Arc<Account>, Problem> {
@@ -569,18 +599,18 @@ pub(crate) async fn put(
 
 /// Stores an account and applies `extra_changes` atomically with it.
 pub(crate) async fn put_with(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: Account,
-    more: Vec<Change>,
+    extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, Problem> {
     let id = account.id;
     let put = Change::PutAccount(Box::new(account));
-    store(context, caller, id, [vec![put], more].concat()).await
+    store(context, caller, id, [vec![put], extra_changes].concat()).await
 }
 
 async fn store(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     id: AccountId,
     changes: Vec<Change>,
@@ -590,7 +620,7 @@ async fn store(
 }
 
 pub(crate) async fn remove(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: &Account,
 ) -> Result<(), Problem> {
@@ -628,7 +658,7 @@ pub(crate) struct PersonView {
 }
 
 impl PersonView {
-    pub(crate) fn of(person: &Person) -> Self {
+    pub(crate) fn from_person(person: &Person) -> Self {
         Self {
             given_name: person.given_name.clone(),
             surname: person.surname.clone(),
@@ -644,7 +674,7 @@ impl PersonView {
         }
     }
 
-    pub(crate) fn person(&self) -> Result<Person, Problem> {
+    pub(crate) fn to_person(&self) -> Result<Person, Problem> {
         Ok(Person {
             given_name: validate::line("given_name", &self.given_name)?,
             surname: validate::line("surname", &self.surname)?,

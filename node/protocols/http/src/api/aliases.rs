@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Account, AliasInfo, DomainId, Kind};
-use posthouse_retention::kept::Former;
+use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId};
+use posthouse_retention::retained::FormerAddresses;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -14,8 +14,8 @@ use super::{
     users,
 };
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
 };
 
 /// An alias.
@@ -45,10 +45,14 @@ pub(crate) struct DeadTarget {
 impl DeadTarget {
     /// Returns `None` if the address belongs to an account or its domain is not visible to the
     /// caller.
-    pub(super) fn of(former: &Former<'_>, caller: &Caller, address: String) -> Option<Self> {
-        let end = former.dead_end(&address).filter(|end| caller.sees(end.domain))?;
-        let (kept_mailbox, removed) = end.kept.map(|(id, at)| (id.0, at.0)).unzip();
-        Some(Self { address, why: end.words(), kept_mailbox, removed })
+    pub(super) fn from_address(
+        former: &FormerAddresses<'_>,
+        caller: &Caller,
+        address: String,
+    ) -> Option<Self> {
+        let end = former.undeliverable(&address).filter(|end| caller.can_see(end.domain))?;
+        let (kept_mailbox, removed) = end.retained.map(|(id, at)| (id.0, at.0)).unzip();
+        Some(Self { address, why: end.description(), kept_mailbox, removed })
     }
 }
 
@@ -71,13 +75,18 @@ pub(crate) struct AliasInput {
 }
 
 impl AliasView {
-    fn one(context: &Context, caller: &Caller, account: &Account) -> Self {
-        Self::of(context, caller, &Former::new(&context.directory), account)
+    fn from_account(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
+        Self::new(context, caller, &FormerAddresses::new(&context.directory), account)
     }
 
-    fn of(context: &Context, caller: &Caller, former: &Former<'_>, account: &Account) -> Self {
+    fn new(
+        context: &HttpContext,
+        caller: &Caller,
+        former: &FormerAddresses<'_>,
+        account: &Account,
+    ) -> Self {
         let targets = match &account.kind {
-            Kind::Alias(info) => info.targets.clone(),
+            AccountKind::Alias(info) => info.targets.clone(),
             _ => Vec::new(),
         };
         let domain = accounts::domain_name(context, account.domain);
@@ -85,40 +94,42 @@ impl AliasView {
             true => target.clone(),
             false => format!("{target}@{domain}"),
         };
-        let dead = targets.iter().filter_map(|target| DeadTarget::of(former, caller, full(target)));
-        Self { account: AccountView::of(context, account), dead_targets: dead.collect(), targets }
+        let dead = targets
+            .iter()
+            .filter_map(|target| DeadTarget::from_address(former, caller, full(target)));
+        Self { account: AccountView::new(context, account), dead_targets: dead.collect(), targets }
     }
 }
 
 fn kind(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     domain: DomainId,
     (input, before): (&AliasInput, Option<&Account>),
-) -> Result<Kind, Problem> {
-    Ok(Kind::Alias(AliasInfo {
-        targets: targets(context, caller, domain, &input.targets, before)?,
+) -> Result<AccountKind, Problem> {
+    Ok(AccountKind::Alias(AliasInfo {
+        targets: validate_targets(context, caller, domain, &input.targets, before)?,
     }))
 }
 
 /// Checks that the caller may use the targets and returns them in their stored form.
-pub(super) fn targets(
-    context: &Context,
+pub(super) fn validate_targets(
+    context: &HttpContext,
     caller: &Caller,
     domain: DomainId,
     wanted: &[String],
     before: Option<&Account>,
 ) -> Result<Vec<String>, Problem> {
-    let targets = accounts::written_out(context, domain, "targets", wanted)?;
+    let targets = accounts::normalise_addresses(context, domain, "targets", wanted)?;
     if targets.is_empty() {
         return Err(Problem::invalid("targets", "an alias needs at least one target"));
     }
-    let had = match before.map(|before| &before.kind) {
-        Some(Kind::Alias(info)) => info.targets.as_slice(),
+    let old_targets = match before.map(|before| &before.kind) {
+        Some(AccountKind::Alias(info)) => info.targets.as_slice(),
         _ => &[],
     };
-    let mut new = targets.iter().filter(|target| !had.contains(target));
-    if new.any(|target| is_closed_elsewhere(context, caller, target)) {
+    let mut new = targets.iter().filter(|target| !old_targets.contains(target));
+    if new.any(|target| is_restricted_list_in_other_domain(context, caller, target)) {
         let text = "a target in another domain is not open to everybody";
         return Err(Problem::forbidden(text));
     }
@@ -127,23 +138,27 @@ pub(super) fn targets(
 
 /// Returns whether `address` is a list with sender restrictions in a domain that the caller does
 /// not manage. An alias or forward to such a list would not enforce those restrictions.
-pub(super) fn is_closed_elsewhere(context: &Context, caller: &Caller, address: &str) -> bool {
-    let closed = context.directory.closed_to(address, None);
+pub(super) fn is_restricted_list_in_other_domain(
+    context: &HttpContext,
+    caller: &Caller,
+    address: &str,
+) -> bool {
+    let closed = context.directory.restricted_recipient(address, None);
     let list = closed.and_then(|list| context.directory.account(list));
-    list.is_some_and(|list| !caller.sees(list.domain))
+    list.is_some_and(|list| !caller.can_see(list.domain))
 }
 
 /// Lists aliases.
 #[utoipa::path(get, path = "/aliases", tag = "aliases", params(Page),
     responses((status = 200, body = AliasPage)))]
 pub(crate) async fn list_aliases(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
 ) -> Json<AliasPage> {
     let (found, total) = accounts::list(&context, &caller, "alias", &page);
-    let former = Former::new(&context.directory);
-    let items = found.iter().map(|one| AliasView::of(&context, &caller, &former, one)).collect();
+    let former = FormerAddresses::new(&context.directory);
+    let items = found.iter().map(|one| AliasView::new(&context, &caller, &former, one)).collect();
     Json(AliasPage { items, total })
 }
 
@@ -151,19 +166,19 @@ pub(crate) async fn list_aliases(
 #[utoipa::path(get, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
     responses((status = 200, body = AliasView)))]
 pub(crate) async fn get_alias(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<AliasView>, Problem> {
     let account = accounts::find(&context, &caller, "alias", id)?;
-    Ok(Json(AliasView::one(&context, &caller, &account)))
+    Ok(Json(AliasView::from_account(&context, &caller, &account)))
 }
 
 /// Creates an alias.
 #[utoipa::path(post, path = "/aliases", tag = "aliases", request_body = AliasInput,
     responses((status = 201, body = AliasView)))]
 pub(crate) async fn create_alias(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<AliasInput>,
 ) -> Result<(StatusCode, Json<AliasView>), Problem> {
@@ -171,34 +186,34 @@ pub(crate) async fn create_alias(
     let kind = kind(&context, &caller, domain, (&input, None))?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
     let account = accounts::put(&context, &caller, account).await?;
-    Ok((StatusCode::CREATED, Json(AliasView::one(&context, &caller, &account))))
+    Ok((StatusCode::CREATED, Json(AliasView::from_account(&context, &caller, &account))))
 }
 
 /// Updates an alias.
 #[utoipa::path(put, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
     request_body = AliasInput, responses((status = 200, body = AliasView)))]
 pub(crate) async fn update_alias(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<AliasInput>,
 ) -> Result<Json<AliasView>, Problem> {
-    let before = accounts::find_to_change(&context, &caller, "alias", id)?;
+    let before = accounts::find_modifiable(&context, &caller, "alias", id)?;
     let kind = kind(&context, &caller, before.domain, (&input, Some(&before)))?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(AliasView::one(&context, &caller, &account)))
+    Ok(Json(AliasView::from_account(&context, &caller, &account)))
 }
 
 /// Removes an alias.
 #[utoipa::path(delete, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_alias(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "alias", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "alias", id)?;
     accounts::remove(&context, &caller, &account).await?;
     Ok(StatusCode::NO_CONTENT)
 }

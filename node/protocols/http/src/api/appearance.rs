@@ -3,23 +3,23 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::{Json, extract::State};
-use posthouse_directory::{Allow, Appearance, DomainId, Link, Rights, name};
+use posthouse_directory::{Appearance, BrandingLink, DomainId, Rights, UserPermissions, name};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{domains, logos, relay::keep};
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use super::{domains, logos, relay::apply_audited};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 const MAX_LINKS: usize = 8;
 /// The maximum number of host names per domain.
 const MAX_HOSTS: usize = 32;
 /// The minimum contrast ratio between text and its background (WCAG 2.2, 1.4.3).
-const CONTRAST: f64 = 4.5;
+const MIN_CONTRAST: f64 = 4.5;
 /// The allowed link schemes. Other schemes can run scripts or open files.
-const SCHEMES: [&str; 4] = ["https://", "http://", "mailto:", "tel:"];
+const LINK_SCHEMES: [&str; 4] = ["https://", "http://", "mailto:", "tel:"];
 /// The longest session lifetime or idle timeout that can be configured.
-const MONTH: u64 = 2_592_000;
+const MAX_SESSION_SECONDS: u64 = 2_592_000;
 
 /// The appearance settings of a domain, or the global ones. A domain inherits the global value of
 /// any field that it omits.
@@ -73,60 +73,64 @@ pub(crate) struct AppearanceLink {
 }
 
 impl From<Appearance> for AppearanceForm {
-    fn from(look: Appearance) -> Self {
-        let link = |Link { label, url }| AppearanceLink { label, url };
+    fn from(appearance: Appearance) -> Self {
+        let link = |BrandingLink { label, url }| AppearanceLink { label, url };
         Self {
-            name: look.name,
-            colour: look.colour,
-            logo: look.logo.as_deref().map(logos::address),
-            links: look.links.map(|links| links.into_iter().map(link).collect()),
-            notice: look.notice,
-            hosts: look.hosts,
-            language: look.language,
-            conversations: look.conversations,
-            rules: look.allow.rules,
-            forward_outside: look.allow.forward_outside,
-            remote_pictures: look.allow.remote_pictures,
-            offline: look.allow.offline,
-            max_attachment_bytes: look.max_attachment_bytes,
-            signature: look.signature,
-            session_seconds: look.session_seconds,
-            idle_seconds: look.idle_seconds,
+            name: appearance.name,
+            colour: appearance.colour,
+            logo: appearance.logo.as_deref().map(logos::url),
+            links: appearance.links.map(|links| links.into_iter().map(link).collect()),
+            notice: appearance.notice,
+            hosts: appearance.hosts,
+            language: appearance.language,
+            conversations: appearance.conversations,
+            rules: appearance.allow.rules,
+            forward_outside: appearance.allow.forward_outside,
+            remote_pictures: appearance.allow.remote_pictures,
+            offline: appearance.allow.offline,
+            max_attachment_bytes: appearance.max_attachment_bytes,
+            signature: appearance.signature,
+            session_seconds: appearance.session_seconds,
+            idle_seconds: appearance.idle_seconds,
         }
     }
 }
 
 impl AppearanceForm {
-    fn checked(self, logo: Option<String>) -> Result<Appearance, Problem> {
+    fn validate(self, logo: Option<String>) -> Result<Appearance, Problem> {
         let Self { rules, forward_outside, remote_pictures, offline, .. } = self;
         let bytes = self.max_attachment_bytes;
         Ok(Appearance {
-            name: given(self.name, |text| validate::line("name", text))?,
-            colour: given(self.colour, colour)?,
+            name: validate_optional(self.name, |text| validate::line("name", text))?,
+            colour: validate_optional(self.colour, colour)?,
             logo,
             links: self.links.as_deref().map(links).transpose()?,
-            notice: given(self.notice, |text| validate::text("notice", text))?,
+            notice: validate_optional(self.notice, |text| validate::text("notice", text))?,
             hosts: hosts(&self.hosts)?,
-            language: given(self.language, language)?,
+            language: validate_optional(self.language, language)?,
             conversations: self.conversations,
-            allow: Allow { rules, forward_outside, remote_pictures, offline },
-            max_attachment_bytes: within("max_attachment_bytes", bytes, 1 << 10..=1 << 31)?,
-            signature: given(self.signature, |text| validate::text("signature", text))?,
-            session_seconds: within("session_seconds", self.session_seconds, 300..=MONTH)?,
-            idle_seconds: within("idle_seconds", self.idle_seconds, 60..=MONTH)?,
+            allow: UserPermissions { rules, forward_outside, remote_pictures, offline },
+            max_attachment_bytes: check_range("max_attachment_bytes", bytes, 1 << 10..=1 << 31)?,
+            signature: validate_optional(self.signature, |text| validate::text("signature", text))?,
+            session_seconds: check_range(
+                "session_seconds",
+                self.session_seconds,
+                300..=MAX_SESSION_SECONDS,
+            )?,
+            idle_seconds: check_range("idle_seconds", self.idle_seconds, 60..=MAX_SESSION_SECONDS)?,
         })
     }
 }
 
 /// Validates an optional string. A blank string counts as absent.
-fn given(
+fn validate_optional(
     text: Option<String>,
     check: impl Fn(&str) -> Result<String, Problem>,
 ) -> Result<Option<String>, Problem> {
     text.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(check).transpose()
 }
 
-fn within(
+fn check_range(
     field: &str,
     number: Option<u64>,
     range: RangeInclusive<u64>,
@@ -149,16 +153,16 @@ fn colour(text: &str) -> Result<String, Problem> {
         return Err(Problem::invalid("colour", "a colour is written as #1d5888"));
     };
     // Compute the relative luminance as WCAG defines it.
-    let light = |part: u8| match f64::from(part) / 255.0 {
+    let linearise = |part: u8| match f64::from(part) / 255.0 {
         part if part <= 0.04045 => part / 12.92,
         part => ((part + 0.055) / 1.055).powf(2.4),
     };
-    let [_, red, green, blue] = number.to_be_bytes().map(light);
+    let [_, red, green, blue] = number.to_be_bytes().map(linearise);
     let contrast = 1.05 / (0.2126 * red + 0.7152 * green + 0.0722 * blue + 0.05);
-    if contrast < CONTRAST {
+    if contrast < MIN_CONTRAST {
         let shown = (contrast * 10.0).floor() / 10.0;
         let text = format!(
-            "white text on this colour is hard to read: the contrast is {shown:.1}:1, and {CONTRAST}:1 is needed"
+            "white text on this colour is hard to read: the contrast is {shown:.1}:1, and {MIN_CONTRAST}:1 is needed"
         );
         return Err(Problem::invalid("colour", text).remedy("Choose a darker shade."));
     }
@@ -175,22 +179,26 @@ fn language(text: &str) -> Result<String, Problem> {
     Ok(text.to_owned())
 }
 
-fn links(links: &[AppearanceLink]) -> Result<Vec<Link>, Problem> {
+fn links(links: &[AppearanceLink]) -> Result<Vec<BrandingLink>, Problem> {
     if links.len() > MAX_LINKS {
         return Err(Problem::invalid("links", format!("at most {MAX_LINKS} links")));
     }
     let checked = |link: &AppearanceLink| {
         let label = validate::line("links", &link.label)?;
-        let url = validate::bounded("links", &link.url, validate::TEXT, false)?;
+        let url = validate::bounded("links", &link.url, validate::MAX_TEXT_BYTES, false)?;
         if label.is_empty() {
             return Err(Problem::invalid("links", "a link needs a label"));
         }
-        let small = url.to_ascii_lowercase();
-        if !SCHEMES.iter().any(|scheme| small.starts_with(scheme) && small.len() > scheme.len()) {
-            let text = format!("the link {label:?} must begin with one of {}", SCHEMES.join(" "));
+        let lowercase = url.to_ascii_lowercase();
+        if !LINK_SCHEMES
+            .iter()
+            .any(|scheme| lowercase.starts_with(scheme) && lowercase.len() > scheme.len())
+        {
+            let text =
+                format!("the link {label:?} must begin with one of {}", LINK_SCHEMES.join(" "));
             return Err(Problem::invalid("links", text));
         }
-        Ok(Link { label, url })
+        Ok(BrandingLink { label, url })
     };
     links.iter().map(checked).collect()
 }
@@ -207,18 +215,22 @@ fn hosts(hosts: &[String]) -> Result<Vec<String>, Problem> {
 }
 
 /// The scope of appearance settings: one domain or all domains.
-pub(super) struct Whose {
+pub(super) struct AppearanceScope {
     pub(super) domain: Option<DomainId>,
     /// The name of the scope in the audit log.
     pub(super) name: String,
 }
 
-impl Whose {
+impl AppearanceScope {
     pub(super) fn all() -> Self {
         Self { domain: None, name: "all domains".to_owned() }
     }
 
-    pub(super) fn domain(context: &Context, caller: &Caller, id: Uuid) -> Result<Self, Problem> {
+    pub(super) fn domain(
+        context: &HttpContext,
+        caller: &Caller,
+        id: Uuid,
+    ) -> Result<Self, Problem> {
         let domain = domains::find(context, caller, id)?;
         Ok(Self { domain: Some(domain.id), name: domain.name.clone() })
     }
@@ -226,14 +238,19 @@ impl Whose {
 
 /// Prevents a domain administrator from changing host names, which could take over another sign-in
 /// page, and from allowing what is forbidden globally.
-fn check_reach(context: &Context, before: &Appearance, look: &Appearance) -> Result<(), Problem> {
-    if look.hosts != before.hosts {
+fn check_domain_admin_limits(
+    context: &HttpContext,
+    before: &Appearance,
+    appearance: &Appearance,
+) -> Result<(), Problem> {
+    if appearance.hosts != before.hosts {
         return Err(Problem::forbidden("only full administrators change host names").field("hosts"));
     }
-    let each =
-        |allow: Allow| [allow.rules, allow.forward_outside, allow.remote_pictures, allow.offline];
-    let general = each(context.directory.appearance_set(None).allow);
-    let mut all = each(look.allow).into_iter().zip(each(before.allow)).zip(general);
+    let each = |allow: UserPermissions| {
+        [allow.rules, allow.forward_outside, allow.remote_pictures, allow.offline]
+    };
+    let general = each(context.directory.configured_appearance(None).allow);
+    let mut all = each(appearance.allow).into_iter().zip(each(before.allow)).zip(general);
     if all.any(|((now, was), general)| now == Some(true) && was != now && general == Some(false)) {
         return Err(Problem::forbidden(
             "only full administrators allow what is forbidden for all domains",
@@ -243,67 +260,69 @@ fn check_reach(context: &Context, before: &Appearance, look: &Appearance) -> Res
 }
 
 async fn set(
-    context: &Context,
+    context: &HttpContext,
     caller: Caller,
-    whose: Whose,
+    scope: AppearanceScope,
     form: AppearanceForm,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    let before = context.directory.appearance_set(whose.domain);
-    let look = form.checked(before.logo.clone())?;
+    let before = context.directory.configured_appearance(scope.domain);
+    let appearance = form.validate(before.logo.clone())?;
     if caller.rights != Rights::Full {
-        check_reach(context, &before, &look)?;
+        check_domain_admin_limits(context, &before, &appearance)?;
     }
-    for host in look.hosts.iter().filter(|host| !before.hosts.contains(host)) {
-        if whose.domain.is_none() {
+    for host in appearance.hosts.iter().filter(|host| !before.hosts.contains(host)) {
+        if scope.domain.is_none() {
             return Err(Problem::invalid("hosts", "host names are set for one domain"));
         }
-        if context.directory.appearance_with(host, |one| one.hosts.contains(host)).is_some() {
+        if context.directory.find_appearance(host, |one| one.hosts.contains(host)).is_some() {
             return Err(Problem::invalid("hosts", format!("{host} is a name of another domain")));
         }
     }
-    let text = format!("the appearance of {} was changed", whose.name);
-    keep(context, caller, look.set(whose.domain), text).await?;
-    Ok(Json(look.into()))
+    let text = format!("the appearance of {} was changed", scope.name);
+    apply_audited(context, caller, appearance.set(scope.domain), text).await?;
+    Ok(Json(appearance.into()))
 }
 
 /// Returns the global appearance settings, which domains inherit.
 #[utoipa::path(get, path = "/appearance", tag = "appearance", responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn get_appearance(State(context): State<Arc<Context>>) -> Json<AppearanceForm> {
-    Json(context.directory.appearance_set(None).into())
+pub(crate) async fn get_appearance(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<AppearanceForm> {
+    Json(context.directory.configured_appearance(None).into())
 }
 
 /// Replaces the global appearance settings, which domains inherit.
 #[utoipa::path(put, path = "/appearance", tag = "appearance", request_body = AppearanceForm,
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_appearance(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(form): Input<AppearanceForm>,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    set(&context, caller, Whose::all(), form).await
+    set(&context, caller, AppearanceScope::all(), form).await
 }
 
 /// Returns the appearance settings of a domain.
 #[utoipa::path(get, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn get_domain_appearance(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    let whose = Whose::domain(&context, &caller, id)?;
-    Ok(Json(context.directory.appearance_set(whose.domain).into()))
+    let scope = AppearanceScope::domain(&context, &caller, id)?;
+    Ok(Json(context.directory.configured_appearance(scope.domain).into()))
 }
 
 /// Replaces the appearance settings of a domain.
 #[utoipa::path(put, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
     request_body = AppearanceForm, responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_domain_appearance(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(form): Input<AppearanceForm>,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    let whose = Whose::domain(&context, &caller, id)?;
-    set(&context, caller, whose, form).await
+    let scope = AppearanceScope::domain(&context, &caller, id)?;
+    set(&context, caller, scope, form).await
 }

@@ -8,24 +8,24 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_archive::{
-    Archive, ArchiveError, Hold, Right, Seal, Sealing, Verified, time_in_words,
+    Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport, format_time,
 };
-use posthouse_directory::{AccountId, Actor, Kind};
+use posthouse_directory::{AccountId, AccountKind, Actor};
 use posthouse_store::MailboxId;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::{accounts, relay::keep};
+use super::{accounts, relay::apply_audited};
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
     validate,
 };
 pub(crate) use rules::*;
 pub(crate) use search::*;
 
-fn archive(context: &Context) -> Archive {
+fn archive(context: &HttpContext) -> Archive {
     let (directory, stores) = (context.directory.clone(), context.stores.clone());
     Archive { directory, stores, env: context.env.clone() }
 }
@@ -72,17 +72,17 @@ pub(crate) struct ArchiveVolume {
 /// Lists the archive volumes, newest first.
 #[utoipa::path(get, path = "/archive/volumes", tag = "archive", responses((status = 200, body = [ArchiveVolume])))]
 pub(crate) async fn list_volumes(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<ArchiveVolume>>, Problem> {
-    let sealed = Sealing::all(&context.directory);
-    let there = context.stores.volumes().await.map_err(ArchiveError::from)?;
+    let sealed = SealState::all(&context.directory);
+    let stored = context.stores.volumes().await.map_err(ArchiveError::from)?;
     let mut ids: Vec<_> =
-        sealed.iter().map(|one| one.0).chain(there.iter().map(|one| one.id)).collect();
+        sealed.iter().map(|one| one.0).chain(stored.iter().map(|one| one.id)).collect();
     ids.sort_unstable();
     ids.dedup();
     let view = |id: MailboxId| {
-        let volume = there.iter().find(|volume| volume.id == id);
-        let Sealing { seal, erased, problem, .. } = Sealing::of(&context.directory, id);
+        let volume = stored.iter().find(|volume| volume.id == id);
+        let SealState { seal, erased, problem, .. } = SealState::load(&context.directory, id);
         ArchiveVolume {
             id: id.0.simple().to_string(),
             month: id.month().to_string(),
@@ -100,7 +100,7 @@ pub(crate) async fn list_volumes(
 /// The part of a volume to verify.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct CheckPart {
+pub(crate) struct VerifyParams {
     /// The `next` value of the previous response. Omit it for the first part.
     after: Option<u32>,
     /// An externally stored seal that must still be valid: its record number, a colon and its hash.
@@ -108,21 +108,21 @@ pub(crate) struct CheckPart {
 }
 
 /// Verifies part of a volume: first its hash chain and seals, then its messages.
-#[utoipa::path(get, path = "/archive/volumes/{id}/check", tag = "archive", params(("id" = String, Path), CheckPart),
-    responses((status = 200, body = Verified)))]
+#[utoipa::path(get, path = "/archive/volumes/{id}/check", tag = "archive", params(("id" = String, Path), VerifyParams),
+    responses((status = 200, body = VerificationReport)))]
 pub(crate) async fn check_volume(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
-    Params(part): Params<CheckPart>,
-) -> Result<Json<Verified>, Problem> {
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+    Params(part): Params<VerifyParams>,
+) -> Result<Json<VerificationReport>, Problem> {
     let parse = |text: &str| {
         let (number, hash) = text.split_once(':')?;
         Some(Seal { number: number.parse().ok()?, hash: hash.to_ascii_lowercase() })
     };
     let wrong = || Problem::invalid("seal", "a seal is the number of a record, a colon and a hash");
-    let kept = part.seal.map(|text| parse(&text).ok_or_else(wrong)).transpose()?;
+    let trusted_seal = part.seal.map(|text| parse(&text).ok_or_else(wrong)).transpose()?;
     let after = part.after.unwrap_or(0);
-    Ok(Json(archive(&context).verify(MailboxId(id), after, kept.as_slice()).await?))
+    Ok(Json(archive(&context).verify(MailboxId(id), after, trusted_seal.as_slice()).await?))
 }
 
 /// A hold, which protects mail from being erased.
@@ -167,11 +167,11 @@ fn hold_view((id, hold): (Uuid, Hold)) -> HoldView {
     HoldView { id, address, mailbox, since, before, reason, by, at }
 }
 
-fn hold_in_words(hold: &Hold) -> String {
-    let time = |word, at: Option<u64>| at.map(|at| format!(" {word} {}", time_in_words(at)));
+fn describe_hold(hold: &Hold) -> String {
+    let time = |word, at: Option<u64>| at.map(|at| format!(" {word} {}", format_time(at)));
     let times = [time("since", hold.since), time("before", hold.before)].into_iter().flatten();
-    let whose = hold.address.as_deref().unwrap_or("everybody");
-    format!("the mail of {whose}{} ({:?})", times.collect::<String>(), hold.reason)
+    let owner_name = hold.address.as_deref().unwrap_or("everybody");
+    format!("the mail of {owner_name}{} ({:?})", times.collect::<String>(), hold.reason)
 }
 
 /// Validates an address and returns it in lower case.
@@ -185,7 +185,7 @@ fn address(text: &str) -> Result<String, Problem> {
 
 /// Lists the holds.
 #[utoipa::path(get, path = "/archive/holds", tag = "archive", responses((status = 200, body = [HoldView])))]
-pub(crate) async fn list_holds(State(context): State<Arc<Context>>) -> Json<Vec<HoldView>> {
+pub(crate) async fn list_holds(State(context): State<Arc<HttpContext>>) -> Json<Vec<HoldView>> {
     Json(posthouse_archive::holds(&context.directory).into_iter().map(hold_view).collect())
 }
 
@@ -194,12 +194,12 @@ pub(crate) async fn list_holds(State(context): State<Arc<Context>>) -> Json<Vec<
 #[utoipa::path(post, path = "/archive/holds", tag = "archive", request_body = HoldInput,
     responses((status = 201, body = HoldView)))]
 pub(crate) async fn place_hold(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<HoldInput>,
 ) -> Result<(StatusCode, Json<HoldView>), Problem> {
-    let HoldInput { address: whose, since, before, reason } = input;
-    let address = (whose.trim() != "*").then(|| address(&whose)).transpose()?;
+    let HoldInput { address: entered_address, since, before, reason } = input;
+    let address = (entered_address.trim() != "*").then(|| address(&entered_address)).transpose()?;
     let reason = validate::line("reason", &reason)?;
     if reason.is_empty() {
         return Err(Problem::invalid("reason", "say why: whoever lifts it will want to know"));
@@ -208,22 +208,23 @@ pub(crate) async fn place_hold(
         return Err(Problem::invalid("before", "its end is before its beginning"));
     }
     let directory = &context.directory;
-    let people = address.iter().flat_map(|address| directory.with_address(address));
-    let mut people = people.filter(|one| matches!(one.kind, Kind::User(_) | Kind::Resource(_)));
+    let people = address.iter().flat_map(|address| directory.accounts_by_address(address));
+    let mut people =
+        people.filter(|one| matches!(one.kind, AccountKind::User(_) | AccountKind::Resource(_)));
     let account = people.next().map(|one| one.id).or_else(|| {
-        let is_it = |own: &String| Some(own.to_lowercase()) == address;
-        let mut kept = directory.kept_mailboxes().into_iter();
-        kept.find(|(_, kept)| kept.addresses.iter().any(is_it)).map(|(id, _)| id)
+        let is_match = |own: &String| Some(own.to_lowercase()) == address;
+        let mut kept = directory.retained_mailboxes().into_iter();
+        kept.find(|(_, kept)| kept.addresses.iter().any(is_match)).map(|(id, _)| id)
     });
     let by = match (&caller.account, &caller.actor) {
-        (Some(account), _) => accounts::qualified(&context, account),
+        (Some(account), _) => accounts::qualified_name(&context, account),
         (None, Actor::System(what)) => what.clone(),
         (None, Actor::Account(id)) => id.0.to_string(),
     };
     let (id, at) = (Uuid::now_v7(), context.env.clock.now().0);
     let hold = Hold { account: account.map(|id| id.0), address, since, before, reason, by, at };
-    let text = format!("a hold is on {}", hold_in_words(&hold));
-    keep(&context, caller, Hold::set(id, Some(&hold)), text).await?;
+    let text = format!("a hold is on {}", describe_hold(&hold));
+    apply_audited(&context, caller, Hold::set(id, Some(&hold)), text).await?;
     Ok((StatusCode::CREATED, Json(hold_view((id, hold)))))
 }
 
@@ -231,15 +232,15 @@ pub(crate) async fn place_hold(
 #[utoipa::path(delete, path = "/archive/holds/{id}", tag = "archive", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Lifted")))]
 pub(crate) async fn lift_hold(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let mut all = posthouse_archive::holds(&context.directory).into_iter();
     let (_, hold) =
         all.find(|(known, _)| *known == id).ok_or_else(|| Problem::not_found("hold"))?;
-    let text = format!("the hold is lifted from {}", hold_in_words(&hold));
-    keep(&context, caller, Hold::set(id, None), text).await?;
+    let text = format!("the hold is lifted from {}", describe_hold(&hold));
+    apply_audited(&context, caller, Hold::set(id, None), text).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -265,23 +266,26 @@ pub(crate) struct SearcherInput {
     domains: Vec<String>,
 }
 
-fn searcher_view(context: &Context, id: AccountId, right: Right) -> Option<SearcherView> {
-    let user = accounts::qualified(context, &*context.directory.account(id)?);
+fn searcher_view(context: &HttpContext, id: AccountId, right: SearchRight) -> Option<SearcherView> {
+    let user = accounts::qualified_name(context, &*context.directory.account(id)?);
     let domains = right.domains.into_iter().flatten().map(|id| domain_name(context, id));
     Some(SearcherView { id: id.0, user, domains: domains.collect() })
 }
 
-fn user_named(context: &Context, field: &str, name: &str) -> Result<AccountId, Problem> {
+fn find_user(context: &HttpContext, field: &str, name: &str) -> Result<AccountId, Problem> {
     let (directory, name) = (&context.directory, name.trim());
-    let mut found = directory.login(name).into_iter().chain(directory.with_address(name));
+    let mut found =
+        directory.user_by_login(name).into_iter().chain(directory.accounts_by_address(name));
     let user = found.find(|account| account.user().is_some()).map(|account| account.id);
     user.ok_or_else(|| Problem::invalid(field, "there is no such user"))
 }
 
 /// Lists the users who may search the archive.
 #[utoipa::path(get, path = "/archive/searchers", tag = "archive", responses((status = 200, body = [SearcherView])))]
-pub(crate) async fn list_searchers(State(context): State<Arc<Context>>) -> Json<Vec<SearcherView>> {
-    let all = Right::all(&context.directory).into_iter();
+pub(crate) async fn list_searchers(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<SearcherView>> {
+    let all = SearchRight::all(&context.directory).into_iter();
     Json(all.filter_map(|(id, right)| searcher_view(&context, id, right)).collect())
 }
 
@@ -289,20 +293,20 @@ pub(crate) async fn list_searchers(State(context): State<Arc<Context>>) -> Json<
 #[utoipa::path(post, path = "/archive/searchers", tag = "archive", request_body = SearcherInput,
     responses((status = 200, body = SearcherView)))]
 pub(crate) async fn grant_search(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SearcherInput>,
 ) -> Result<Json<SearcherView>, Problem> {
-    let id = user_named(&context, "user", &input.user)?;
+    let id = find_user(&context, "user", &input.user)?;
     let names = validate::lines("domains", &input.domains)?;
     let domains = names.iter().map(|name| domain_id(&context, "domains", name));
     let domains = domains.collect::<Result<Vec<_>, _>>()?;
-    let right = Right { domains: Some(domains).filter(|domains| !domains.is_empty()) };
+    let right = SearchRight { domains: Some(domains).filter(|domains| !domains.is_empty()) };
     let view =
         searcher_view(&context, id, right.clone()).ok_or_else(|| Problem::not_found("user"))?;
     let of = if names.is_empty() { "all domains".to_owned() } else { view.domains.join(", ") };
     let text = format!("{} may search the archive of {of}", view.user);
-    keep(&context, caller, Right::set(id, Some(&right)), text).await?;
+    apply_audited(&context, caller, SearchRight::set(id, Some(&right)), text).await?;
     Ok(Json(view))
 }
 
@@ -310,13 +314,13 @@ pub(crate) async fn grant_search(
 #[utoipa::path(delete, path = "/archive/searchers/{id}", tag = "archive", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_search(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    if Right::of(&context.directory, AccountId(id)).is_none() {
+    if SearchRight::for_account(&context.directory, AccountId(id)).is_none() {
         return Err(Problem::not_found("user with the right to search"));
     }
-    context.directory.change(caller.actor, Right::set(AccountId(id), None)).await?;
+    context.directory.change(caller.actor, SearchRight::set(AccountId(id), None)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -7,7 +7,7 @@ use posthouse_directory::{Actor, AuditEntry};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Context, Problem, problem::Params, validate};
+use crate::{HttpContext, Problem, problem::Params, validate};
 
 /// The part of the audit log to return.
 #[derive(Deserialize, IntoParams)]
@@ -48,37 +48,43 @@ pub(crate) struct AuditLine {
 #[utoipa::path(get, path = "/audit", tag = "audit", params(AuditPage),
     responses((status = 200, body = Vec<AuditLine>)))]
 pub(crate) async fn list_audit(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     Params(page): Params<AuditPage>,
 ) -> Result<Json<Vec<AuditLine>>, Problem> {
-    let search = page.search.trim().chars().take(validate::LINE).collect::<String>().to_lowercase();
-    let asked = context.clone();
+    let search = page
+        .search
+        .trim()
+        .chars()
+        .take(validate::MAX_LINE_BYTES)
+        .collect::<String>()
+        .to_lowercase();
+    let shared_context = context.clone();
     // Cache the match per account, because a few actors write most of up to a million entries.
     let authors = RefCell::new(HashMap::new());
     let is_by = move |actor: &Actor, search: &str| {
-        let named = || who(&asked, actor).to_lowercase().contains(search);
+        let named = || actor_name(&shared_context, actor).to_lowercase().contains(search);
         match actor {
             Actor::Account(id) => *authors.borrow_mut().entry(*id).or_insert_with(named),
             Actor::System(_) => named(),
         }
     };
-    let wanted = move |line: &AuditEntry| {
+    let is_match = move |line: &AuditEntry| {
         search.is_empty()
             || line.text.to_lowercase().contains(&search)
             || is_by(&line.actor, &search)
     };
     let limit = page.limit.min(AuditPage::MAX);
-    let lines = context.directory.audit(page.before, limit, wanted).await?;
+    let lines = context.directory.search_audit_log(page.before, limit, is_match).await?;
     let view = lines.into_iter().map(|line| AuditLine {
         sequence: line.sequence,
         at: line.at.0,
-        who: who(&context, &line.actor),
+        who: actor_name(&context, &line.actor),
         text: line.text,
     });
     Ok(Json(view.collect()))
 }
 
-fn who(context: &Context, actor: &Actor) -> String {
+fn actor_name(context: &HttpContext, actor: &Actor) -> String {
     match actor {
         Actor::Account(id) => context
             .directory

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_backup::{BackupError, Job, PlanInput, PlanView, PointInfo};
-use posthouse_remote_storage::Fault;
+use posthouse_backup::{BackupError, BackupJob, PlanInput, PlanView, RestorePointInfo};
+use posthouse_remote_storage::StorageErrorKind;
 use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{Caller, Context, Input, Problem, problem::At};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-type Answer<T> = Result<Json<T>, Problem>;
+type JsonResult<T> = Result<Json<T>, Problem>;
 
 /// All backup plans.
 #[derive(Serialize, ToSchema)]
@@ -24,7 +24,7 @@ pub(crate) struct BackupPlans {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RestorePoints {
     /// The restore points, newest first.
-    items: Vec<PointInfo>,
+    items: Vec<RestorePointInfo>,
 }
 
 impl From<BackupError> for Problem {
@@ -32,26 +32,30 @@ impl From<BackupError> for Problem {
         let message = error.to_string();
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match error {
-            BackupError::NoSuch(what) => Self::not_found(what),
+            BackupError::NotFound(what) => Self::not_found(what),
             BackupError::Invalid(field, text) => Self::invalid(field, text),
-            BackupError::Passphrase => Self::invalid(
+            BackupError::WrongPassphrase => Self::invalid(
                 "passphrase",
                 "backups lie at this place, and this is not their passphrase",
             )
             .remedy("Give theirs to go on with them, or choose an empty folder."),
-            BackupError::Another | BackupError::Empty => Self::invalid("location", message),
-            BackupError::Place(error) => {
-                let (status, code) = match error.fault {
-                    Fault::Away => (StatusCode::SERVICE_UNAVAILABLE, "place_away"),
+            BackupError::DifferentRepository | BackupError::NoRepository => {
+                Self::invalid("location", message)
+            }
+            BackupError::Target(error) => {
+                let (status, code) = match error.kind {
+                    StorageErrorKind::Unavailable => {
+                        (StatusCode::SERVICE_UNAVAILABLE, "place_away")
+                    }
                     _ => (StatusCode::UNPROCESSABLE_ENTITY, "place"),
                 };
-                let remedy = format!("{}.", error.fault.remedy());
-                Self::new(status, code, error.what).remedy(remedy).field("location")
+                let remedy = format!("{}.", error.kind.remedy());
+                Self::new(status, code, error.message).remedy(remedy).field("location")
             }
-            BackupError::NotOurs => {
+            BackupError::OwnedByOtherCluster => {
                 conflict("not_ours").remedy("If that one is gone for good, take the plan over.")
             }
-            BackupError::Unavailable(_) | BackupError::Overtaken => {
+            BackupError::Unavailable(_) | BackupError::Fenced => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
                     .remedy("Try again in a moment.")
             }
@@ -63,7 +67,9 @@ impl From<BackupError> for Problem {
 
 /// Lists the backup plans with their latest results.
 #[utoipa::path(get, path = "/backup-plans", tag = "backups", responses((status = 200, body = BackupPlans)))]
-pub(crate) async fn list_backup_plans(State(context): State<Arc<Context>>) -> Json<BackupPlans> {
+pub(crate) async fn list_backup_plans(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<BackupPlans> {
     Json(BackupPlans { items: context.plans().list() })
 }
 
@@ -72,7 +78,7 @@ pub(crate) async fn list_backup_plans(State(context): State<Arc<Context>>) -> Js
 #[utoipa::path(post, path = "/backup-plans", tag = "backups", request_body = PlanInput,
     responses((status = 201, body = PlanView)))]
 pub(crate) async fn create_backup_plan(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<PlanInput>,
 ) -> Result<(StatusCode, Json<PlanView>), Problem> {
@@ -83,9 +89,9 @@ pub(crate) async fn create_backup_plan(
 #[utoipa::path(get, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn get_backup_plan(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
-) -> Answer<PlanView> {
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> JsonResult<PlanView> {
     Ok(Json(context.plans().view(id)?))
 }
 
@@ -93,11 +99,11 @@ pub(crate) async fn get_backup_plan(
 #[utoipa::path(put, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     request_body = PlanInput, responses((status = 200, body = PlanView)))]
 pub(crate) async fn change_backup_plan(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<PlanInput>,
-) -> Answer<PlanView> {
+) -> JsonResult<PlanView> {
     Ok(Json(context.plans().save(caller.actor, Some(id), input).await?))
 }
 
@@ -106,9 +112,9 @@ pub(crate) async fn change_backup_plan(
 #[utoipa::path(delete, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_backup_plan(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     context.plans().remove(caller.actor, id).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -118,33 +124,33 @@ pub(crate) async fn remove_backup_plan(
 #[utoipa::path(post, path = "/backup-plans/{id}/runs", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn run_backup_plan(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-) -> Answer<PlanView> {
-    Ok(Json(context.plans().ask(caller.actor, id, Job::Backup).await?))
+    PathParams(id): PathParams<Uuid>,
+) -> JsonResult<PlanView> {
+    Ok(Json(context.plans().request_job(caller.actor, id, BackupJob::Backup).await?))
 }
 
 /// Requests a restore test, which restores and verifies the newest restore point. The test has
 /// finished when the plan's `asked` field stops listing it.
-#[utoipa::path(post, path = "/backup-plans/{id}/rehearsals", tag = "backups", params(("id" = Uuid, Path)),
+#[utoipa::path(post, path = "/backup-plans/{id}/rehearsals", operation_id = "rehearse_backup_plan", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
-pub(crate) async fn rehearse_backup_plan(
-    State(context): State<Arc<Context>>,
+pub(crate) async fn run_restore_test(
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-) -> Answer<PlanView> {
-    Ok(Json(context.plans().ask(caller.actor, id, Job::Rehearsal).await?))
+    PathParams(id): PathParams<Uuid>,
+) -> JsonResult<PlanView> {
+    Ok(Json(context.plans().request_job(caller.actor, id, BackupJob::RestoreTest).await?))
 }
 
 /// Makes this cluster the one that writes to the backup target, in place of the previous cluster.
 #[utoipa::path(post, path = "/backup-plans/{id}/take-over", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = PlanView)))]
 pub(crate) async fn take_backup_plan_over(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-) -> Answer<PlanView> {
+    PathParams(id): PathParams<Uuid>,
+) -> JsonResult<PlanView> {
     Ok(Json(context.plans().take_over(caller.actor, id).await?))
 }
 
@@ -152,8 +158,8 @@ pub(crate) async fn take_backup_plan_over(
 #[utoipa::path(get, path = "/backup-plans/{id}/points", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestorePoints)))]
 pub(crate) async fn list_restore_points(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
-) -> Answer<RestorePoints> {
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> JsonResult<RestorePoints> {
     Ok(Json(RestorePoints { items: context.plans().repository(id)?.points().await? }))
 }

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::{Caller, Context, Input, LastBackup, Problem, WantedBackup, problem::At};
+use crate::{BackupRequest, Caller, HttpContext, Input, LastBackup, Problem, problem::PathParams};
 
 /// A request for an encrypted backup file.
 #[derive(Deserialize, ToSchema)]
@@ -49,7 +49,7 @@ pub(crate) struct BackupStatus {
 
 /// Returns the time and contents of the last backup.
 #[utoipa::path(get, path = "/backups", tag = "backups", responses((status = 200, body = BackupStatus)))]
-pub(crate) async fn backup_status(State(context): State<Arc<Context>>) -> Json<BackupStatus> {
+pub(crate) async fn backup_status(State(context): State<Arc<HttpContext>>) -> Json<BackupStatus> {
     Json(BackupStatus { last: context.backups.control.last() })
 }
 
@@ -57,11 +57,11 @@ pub(crate) async fn backup_status(State(context): State<Arc<Context>>) -> Json<B
 #[utoipa::path(post, path = "/backups", tag = "backups", request_body = BackupInput,
     responses((status = 201, body = ReadyBackup)))]
 pub(crate) async fn prepare_backup(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     Input(input): Input<BackupInput>,
 ) -> Result<(StatusCode, Json<ReadyBackup>), Problem> {
     let passphrase = Zeroizing::new(input.passphrase);
-    if let Some(problem) = context.backups.control.problem(&passphrase) {
+    if let Some(problem) = context.backups.control.passphrase_problem(&passphrase) {
         return Err(Problem::invalid("passphrase", problem));
     }
     let point = match (input.plan, input.point) {
@@ -73,7 +73,7 @@ pub(crate) async fn prepare_backup(
         }
         _ => return Err(Problem::invalid("point", "a plan and a point are named together")),
     };
-    let id = context.backups.prepare(WantedBackup { passphrase, point });
+    let id = context.backups.prepare(BackupRequest { passphrase, point });
     Ok((StatusCode::CREATED, Json(ReadyBackup { id })))
 }
 
@@ -82,17 +82,17 @@ pub(crate) async fn prepare_backup(
 #[utoipa::path(get, path = "/backups/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 pub(crate) async fn take_backup(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Response, Problem> {
-    let wanted = context.backups.take(id).ok_or_else(|| Problem::not_found("backup"))?;
-    let at = wanted.point.as_ref().map_or(context.env.clock.now(), |(_, point)| point.at);
-    let begun = context.backups.control.begin(caller.actor, wanted);
-    let bytes = begun.map_err(|text| Problem::new(StatusCode::CONFLICT, "no_backup", text))?;
-    let pieces = futures_util::stream::unfold(bytes, |mut bytes| async move {
-        let piece = bytes.recv().await?;
-        Some((piece.map_err(io::Error::other), bytes))
+    let request = context.backups.take(id).ok_or_else(|| Problem::not_found("backup"))?;
+    let at = request.point.as_ref().map_or(context.env.clock.now(), |(_, point)| point.at);
+    let started = context.backups.control.start(caller.actor, request);
+    let bytes = started.map_err(|text| Problem::new(StatusCode::CONFLICT, "no_backup", text))?;
+    let chunks = futures_util::stream::unfold(bytes, |mut bytes| async move {
+        let chunk = bytes.recv().await?;
+        Some((chunk.map_err(io::Error::other), bytes))
     });
     let name = file_name(&context, at.0 / 1000);
     let headers = [
@@ -101,11 +101,11 @@ pub(crate) async fn take_backup(
         // Encrypted data does not compress.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
-    Ok((headers, Body::from_stream(pieces)).into_response())
+    Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
 /// Returns a file name such as `example.test-2026-12-23.posthouse`.
-fn file_name(context: &Context, seconds: u64) -> String {
+fn file_name(context: &HttpContext, seconds: u64) -> String {
     let day = OffsetDateTime::from_unix_timestamp(i64::try_from(seconds).unwrap_or(0)).ok();
     let day = day.and_then(|now| now.format(format_description!("[year]-[month]-[day]")).ok());
     format!("{}-{}.posthouse", context.directory.cluster_name(), day.unwrap_or_default())

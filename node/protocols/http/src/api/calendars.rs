@@ -1,11 +1,11 @@
 //! Users' calendars, task lists, notebooks and address books: management, sharing, import and
 //! export.
 
-mod address;
 mod entries;
 mod export;
 mod import;
 mod publication;
+mod url;
 
 pub(crate) use export::*;
 pub(crate) use import::*;
@@ -14,7 +14,7 @@ pub(crate) use publication::*;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Access, fresh_id};
+use posthouse_directory::{ShareAccess, new_id};
 use posthouse_store::{
     FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Refusal, Request, Response,
 };
@@ -22,16 +22,16 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use self::address::address;
+use self::url::dav_url;
 use super::{
     accounts,
     sharing::{
         AccessLevel, ColleagueView, ShareView,
-        home::{self, Home},
+        mailbox_access::{self, MailboxAccess},
         shares,
     },
 };
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The kind of objects in a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -48,7 +48,7 @@ pub(crate) enum CalendarKind {
 }
 
 impl CalendarKind {
-    fn of(purpose: FolderUse) -> Self {
+    fn from_purpose(purpose: FolderUse) -> Self {
         match purpose {
             FolderUse::Tasks => Self::Tasks,
             FolderUse::Notes => Self::Notes,
@@ -67,7 +67,7 @@ impl CalendarKind {
     }
 
     /// Returns the name of this kind in messages.
-    fn word(self) -> &'static str {
+    fn label(self) -> &'static str {
         match self {
             Self::Calendar => "calendar",
             Self::Tasks => "list of tasks",
@@ -146,16 +146,16 @@ pub(crate) struct CalendarName {
     name: String,
 }
 
-fn name_of(folder: &ObjectFolder) -> String {
+fn display_name(folder: &ObjectFolder) -> String {
     folder.property(Property::NAME).unwrap_or(&folder.slug).to_owned()
 }
 
 /// Returns the kind and name of a folder, for the audit log.
-pub(super) fn in_words(folder: &ObjectFolder) -> String {
-    format!("the {} {}", CalendarKind::of(folder.purpose).word(), name_of(folder))
+pub(super) fn describe(folder: &ObjectFolder) -> String {
+    format!("the {} {}", CalendarKind::from_purpose(folder.purpose).label(), display_name(folder))
 }
 
-fn named(name: &str) -> Result<(String, Vec<Property>), Problem> {
+fn name_property(name: &str) -> Result<(String, Vec<Property>), Problem> {
     let name = validate::line("name", name)?;
     if name.is_empty() {
         return Err(Problem::invalid("name", "what is it called?"));
@@ -164,20 +164,20 @@ fn named(name: &str) -> Result<(String, Vec<Property>), Problem> {
     Ok((name, vec![Property { viewer: None, name: property, value }]))
 }
 
-fn view(context: &Context, home: &Home, folder: &ObjectFolder) -> CalendarView {
+fn view(context: &HttpContext, home: &MailboxAccess, folder: &ObjectFolder) -> CalendarView {
     let owner = home.owner.id;
     CalendarView {
         id: folder.id.0.to_string(),
-        kind: CalendarKind::of(folder.purpose),
-        name: name_of(folder),
+        kind: CalendarKind::from_purpose(folder.purpose),
+        name: display_name(folder),
         objects: folder.exists,
-        address: address(&context.host, folder.purpose, owner, &folder.slug),
+        address: dav_url(&context.host, folder.purpose, owner, &folder.slug),
         shares: shares(context, owner, folder.id.0),
-        publication: PublicationView::listed(context, home, folder.id.0),
+        publication: PublicationView::for_listing(context, home, folder.id.0),
     }
 }
 
-async fn list(context: &Context, home: &Home) -> Result<Json<CalendarList>, Problem> {
+async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<CalendarList>, Problem> {
     let folders = home.folders(context).await?;
     let items = folders.iter().map(|folder| view(context, home, folder)).collect();
     let (viewer, mut others, mut silent) = (home.owner.id, Vec::new(), Vec::new());
@@ -190,22 +190,23 @@ async fn list(context: &Context, home: &Home) -> Result<Json<CalendarList>, Prob
             // A room has no mailbox until it is first booked.
             Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => continue,
             _ => {
-                silent.push(ColleagueView::of(context, owner));
+                silent.push(ColleagueView::new(context, owner));
                 continue;
             }
         };
         for folder in folders {
-            let shows =
-                |access: &Access| *access > Access::Busy || folder.purpose == FolderUse::Calendar;
+            let shows = |access: &ShareAccess| {
+                *access > ShareAccess::Busy || folder.purpose == FolderUse::Calendar
+            };
             let Some(access) = opened.access(folder.id.0).filter(shows) else { continue };
-            let slug = address::shared(folder.id);
+            let slug = url::shared_slug(folder.id);
             others.push(OthersCalendarView {
                 id: folder.id.0.to_string(),
-                kind: CalendarKind::of(folder.purpose),
-                name: name_of(&folder),
+                kind: CalendarKind::from_purpose(folder.purpose),
+                name: display_name(&folder),
                 objects: folder.exists,
-                address: address(&context.host, folder.purpose, viewer, &slug),
-                owner: ColleagueView::of(context, owner),
+                address: dav_url(&context.host, folder.purpose, viewer, &slug),
+                owner: ColleagueView::new(context, owner),
                 access: access.into(),
                 subscribed: opened.is_subscribed(folder.id.0),
             });
@@ -214,45 +215,50 @@ async fn list(context: &Context, home: &Home) -> Result<Json<CalendarList>, Prob
     Ok(Json(CalendarList { items, others, silent }))
 }
 
-async fn make(
-    context: &Context,
-    home: &Home,
+async fn create(
+    context: &HttpContext,
+    home: &MailboxAccess,
     input: CalendarInput,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
-    let (name, properties) = named(&input.name)?;
+    let (name, properties) = name_property(&input.name)?;
     // The slug is independent of the name, because clients keep the path when the folder is
     // renamed.
-    let (purpose, slug) = (input.kind.purpose(), fresh_id().to_string());
-    let made = home.change(context, ObjectChange::Make { purpose, slug, properties }).await?;
-    let Response::ObjectFolders(folders) = made else {
+    let (purpose, slug) = (input.kind.purpose(), new_id().to_string());
+    let created =
+        home.change(context, ObjectChange::CreateFolder { purpose, slug, properties }).await?;
+    let Response::ObjectFolders(folders) = created else {
         return Err(Problem::internal("a folder was made and not told"));
     };
-    let made =
+    let created =
         folders.first().ok_or_else(|| Problem::internal("a folder was made and not told"))?;
-    let rights = context.directory.first_shares(&home.owner, None, made.id.0);
-    home.decide(context, rights, format!("made the {} {name}", input.kind.word())).await?;
-    Ok((StatusCode::CREATED, Json(view(context, home, made))))
+    let rights = context.directory.initial_shares(&home.owner, None, created.id.0);
+    home.apply(context, rights, format!("made the {} {name}", input.kind.label())).await?;
+    Ok((StatusCode::CREATED, Json(view(context, home, created))))
 }
 
 async fn rename(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     folder: u64,
     input: CalendarName,
 ) -> Result<Json<CalendarView>, Problem> {
     let before = home.folder(context, folder).await?;
-    let (name, properties) = named(&input.name)?;
-    home.change(context, ObjectChange::Describe { folder: before.id, properties }).await?;
-    let word = CalendarKind::of(before.purpose).word();
-    home.note(context, format!("renamed the {word} {} to {name}", name_of(&before))).await?;
+    let (name, properties) = name_property(&input.name)?;
+    home.change(context, ObjectChange::SetProperties { folder: before.id, properties }).await?;
+    let label = CalendarKind::from_purpose(before.purpose).label();
+    home.audit(context, format!("renamed the {label} {} to {name}", display_name(&before))).await?;
     Ok(Json(view(context, home, &home.folder(context, folder).await?)))
 }
 
-async fn remove(context: &Context, home: &Home, folder: u64) -> Result<StatusCode, Problem> {
+async fn remove(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    folder: u64,
+) -> Result<StatusCode, Problem> {
     let before = home.folder(context, folder).await?;
-    home.change(context, ObjectChange::Discard { folder: before.id }).await?;
+    home.change(context, ObjectChange::DiscardFolder { folder: before.id }).await?;
     let changes = context.directory.unshare(home.owner.id, folder);
-    home.decide(context, changes, format!("removed {}", in_words(&before))).await?;
+    home.apply(context, changes, format!("removed {}", describe(&before))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -260,21 +266,21 @@ async fn remove(context: &Context, home: &Home, folder: u64) -> Result<StatusCod
 #[utoipa::path(get, path = "/session/calendars", tag = "session",
     responses((status = 200, body = CalendarList)))]
 pub(crate) async fn own_calendars(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<CalendarList>, Problem> {
-    list(&context, &Home::own(&context, &caller)?).await
+    list(&context, &MailboxAccess::for_owner(&context, &caller)?).await
 }
 
 /// Creates a calendar, task list, notebook or address book for the caller.
 #[utoipa::path(post, path = "/session/calendars", tag = "session", request_body = CalendarInput,
     responses((status = 201, body = CalendarView)))]
 pub(crate) async fn make_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<CalendarInput>,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
-    make(&context, &Home::own(&context, &caller)?, input).await
+    create(&context, &MailboxAccess::for_owner(&context, &caller)?, input).await
 }
 
 /// Renames one of the caller's calendars or address books.
@@ -282,23 +288,23 @@ pub(crate) async fn make_own_calendar(
     params(("calendar" = u64, Path)), request_body = CalendarName,
     responses((status = 200, body = CalendarView)))]
 pub(crate) async fn rename_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
     Input(input): Input<CalendarName>,
 ) -> Result<Json<CalendarView>, Problem> {
-    rename(&context, &Home::own(&context, &caller)?, calendar, input).await
+    rename(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, input).await
 }
 
 /// Removes one of the caller's calendars or address books with all its contents.
 #[utoipa::path(delete, path = "/session/calendars/{calendar}", tag = "session",
     params(("calendar" = u64, Path)), responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
-    remove(&context, &Home::own(&context, &caller)?, calendar).await
+    remove(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
 }
 
 /// Lists a user's own and shared calendars, task lists, notebooks and address books, without their
@@ -306,24 +312,24 @@ pub(crate) async fn remove_own_calendar(
 #[utoipa::path(get, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = CalendarList)))]
 pub(crate) async fn user_calendars(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<CalendarList>, Problem> {
     let owner = accounts::find(&context, &caller, "user", id)?;
-    list(&context, &Home::of(&context, &caller, owner)?).await
+    list(&context, &MailboxAccess::for_administrator(&context, &caller, owner)?).await
 }
 
 /// Creates a calendar, task list, notebook or address book for a user.
 #[utoipa::path(post, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
     request_body = CalendarInput, responses((status = 201, body = CalendarView)))]
 pub(crate) async fn make_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<CalendarInput>,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
-    make(&context, &Home::to_change(&context, &caller, id)?, input).await
+    create(&context, &MailboxAccess::for_update(&context, &caller, id)?, input).await
 }
 
 /// Renames a user's calendar or address book.
@@ -331,12 +337,12 @@ pub(crate) async fn make_user_calendar(
     params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = CalendarName,
     responses((status = 200, body = CalendarView)))]
 pub(crate) async fn rename_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
     Input(input): Input<CalendarName>,
 ) -> Result<Json<CalendarView>, Problem> {
-    rename(&context, &Home::to_change(&context, &caller, id)?, calendar, input).await
+    rename(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar, input).await
 }
 
 /// Removes a user's calendar or address book with all its contents.
@@ -344,9 +350,9 @@ pub(crate) async fn rename_user_calendar(
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
 ) -> Result<StatusCode, Problem> {
-    remove(&context, &Home::to_change(&context, &caller, id)?, calendar).await
+    remove(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar).await
 }

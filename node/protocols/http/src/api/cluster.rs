@@ -9,11 +9,11 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use crate::{
-    Caller, ClusterError, ClusterOrder, ClusterOutcome, ClusterStatus, Context, Input, InviteView,
-    MoveView, NewInvite, Problem, problem::At, validate,
+    Caller, ClusterError, ClusterOrder, ClusterOutcome, ClusterStatus, HttpContext, Input,
+    InviteView, MoveView, NewInvite, Problem, problem::PathParams, validate,
 };
 
-const MINUTE: u64 = 60;
+const SECONDS_PER_MINUTE: u64 = 60;
 
 /// Whether settings can currently be changed on this node.
 #[derive(Serialize, ToSchema)]
@@ -75,7 +75,7 @@ fn refused(text: String) -> Problem {
 
 /// Rejects a settings change while this node is cut off from the quorum. The request fails
 /// immediately with the reason instead of timing out.
-pub(crate) fn check_writable(context: &Context) -> Result<(), Problem> {
+pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
     context.cluster.writable().map_err(|reason| {
         let message = format!("settings are read-only at the moment: {reason}");
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", message).remedy(
@@ -86,7 +86,7 @@ pub(crate) fn check_writable(context: &Context) -> Result<(), Problem> {
 
 /// Records an action in the audit log before it is carried out. A command that restores a lost
 /// quorum cannot wait for that quorum, so it is recorded only in the node's log.
-async fn note(context: &Context, caller: &Caller, text: String) {
+async fn audit(context: &HttpContext, caller: &Caller, text: String) {
     tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "cluster");
     if context.cluster.writable().is_err() {
         return;
@@ -99,23 +99,23 @@ async fn note(context: &Context, caller: &Caller, text: String) {
 /// Returns the cluster status, as this node observes it and the other nodes report it.
 #[utoipa::path(get, path = "/cluster", tag = "cluster", responses((status = 200, body = ClusterStatus)))]
 pub(crate) async fn cluster_status(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<ClusterStatus>, Problem> {
     Ok(Json(context.cluster.status().await?))
 }
 
 /// Returns whether settings can currently be changed on this node.
 #[utoipa::path(get, path = "/cluster/writable", tag = "cluster", responses((status = 200, body = Writable)))]
-pub(crate) async fn cluster_writable(State(context): State<Arc<Context>>) -> Json<Writable> {
-    let answer = context.cluster.writable();
-    let settings_writable = answer.is_ok();
-    Json(Writable { settings_writable, reason: answer.err().unwrap_or_default() })
+pub(crate) async fn cluster_writable(State(context): State<Arc<HttpContext>>) -> Json<Writable> {
+    let result = context.cluster.writable();
+    let settings_writable = result.is_ok();
+    Json(Writable { settings_writable, reason: result.err().unwrap_or_default() })
 }
 
 /// Lists invites. An invite's code is shown only when the invite is created.
 #[utoipa::path(get, path = "/cluster/invites", tag = "cluster", responses((status = 200, body = Vec<InviteView>)))]
 pub(crate) async fn list_invites(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<InviteView>>, Problem> {
     Ok(Json(context.cluster.invites().await?))
 }
@@ -124,22 +124,24 @@ pub(crate) async fn list_invites(
 #[utoipa::path(post, path = "/cluster/invites", tag = "cluster", request_body = InviteInput,
     responses((status = 201, body = NewInvite)))]
 pub(crate) async fn create_invite(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<InviteInput>,
 ) -> Result<(StatusCode, Json<NewInvite>), Problem> {
     let host = validate::line("host", &input.host)?.trim().to_ascii_lowercase();
-    let usual = || context.directory.integer(key::CLUSTER_INVITE_MINUTES);
-    let lifetime = Duration::from_secs(input.minutes.map_or_else(usual, u64::from) * MINUTE);
-    if lifetime.is_zero() || lifetime > NewInvite::LONGEST {
-        let days = NewInvite::LONGEST.as_secs() / (24 * 60 * MINUTE);
+    let default_minutes = || context.directory.integer(key::CLUSTER_INVITE_MINUTES);
+    let lifetime = Duration::from_secs(
+        input.minutes.map_or_else(default_minutes, u64::from) * SECONDS_PER_MINUTE,
+    );
+    if lifetime.is_zero() || lifetime > NewInvite::MAX_LIFETIME {
+        let days = NewInvite::MAX_LIFETIME.as_secs() / (24 * 60 * SECONDS_PER_MINUTE);
         let text = format!("an invite is good for one minute to {days} days");
         return Err(Problem::invalid("minutes", text));
     }
-    let wanted = (!host.is_empty()).then(|| host.clone());
-    let invite = context.cluster.invite(caller.actor.clone(), wanted, lifetime).await?;
+    let required_host = (!host.is_empty()).then(|| host.clone());
+    let invite = context.cluster.invite(caller.actor.clone(), required_host, lifetime).await?;
     let whom = if host.is_empty() { "any node".to_owned() } else { host };
-    note(&context, &caller, format!("made the invite {} for {whom}", invite.id)).await;
+    audit(&context, &caller, format!("made the invite {} for {whom}", invite.id)).await;
     Ok((StatusCode::CREATED, Json(invite)))
 }
 
@@ -147,12 +149,12 @@ pub(crate) async fn create_invite(
 #[utoipa::path(delete, path = "/cluster/invites/{id}", tag = "cluster", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Revoked")))]
 pub(crate) async fn revoke_invite(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     context.cluster.revoke_invite(caller.actor.clone(), id).await?;
-    note(&context, &caller, format!("revoked the invite {id}")).await;
+    audit(&context, &caller, format!("revoked the invite {id}")).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -161,21 +163,21 @@ pub(crate) async fn revoke_invite(
 #[utoipa::path(post, path = "/cluster/invites/{id}/admit", tag = "cluster", params(("id" = Uuid, Path)),
     request_body = AdmitInput, responses((status = 204, description = "It may join")))]
 pub(crate) async fn admit_node(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<AdmitInput>,
 ) -> Result<StatusCode, Problem> {
     let fingerprint = validate::line("fingerprint", &input.fingerprint)?.to_owned();
-    context.cluster.let_in(caller.actor.clone(), id, fingerprint.clone()).await?;
-    note(&context, &caller, format!("let the node {fingerprint} join with the invite {id}")).await;
+    context.cluster.admit(caller.actor.clone(), id, fingerprint.clone()).await?;
+    audit(&context, &caller, format!("let the node {fingerprint} join with the invite {id}")).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Lists mailbox moves: first the running and waiting ones, then those that ended most recently.
 #[utoipa::path(get, path = "/cluster/moves", tag = "cluster", responses((status = 200, body = Vec<MoveView>)))]
 pub(crate) async fn list_moves(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<MoveView>>, Problem> {
     Ok(Json(context.cluster.moves().await?))
 }
@@ -185,14 +187,14 @@ pub(crate) async fn list_moves(
 #[utoipa::path(post, path = "/cluster/orders", tag = "cluster", request_body = OrderInput,
     responses((status = 200, body = ClusterOutcome)))]
 pub(crate) async fn give_order(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<OrderInput>,
 ) -> Result<Json<ClusterOutcome>, Problem> {
     let OrderInput { order, dry_run } = input;
-    let order = checked(&context, order)?;
+    let order = validate(&context, order)?;
     if !dry_run {
-        note(&context, &caller, format!("asks to {}", in_words(&context, &order))).await;
+        audit(&context, &caller, format!("asks to {}", describe(&context, &order))).await;
     }
     let outcome = context.cluster.order(caller.actor.clone(), order, dry_run).await?;
     if !dry_run && !outcome.plan.refuses.is_empty() {
@@ -201,7 +203,7 @@ pub(crate) async fn give_order(
     Ok(Json(outcome))
 }
 
-fn checked(context: &Context, order: ClusterOrder) -> Result<ClusterOrder, Problem> {
+fn validate(context: &HttpContext, order: ClusterOrder) -> Result<ClusterOrder, Problem> {
     match order {
         ClusterOrder::SetSite { node, site } => {
             let site = validate::line("site", site.trim())?;
@@ -219,7 +221,7 @@ fn checked(context: &Context, order: ClusterOrder) -> Result<ClusterOrder, Probl
     }
 }
 
-fn in_words(context: &Context, order: &ClusterOrder) -> String {
+fn describe(context: &HttpContext, order: &ClusterOrder) -> String {
     match order {
         ClusterOrder::MoveMailbox { account, store } => {
             let account = context.directory.account(AccountId(*account));

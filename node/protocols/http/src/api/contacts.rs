@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Account, Kind, Person};
+use posthouse_directory::{Account, AccountKind, Person};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::accounts::{self, AccountInput, AccountView, Page, PersonView};
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
 };
 
 /// A contact.
@@ -43,30 +43,33 @@ pub(crate) struct ContactInput {
 }
 
 impl ContactView {
-    fn of(context: &Context, account: &Account) -> Self {
+    fn new(context: &HttpContext, account: &Account) -> Self {
         let none = Person::default();
         let person = match &account.kind {
-            Kind::Contact(person) => person,
+            AccountKind::Contact(person) => person,
             _ => &none,
         };
-        Self { account: AccountView::of(context, account), person: PersonView::of(person) }
+        Self {
+            account: AccountView::new(context, account),
+            person: PersonView::from_person(person),
+        }
     }
 }
 
-fn kind(input: &ContactInput) -> Result<Kind, Problem> {
-    Ok(Kind::Contact(input.person.person()?))
+fn kind(input: &ContactInput) -> Result<AccountKind, Problem> {
+    Ok(AccountKind::Contact(input.person.to_person()?))
 }
 
 /// Lists contacts.
 #[utoipa::path(get, path = "/contacts", tag = "contacts", params(Page),
     responses((status = 200, body = ContactPage)))]
 pub(crate) async fn list_contacts(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
 ) -> Json<ContactPage> {
     let (found, total) = accounts::list(&context, &caller, "contact", &page);
-    let items = found.iter().map(|account| ContactView::of(&context, account)).collect();
+    let items = found.iter().map(|account| ContactView::new(&context, account)).collect();
     Json(ContactPage { items, total })
 }
 
@@ -74,53 +77,53 @@ pub(crate) async fn list_contacts(
 #[utoipa::path(get, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
     responses((status = 200, body = ContactView)))]
 pub(crate) async fn get_contact(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<ContactView>, Problem> {
     let account = accounts::find(&context, &caller, "contact", id)?;
-    Ok(Json(ContactView::of(&context, &account)))
+    Ok(Json(ContactView::new(&context, &account)))
 }
 
 /// Creates a contact.
 #[utoipa::path(post, path = "/contacts", tag = "contacts", request_body = ContactInput,
     responses((status = 201, body = ContactView)))]
 pub(crate) async fn create_contact(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ContactInput>,
 ) -> Result<(StatusCode, Json<ContactView>), Problem> {
     let kind = kind(&input)?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
     let account = accounts::put(&context, &caller, account).await?;
-    Ok((StatusCode::CREATED, Json(ContactView::of(&context, &account))))
+    Ok((StatusCode::CREATED, Json(ContactView::new(&context, &account))))
 }
 
 /// Updates a contact.
 #[utoipa::path(put, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
     request_body = ContactInput, responses((status = 200, body = ContactView)))]
 pub(crate) async fn update_contact(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<ContactInput>,
 ) -> Result<Json<ContactView>, Problem> {
-    let before = accounts::find_to_change(&context, &caller, "contact", id)?;
+    let before = accounts::find_modifiable(&context, &caller, "contact", id)?;
     let kind = kind(&input)?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(ContactView::of(&context, &account)))
+    Ok(Json(ContactView::new(&context, &account)))
 }
 
 /// Removes a contact.
 #[utoipa::path(delete, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_contact(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "contact", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "contact", id)?;
     accounts::remove(&context, &caller, &account).await?;
     Ok(StatusCode::NO_CONTENT)
 }

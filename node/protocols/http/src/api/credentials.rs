@@ -10,13 +10,13 @@ use axum::{
     response::{AppendHeaders, IntoResponse, Response},
 };
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
-use posthouse_directory::{Account, AccountId, Change, Relay, Space};
+use posthouse_directory::{Account, AccountId, Change, DocumentSpace, Relay};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks, session};
-use crate::{Caller, Context, Input, Peer, Problem, access, problem::At};
+use crate::{Caller, HttpContext, Input, Peer, Problem, access, problem::PathParams};
 
 /// An app password. The password itself is shown only once, when it is created.
 #[derive(Serialize, ToSchema)]
@@ -61,6 +61,7 @@ pub(crate) struct AppPasswordInput {
 }
 
 /// An app password to create for the caller.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct OwnAppPasswordInput {
     /// A name, such as that of the device.
@@ -78,6 +79,7 @@ pub(crate) struct OwnAppPasswordInput {
 }
 
 /// A new app password, which is shown only once.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct NewAppPassword {
     /// The ID of the app password.
@@ -96,8 +98,10 @@ pub(crate) struct NewTotpView {
 }
 
 /// The account password and, if required, a second-factor code.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
-pub(crate) struct Proof {
+#[schema(as = Proof)]
+pub(crate) struct ReauthenticationInput {
     /// Password.
     #[schema(format = Password)]
     pub(super) password: String,
@@ -108,7 +112,8 @@ pub(crate) struct Proof {
 
 /// A code of the second factor.
 #[derive(Deserialize, ToSchema)]
-pub(crate) struct Code {
+#[schema(as = Code)]
+pub(crate) struct TotpCodeInput {
     /// The code.
     code: String,
 }
@@ -120,10 +125,10 @@ pub(crate) struct RecoveryCodes {
     recovery_codes: Vec<String>,
 }
 
-fn view(context: &Context, account: AccountId) -> CredentialsView {
-    let TotpState { on, recovery_codes } = context.auth.totp(account);
-    let of = context.auth.app_passwords(account).into_iter();
-    let app_passwords = of
+fn view(context: &HttpContext, account: AccountId) -> CredentialsView {
+    let TotpState { enabled, recovery_codes } = context.auth.totp(account);
+    let stored = context.auth.app_passwords(account).into_iter();
+    let app_passwords = stored
         .map(|one| AppPasswordView {
             id: one.id.0,
             name: one.name,
@@ -134,28 +139,28 @@ fn view(context: &Context, account: AccountId) -> CredentialsView {
             last_service: one.last_use.map(|last| last.service),
         })
         .collect();
-    CredentialsView { app_passwords, totp: on, recovery_codes }
+    CredentialsView { app_passwords, totp: enabled, recovery_codes }
 }
 
-pub(super) fn own(caller: &Caller) -> Result<Arc<Account>, Problem> {
+pub(super) fn caller_account(caller: &Caller) -> Result<Arc<Account>, Problem> {
     caller.account.clone().ok_or_else(|| Problem::not_found("account"))
 }
 
-async fn make(
-    context: &Context,
+async fn issue_app_password(
+    context: &HttpContext,
     caller: &Caller,
     account: AccountId,
     input: AppPasswordInput,
 ) -> Result<(StatusCode, Json<NewAppPassword>), Problem> {
     let AppPasswordInput { name, services } = input;
-    let made = context.auth.make_app_password(caller.actor.clone(), account, &name, services);
-    let (id, text) = made.await?;
+    let created = context.auth.create_app_password(caller.actor.clone(), account, &name, services);
+    let (id, text) = created.await?;
     let password = text.to_string();
     Ok((StatusCode::CREATED, Json(NewAppPassword { id: id.0, password })))
 }
 
 async fn revoke(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: AccountId,
     id: Uuid,
@@ -172,10 +177,10 @@ async fn revoke(
 #[utoipa::path(get, path = "/session/credentials", tag = "credentials",
     responses((status = 200, body = CredentialsView)))]
 pub(crate) async fn own_credentials(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<CredentialsView>, Problem> {
-    Ok(Json(view(&context, own(&caller)?.id)))
+    Ok(Json(view(&context, caller_account(&caller)?.id)))
 }
 
 /// Creates an app password for the caller. The account password and any second-factor code are
@@ -183,39 +188,40 @@ pub(crate) async fn own_credentials(
 #[utoipa::path(post, path = "/session/app-passwords", tag = "credentials", request_body = OwnAppPasswordInput,
     responses((status = 201, body = NewAppPassword)))]
 pub(crate) async fn make_own_app_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
     Input(input): Input<OwnAppPasswordInput>,
 ) -> Result<(StatusCode, Json<NewAppPassword>), Problem> {
     let OwnAppPasswordInput { name, services, password, code } = input;
-    let account = prove(&context, &caller, &peer, &Proof { password, code }).await?;
-    make(&context, &caller, account.id, AppPasswordInput { name, services }).await
+    let account =
+        reauthenticate(&context, &caller, &peer, &ReauthenticationInput { password, code }).await?;
+    issue_app_password(&context, &caller, account.id, AppPasswordInput { name, services }).await
 }
 
 /// Revokes one of the caller's app passwords.
 #[utoipa::path(delete, path = "/session/app-passwords/{id}", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_own_app_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = own(&caller)?;
+    let account = caller_account(&caller)?;
     revoke(&context, &caller, account.id, id).await
 }
 
 /// Starts setting up the caller's second factor. The password is required, so that an unattended
 /// browser is not sufficient.
-#[utoipa::path(post, path = "/session/totp", tag = "credentials", request_body = Proof,
+#[utoipa::path(post, path = "/session/totp", tag = "credentials", request_body = ReauthenticationInput,
     responses((status = 201, body = NewTotpView)))]
 pub(crate) async fn begin_totp(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
-    Input(proof): Input<Proof>,
+    Input(input): Input<ReauthenticationInput>,
 ) -> Result<(StatusCode, Json<NewTotpView>), Problem> {
-    let account = prove(&context, &caller, &peer, &proof).await?;
+    let account = reauthenticate(&context, &caller, &peer, &input).await?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
     let new = context.auth.begin_totp(caller.actor.clone(), &account, &name).await?;
     let view = NewTotpView { secret: new.secret.to_string(), uri: new.uri.to_string() };
@@ -224,28 +230,28 @@ pub(crate) async fn begin_totp(
 
 /// Enables the caller's second factor with a code from the authenticator app. All other sessions of
 /// the account end, and this browser stays signed in.
-#[utoipa::path(put, path = "/session/totp", tag = "credentials", request_body = Code,
+#[utoipa::path(put, path = "/session/totp", tag = "credentials", request_body = TotpCodeInput,
     responses((status = 200, body = RecoveryCodes)))]
 pub(crate) async fn confirm_totp(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
     headers: HeaderMap,
-    Input(input): Input<Code>,
+    Input(input): Input<TotpCodeInput>,
 ) -> Result<Response, Problem> {
-    let account = own(&caller)?;
+    let account = caller_account(&caller)?;
     let token = access::session_token(&headers);
-    let here = token.and_then(|token| context.auth.session(token, peer.address()));
+    let current = token.and_then(|token| context.auth.session(token, peer.address()));
     let confirmed = context.auth.confirm_totp(caller.actor.clone(), account.id, &input.code);
     match confirmed.await? {
         Some(recovery_codes) => {
             // The recovery codes are shown only once, so return them even if no new session can be
             // created.
-            let cookie = match here {
+            let cookie = match current {
                 Some(identity) => {
-                    let identity = context.auth.go_on(identity);
+                    let identity = context.auth.advance_session_epoch(identity);
                     let seat = session::seat(&context, &peer, &headers);
-                    session::next_session(&context, &identity, seat, "it is on").await.ok()
+                    session::replace_session(&context, &identity, seat, "it is on").await.ok()
                 }
                 None => None,
             };
@@ -258,43 +264,44 @@ pub(crate) async fn confirm_totp(
 }
 
 /// Disables the caller's second factor. The password and a code are required.
-#[utoipa::path(post, path = "/session/totp/off", tag = "credentials", request_body = Proof,
+#[utoipa::path(post, path = "/session/totp/off", tag = "credentials", request_body = ReauthenticationInput,
     responses((status = 204, description = "Off")))]
 pub(crate) async fn remove_own_totp(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
-    Input(proof): Input<Proof>,
+    Input(input): Input<ReauthenticationInput>,
 ) -> Result<StatusCode, Problem> {
-    let account = prove(&context, &caller, &peer, &proof).await?;
+    let account = reauthenticate(&context, &caller, &peer, &input).await?;
     context.auth.remove_totp(caller.actor.clone(), account.id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Verifies the caller's password and second factor again, to guard against the use of an
 /// unattended browser.
-pub(super) async fn prove(
-    context: &Context,
+pub(super) async fn reauthenticate(
+    context: &HttpContext,
     caller: &Caller,
     peer: &Peer,
-    proof: &Proof,
+    input: &ReauthenticationInput,
 ) -> Result<Arc<Account>, Problem> {
-    let account = own(caller)?;
+    let account = caller_account(caller)?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    let code = Some(proof.code.as_str());
-    let proven = context.auth.web_password(&name, &proof.password, code, &peer.origin()).await;
-    let identity = proven.map_err(|reason| session::refused(&reason).field("password"))?;
-    if identity.account.id == account.id { Ok(account) } else { Err(Problem::not_signed_on()) }
+    let code = Some(input.code.as_str());
+    let verified =
+        context.auth.verify_web_login(&name, &input.password, code, &peer.origin()).await;
+    let identity = verified.map_err(|reason| session::login_error(&reason).field("password"))?;
+    if identity.account.id == account.id { Ok(account) } else { Err(Problem::unauthenticated()) }
 }
 
 /// Ends all web and mail client sessions of the caller on all nodes, including this session.
 #[utoipa::path(post, path = "/session/sign-out", tag = "credentials",
     responses((status = 204, description = "Ended")))]
 pub(crate) async fn sign_out_everywhere(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
-    let account = own(&caller)?;
+    let account = caller_account(&caller)?;
     context.auth.sign_out(caller.actor.clone(), account.id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -303,9 +310,9 @@ pub(crate) async fn sign_out_everywhere(
 #[utoipa::path(get, path = "/users/{id}/credentials", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 200, body = CredentialsView)))]
 pub(crate) async fn list_credentials(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<CredentialsView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     Ok(Json(view(&context, account.id)))
@@ -315,24 +322,24 @@ pub(crate) async fn list_credentials(
 #[utoipa::path(post, path = "/users/{id}/app-passwords", tag = "credentials", params(("id" = Uuid, Path)),
     request_body = AppPasswordInput, responses((status = 201, body = NewAppPassword)))]
 pub(crate) async fn make_app_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<AppPasswordInput>,
 ) -> Result<(StatusCode, Json<NewAppPassword>), Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
-    make(&context, &caller, account.id, input).await
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    issue_app_password(&context, &caller, account.id, input).await
 }
 
 /// Revokes a user's app password.
 #[utoipa::path(delete, path = "/users/{id}/app-passwords/{credential}", tag = "credentials",
     params(("id" = Uuid, Path), ("credential" = Uuid, Path)), responses((status = 204, description = "Taken back")))]
 pub(crate) async fn revoke_app_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, credential)): At<(Uuid, Uuid)>,
+    PathParams((id, credential)): PathParams<(Uuid, Uuid)>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     revoke(&context, &caller, account.id, credential).await
 }
 
@@ -341,11 +348,11 @@ pub(crate) async fn revoke_app_password(
 #[utoipa::path(delete, path = "/users/{id}/totp", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Off")))]
 pub(crate) async fn remove_totp(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     if context.auth.remove_totp(caller.actor.clone(), account.id).await? {
         Ok(StatusCode::NO_CONTENT)
     } else {
@@ -357,33 +364,34 @@ pub(crate) async fn remove_totp(
 #[utoipa::path(post, path = "/users/{id}/sign-out", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Ended")))]
 pub(crate) async fn sign_out_user(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     context.auth.sign_out(caller.actor.clone(), account.id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// The user or IP address to unlock.
 #[derive(Deserialize, ToSchema)]
-pub(crate) struct Locked {
+#[schema(as = Locked)]
+pub(crate) struct UnlockInput {
     /// A user name or an IP address.
     name: String,
 }
 
 /// Ends the lockout of a user or an IP address on all nodes.
-#[utoipa::path(post, path = "/unlock", tag = "credentials", request_body = Locked,
+#[utoipa::path(post, path = "/unlock", tag = "credentials", request_body = UnlockInput,
     responses((status = 204, description = "Unlocked")))]
 pub(crate) async fn unlock(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(input): Input<Locked>,
+    Input(input): Input<UnlockInput>,
 ) -> Result<StatusCode, Problem> {
     let name = input.name.trim();
     let address = name.parse::<std::net::IpAddr>().is_ok();
-    if !address && context.directory.login(name).is_none() {
+    if !address && context.directory.user_by_login(name).is_none() {
         return Err(Problem::not_found("user or address").field("name"));
     }
     context.auth.unlock(name).await;
@@ -435,7 +443,7 @@ pub(crate) struct AccessRuleView {
 }
 
 impl AccessRuleView {
-    fn of(context: &Context, id: Uuid, rule: AccessRule) -> Self {
+    fn new(context: &HttpContext, id: Uuid, rule: AccessRule) -> Self {
         let AccessRule { name, services, group, networks, disabled } = rule;
         let known = group.and_then(|group| context.directory.account(AccountId(group)));
         let group_name = known.map(|group| group.name.clone());
@@ -445,8 +453,8 @@ impl AccessRuleView {
 
 /// Returns the access rules that apply to a group, each with its group. Rules that cannot be parsed
 /// are skipped.
-pub(super) fn rules_of_groups(context: &Context) -> Vec<(AccessRule, AccountId)> {
-    let documents = context.directory.documents(Space::AccessRule, &[]).into_iter();
+pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, AccountId)> {
+    let documents = context.directory.documents(DocumentSpace::AccessRule, &[]).into_iter();
     let rules = documents.filter_map(|(_, text)| serde_json::from_str::<AccessRule>(&text).ok());
     rules.filter_map(|rule| Some((rule.clone(), AccountId(rule.group?)))).collect()
 }
@@ -455,14 +463,14 @@ pub(super) fn rules_of_groups(context: &Context) -> Vec<(AccessRule, AccountId)>
 #[utoipa::path(get, path = "/access-rules", tag = "credentials",
     responses((status = 200, body = Vec<AccessRuleView>)))]
 pub(crate) async fn list_access_rules(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Json<Vec<AccessRuleView>> {
-    let documents = context.directory.documents(Space::AccessRule, &[]);
+    let documents = context.directory.documents(DocumentSpace::AccessRule, &[]);
     let read = |(key, text): (Vec<u8>, Arc<str>)| {
         let id = Uuid::from_slice(&key).ok()?;
         let broken = || AccessRule { name: "cannot be read".to_owned(), ..AccessRule::default() };
         let rule = serde_json::from_str(&text).unwrap_or_else(|_| broken());
-        Some(AccessRuleView::of(&context, id, rule))
+        Some(AccessRuleView::new(&context, id, rule))
     };
     Json(documents.into_iter().filter_map(read).collect())
 }
@@ -471,12 +479,12 @@ pub(crate) async fn list_access_rules(
 #[utoipa::path(post, path = "/access-rules", tag = "credentials", request_body = AccessRuleInput,
     responses((status = 201, body = AccessRuleView)))]
 pub(crate) async fn create_access_rule(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
     Input(input): Input<AccessRuleInput>,
 ) -> Result<(StatusCode, Json<AccessRuleView>), Problem> {
-    let id = posthouse_directory::fresh_id();
+    let id = posthouse_directory::new_id();
     Ok((StatusCode::CREATED, put_rule(&context, &caller, &peer, id, input).await?))
 }
 
@@ -484,13 +492,13 @@ pub(crate) async fn create_access_rule(
 #[utoipa::path(put, path = "/access-rules/{id}", tag = "credentials", params(("id" = Uuid, Path)),
     request_body = AccessRuleInput, responses((status = 200, body = AccessRuleView)))]
 pub(crate) async fn update_access_rule(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<AccessRuleInput>,
 ) -> Result<Json<AccessRuleView>, Problem> {
-    if context.directory.document(Space::AccessRule, id.as_bytes()).is_none() {
+    if context.directory.document(DocumentSpace::AccessRule, id.as_bytes()).is_none() {
         return Err(Problem::not_found("access rule"));
     }
     put_rule(&context, &caller, &peer, id, input).await
@@ -500,21 +508,21 @@ pub(crate) async fn update_access_rule(
 #[utoipa::path(delete, path = "/access-rules/{id}", tag = "credentials", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_access_rule(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let key = id.as_bytes().to_vec();
-    if context.directory.document(Space::AccessRule, &key).is_none() {
+    if context.directory.document(DocumentSpace::AccessRule, &key).is_none() {
         return Err(Problem::not_found("access rule"));
     }
-    let change = Change::PutDocument { space: Space::AccessRule, key, value: None };
+    let change = Change::PutDocument { space: DocumentSpace::AccessRule, key, value: None };
     context.directory.change(caller.actor.clone(), change).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn put_rule(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     peer: &Peer,
     id: Uuid,
@@ -530,24 +538,29 @@ async fn put_rule(
     {
         return Err(Problem::not_found("group").field("group"));
     }
-    let here = peer.address();
-    let about_pages =
-        rule.services.is_empty() || rule.services.iter().any(|word| word == Service::Http.word());
+    let client_address = peer.address();
+    let covers_web_ui = rule.services.is_empty()
+        || rule.services.iter().any(|word| word == Service::Http.keyword());
     let list = rule.networks.join(", ");
     networks::check(context, &list)?;
-    if list.contains('@') && !context.directory.reaches(Relay::LEVEL) {
+    if list.contains('@') && !context.directory.supports_level(Relay::LEVEL) {
         let text = "some nodes run a program that does not know groups of networks";
         return Err(Problem::invalid("networks", text).remedy("Update all nodes first.".to_owned()));
     }
-    let plain = context.directory.without_names(&list);
-    let inside = plain.split(',').filter_map(Network::parse).any(|network| network.has(here));
-    if caller.account.is_some() && about_pages && !rule.disabled && !inside {
+    let expanded = context.directory.expand_network_groups(&list);
+    let inside = expanded
+        .split(',')
+        .filter_map(Network::parse)
+        .any(|network| network.contains(client_address));
+    if caller.account.is_some() && covers_web_ui && !rule.disabled && !inside {
         return Err(Problem::invalid("networks", "this rule could lock you out of the pages")
-            .remedy(format!("Add a network with your address {here}, or use the command line.")));
+            .remedy(format!(
+                "Add a network with your address {client_address}, or use the command line."
+            )));
     }
     let text = serde_json::to_string(&rule).map_err(|e| Problem::internal(&e.to_string()))?;
-    let (space, key) = (Space::AccessRule, id.as_bytes().to_vec());
+    let (space, key) = (DocumentSpace::AccessRule, id.as_bytes().to_vec());
     let change = Change::PutDocument { space, key, value: Some(text) };
     context.directory.change(caller.actor.clone(), change).await?;
-    Ok(Json(AccessRuleView::of(context, id, rule)))
+    Ok(Json(AccessRuleView::new(context, id, rule)))
 }

@@ -12,8 +12,8 @@ use axum::{
 use posthouse_auth::NewPassword;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Change, Domain, Kind, Listing, Origin, Person, State as AccountState,
-    StoreId, User, fresh_id,
+    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change, Domain,
+    Person, StoreId, User, new_id,
 };
 use posthouse_store::{Flags, MailboxId, Message, NewItem, Request, Response as StoreResponse};
 use serde::{Deserialize, Serialize};
@@ -22,21 +22,21 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    demo_names::{DEPARTMENT, GIVEN, MESSAGES, SURNAME},
-    demo_objects::Patterns,
+    demo_names::{DEPARTMENTS, GIVEN_NAMES, MESSAGES, SURNAMES},
+    demo_objects::ObjectTemplates,
     users,
 };
-use crate::{Caller, Context, Input, Problem};
+use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of users per request.
 pub(super) const MAX_DEMO_USERS: u32 = 100_000;
 /// The maximum number of users that are created in one directory change.
-const BATCH: u32 = 100;
+const MAX_BATCH_SIZE: u32 = 100;
 /// The maximum number of events, and of contacts, per user. About this many objects are stored
 /// between two progress lines.
 pub(super) const MAX_DEMO_OBJECTS: u32 = 20_000;
 /// The default number of events, and of contacts, per user.
-const FEW: u32 = 5;
+const DEFAULT_OBJECTS: u32 = 5;
 
 /// The demo users to create.
 #[derive(Deserialize, ToSchema)]
@@ -76,16 +76,17 @@ pub(crate) struct DemoProgress {
 #[utoipa::path(post, path = "/demo/users", tag = "demo", request_body = DemoInput,
     responses((status = 200, body = DemoProgress, content_type = "application/x-ndjson")))]
 pub(crate) async fn make_demo_users(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<DemoInput>,
 ) -> Result<Response, Problem> {
     if !(1..=MAX_DEMO_USERS).contains(&input.count) {
         return Err(Problem::invalid("count", format!("from 1 to {MAX_DEMO_USERS}")));
     }
-    let few = if context.stores.level() >= Request::OBJECTS_LEVEL { FEW } else { 0 };
-    let count = |field, wanted: Option<u32>| match wanted.unwrap_or(few) {
-        1.. if few == 0 => {
+    let default_count =
+        if context.stores.level() >= Request::OBJECTS_LEVEL { DEFAULT_OBJECTS } else { 0 };
+    let count = |field, wanted: Option<u32>| match wanted.unwrap_or(default_count) {
+        1.. if default_count == 0 => {
             Err(Problem::invalid(field, "some nodes run a program that knows no calendars"))
         }
         count @ 0..=MAX_DEMO_OBJECTS => Ok(count),
@@ -100,85 +101,90 @@ pub(crate) async fn make_demo_users(
         .ok_or_else(|| Problem::not_found("domain").field("domain"))?;
     let password = posthouse_auth::generate_password();
     let now = context.env.clock.now();
-    let patterns = tokio::task::spawn_blocking(move || Patterns::new(events, contacts, now)).await;
-    let filler = Filler {
-        patterns: patterns.map_err(|error| Problem::internal(&error.to_string()))??,
-        batch: (MAX_DEMO_OBJECTS / (events + contacts).max(1)).clamp(1, BATCH),
+    let templates =
+        tokio::task::spawn_blocking(move || ObjectTemplates::new(events, contacts, now)).await;
+    let generator = DemoGenerator {
+        templates: templates.map_err(|error| Problem::internal(&error.to_string()))??,
+        batch: (MAX_DEMO_OBJECTS / (events + contacts).max(1)).clamp(1, MAX_BATCH_SIZE),
         new_password: context.auth.new_password(&password).await,
         store: users::new_store(&context),
         total: input.count,
-        first: u32::try_from(context.directory.list(&Listing { limit: 1, ..Listing::default() }).1)
-            .unwrap_or_default(),
+        first: u32::try_from(
+            context.directory.list(&AccountFilter { limit: 1, ..AccountFilter::default() }).1,
+        )
+        .unwrap_or_default(),
         context,
         caller,
         domain,
         password,
     };
-    let lines =
-        futures_util::stream::unfold((filler, 0, false), |(filler, done, ended)| async move {
+    let lines = futures_util::stream::unfold(
+        (generator, 0, false),
+        |(generator, done, ended)| async move {
             if ended {
                 return None;
             }
-            let line = filler.step(done).await;
+            let line = generator.step(done).await;
             let state = (line.done, line.finished || line.problem.is_some());
             let mut text = serde_json::to_vec(&line).unwrap_or_default();
             text.push(b'\n');
-            Some((Ok::<_, Infallible>(Bytes::from(text)), (filler, state.0, state.1)))
-        });
+            Some((Ok::<_, Infallible>(Bytes::from(text)), (generator, state.0, state.1)))
+        },
+    );
     let kind = [(header::CONTENT_TYPE, "application/x-ndjson")];
     Ok((StatusCode::OK, kind, Body::from_stream(lines)).into_response())
 }
 
-struct Filler {
-    context: Arc<Context>,
+struct DemoGenerator {
+    context: Arc<HttpContext>,
     caller: Caller,
     domain: Arc<Domain>,
     store: StoreId,
     new_password: NewPassword,
     password: String,
     total: u32,
-    patterns: Patterns,
+    templates: ObjectTemplates,
     /// The number of users per step.
     batch: u32,
     /// Number of the first user.
     first: u32,
 }
 
-impl Filler {
+impl DemoGenerator {
     async fn step(&self, done: u32) -> DemoProgress {
         let line = DemoProgress { done, total: self.total, ..DemoProgress::default() };
         if done >= self.total {
             return DemoProgress { finished: true, password: Some(self.password.clone()), ..line };
         }
         let end = done.saturating_add(self.batch).min(self.total);
-        match self.make(done, end).await {
+        match self.create_users(done, end).await {
             Ok(()) => DemoProgress { done: end, ..line },
             Err(problem) => DemoProgress { problem: Some(problem), ..line },
         }
     }
 
-    async fn make(&self, from: u32, to: u32) -> Result<(), Problem> {
+    async fn create_users(&self, from: u32, to: u32) -> Result<(), Problem> {
         let now = self.context.env.clock.now();
         let (mut changes, mut mailboxes) = (Vec::new(), Vec::new());
         for number in from..to {
             let mut account = self.account(self.free_number(number), now);
-            let kept = self.new_password.give(&mut account);
+            let password_changes = self.new_password.apply_to(&mut account);
             users::create_mailbox(&self.context, &account).await?;
-            self.fill(&account, now).await?;
+            self.add_messages(&account, now).await?;
             mailboxes.push(MailboxId(account.id.0));
             changes.push(Change::PutAccount(Box::new(account)));
-            changes.extend(kept);
+            changes.extend(password_changes);
         }
         let change = Change::All(changes);
         self.context.directory.change(self.caller.actor.clone(), change).await?;
-        self.patterns.store(&self.context.stores, mailboxes).await
+        self.templates.store(&self.context.stores, mailboxes).await
     }
 
     /// Returns an unused user number. Numbering continues after the existing accounts and skips
     /// names that are taken.
     fn free_number(&self, number: u32) -> u32 {
         let mut number = self.first + number;
-        while self.context.directory.login(&self.address(number)).is_some() {
+        while self.context.directory.user_by_login(&self.address(number)).is_some() {
             number += self.total;
         }
         number
@@ -193,28 +199,28 @@ impl Filler {
         let person = Person {
             given_name: given.to_owned(),
             surname: surname.to_owned(),
-            department: pick(DEPARTMENT, number / 3).to_owned(),
+            department: pick(DEPARTMENTS, number / 3).to_owned(),
             company: self.domain.name.clone(),
             phone: format!("+49 30 5550 {number:05}"),
             ..Person::default()
         };
         Account {
-            id: AccountId(fresh_id()),
+            id: AccountId(new_id()),
             domain: self.domain.id,
             name: name(number),
             display_name: format!("{given} {surname}"),
             addresses: Vec::new(),
-            origin: Origin::Local,
+            origin: AccountOrigin::Local,
             state: AccountState::Enabled,
             published: true,
             description: "demo user".to_owned(),
-            kind: Kind::User(User { person, store: Some(self.store), ..User::default() }),
+            kind: AccountKind::User(User { person, store: Some(self.store), ..User::default() }),
             created: now,
             changed: now,
         }
     }
 
-    async fn fill(&self, account: &Account, now: Timestamp) -> Result<(), Problem> {
+    async fn add_messages(&self, account: &Account, now: Timestamp) -> Result<(), Problem> {
         let address = format!("{}@{}", account.name, self.domain.name);
         let messages = MESSAGES
             .iter()
@@ -243,7 +249,7 @@ pub(super) fn pick(list: &'static [&'static str], number: u32) -> &'static str {
 }
 
 pub(super) fn names(number: u32) -> (&'static str, &'static str) {
-    (pick(GIVEN, number), pick(SURNAME, number / GIVEN.len() as u32))
+    (pick(GIVEN_NAMES, number), pick(SURNAMES, number / GIVEN_NAMES.len() as u32))
 }
 
 fn name(number: u32) -> String {
@@ -260,7 +266,7 @@ fn message(
     text: &str,
     now: Timestamp,
 ) -> Bytes {
-    let id = fresh_id();
+    let id = new_id();
     let date = date(now);
     Bytes::from(format!(
         "From: Demo {number} <demo-{number}@{domain}>\r\nTo: {to}\r\nSubject: {subject}\r\nDate: {date}\r\n\

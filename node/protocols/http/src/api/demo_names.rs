@@ -1,18 +1,18 @@
 //! Names for demo users.
 
-pub(crate) const GIVEN: &[&str] = &[
+pub(crate) const GIVEN_NAMES: &[&str] = &[
     "Anna", "Bruno", "Clara", "David", "Elif", "Farid", "Greta", "Hugo", "Ines", "Jonas", "Karin",
     "Luca", "Mira", "Nadia", "Omar", "Petra", "Quirin", "Rosa", "Samir", "Tessa", "Umut", "Vera",
     "Walter", "Xenia", "Yara", "Zoran",
 ];
 
-pub(crate) const SURNAME: &[&str] = &[
+pub(crate) const SURNAMES: &[&str] = &[
     "Adler", "Berger", "Costa", "Dietrich", "Engel", "Fischer", "Graf", "Haas", "Ivanov", "Jansen",
     "Keller", "Lindner", "Meier", "Novak", "Ott", "Peters", "Quast", "Richter", "Schulz", "Tanaka",
     "Ullmann", "Vogel", "Weber", "Yilmaz", "Zander",
 ];
 
-pub(crate) const DEPARTMENT: &[&str] =
+pub(crate) const DEPARTMENTS: &[&str] =
     &["Sales", "Purchasing", "Engineering", "Accounting", "Support", "Logistics", "Management"];
 
 /// Subjects and first sentences of the messages.
@@ -24,7 +24,7 @@ pub(crate) const MESSAGES: &[(&str, &str)] = &[
     ("Minutes", "find the decisions of yesterday below."),
 ];
 
-pub(crate) const TOPIC: &[&str] = &[
+pub(crate) const EVENT_TITLES: &[&str] = &[
     "Team meeting",
     "Call with a customer",
     "Planning",

@@ -3,45 +3,48 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_cluster::Timestamp;
-use posthouse_groupware::{Calendar, Card, Invalid, Zones, facts, files};
+use posthouse_groupware::{
+    Calendar, Card, InvalidObjectError, TimeZones, extract_metadata, ics_file,
+};
 use posthouse_store::{
-    Facts, MailboxId, Message, ObjectChange, ObjectKind, Only, Request, Response, Stores,
+    MailboxId, Message, ObjectChange, ObjectKind, ObjectMetadata, Precondition, Request, Response,
+    Stores,
 };
 use time::OffsetDateTime;
 
 use super::{
     demo::{names, pick},
-    demo_names::TOPIC,
+    demo_names::EVENT_TITLES,
 };
 use crate::Problem;
 
 /// The placeholder for the mailbox id in a UID.
-const OWNER: &str = "OWNER";
+const OWNER_PLACEHOLDER: &str = "OWNER";
 /// The number of objects that are stored concurrently, so that they share disk syncs.
-const AT_ONCE: usize = 256;
+const MAX_CONCURRENT_WRITES: usize = 256;
 /// The number of days from today that are filled with events before past days are used.
-const AHEAD: i64 = 60;
+const FUTURE_DAYS: i64 = 60;
 
 /// The objects that every demo user receives.
-pub(super) struct Patterns(Vec<(String, Facts)>);
+pub(super) struct ObjectTemplates(Vec<(String, ObjectMetadata)>);
 
-impl Patterns {
+impl ObjectTemplates {
     /// Generates the objects, which is slow for large counts.
     pub(super) fn new(events: u32, contacts: u32, now: Timestamp) -> Result<Self, Problem> {
-        Self::read(events, contacts, now).map_err(|error| Problem::internal(&error.to_string()))
+        Self::generate(events, contacts, now).map_err(|error| Problem::internal(&error.to_string()))
     }
 
-    fn read(events: u32, contacts: u32, now: Timestamp) -> Result<Self, Invalid> {
-        let (zones, mut all) = (Zones::default(), Vec::new());
+    fn generate(events: u32, contacts: u32, now: Timestamp) -> Result<Self, InvalidObjectError> {
+        let (zones, mut all) = (TimeZones::default(), Vec::new());
         let events: String = (0..events).map(|number| event(number, now)).collect();
         let file = format!("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n{events}END:VCALENDAR\r\n");
         // Each event carries its time zone, as clients would write it.
-        for text in files::split(file.as_bytes(), &zones, String::new)? {
-            let facts = facts(&Calendar::parse(&text)?, &zones)?;
+        for text in ics_file::split(file.as_bytes(), &zones, String::new)? {
+            let facts = extract_metadata(&Calendar::parse(&text)?, &zones)?;
             all.push((String::from_utf8_lossy(&text).into_owned(), facts));
         }
         for text in (0..contacts).map(contact) {
-            let facts = Card::parse(text.as_bytes())?.facts()?;
+            let facts = Card::parse(text.as_bytes())?.metadata()?;
             all.push((text, facts));
         }
         Ok(Self(all))
@@ -68,23 +71,27 @@ impl Patterns {
                 }
             }
         };
-        stream::iter(requests).map(store).buffer_unordered(AT_ONCE).try_collect().await
+        stream::iter(requests)
+            .map(store)
+            .buffer_unordered(MAX_CONCURRENT_WRITES)
+            .try_collect()
+            .await
     }
 
     async fn requests(&self, stores: &Stores, mailbox: MailboxId) -> Result<Vec<Request>, Problem> {
         let (folders, owner) =
             (stores.object_folders(mailbox, None).await??, mailbox.0.to_string());
-        let put = |(text, facts): &(String, Facts)| {
-            let ident = facts.ident.replace(OWNER, &owner);
-            let ending = if facts.kind == ObjectKind::Event { "ics" } else { "vcf" };
+        let put = |(text, facts): &(String, ObjectMetadata)| {
+            let ident = facts.ident.replace(OWNER_PLACEHOLDER, &owner);
+            let extension = if facts.kind == ObjectKind::Event { "ics" } else { "vcf" };
             let change = ObjectChange::Put {
-                folder: folders.iter().find(|folder| folder.takes(facts.kind))?.id,
-                name: format!("{ident}.{ending}"),
-                object: Message(text.replace(OWNER, &owner).into()),
-                facts: Facts { ident, ..facts.clone() },
-                quiet: false,
+                folder: folders.iter().find(|folder| folder.accepts(facts.kind))?.id,
+                name: format!("{ident}.{extension}"),
+                object: Message(text.replace(OWNER_PLACEHOLDER, &owner).into()),
+                facts: ObjectMetadata { ident, ..facts.clone() },
+                keep_schedule_tag: false,
                 by: None,
-                only: Only::New,
+                precondition: Precondition::NotExists,
                 mail: Vec::new(),
             };
             Some(Request::ChangeObjects { mailbox, change })
@@ -97,7 +104,7 @@ impl Patterns {
 /// indefinitely.
 fn event(number: u32, now: Timestamp) -> String {
     let day = i64::from(number / 2);
-    let day = if day < AHEAD { day } else { AHEAD - 1 - day };
+    let day = if day < FUTURE_DAYS { day } else { FUTURE_DAYS - 1 - day };
     let seconds = i64::try_from(now.seconds()).unwrap_or_default();
     let date = |days: i64| {
         let at = OffsetDateTime::from_unix_timestamp(seconds + days * 86_400);
@@ -110,9 +117,9 @@ fn event(number: u32, now: Timestamp) -> String {
         _ => "",
     };
     format!(
-        "BEGIN:VEVENT\r\nUID:{OWNER}-{number}\r\nDTSTAMP:{today}T000000Z\r\nDTSTART;TZID=Europe/Berlin:{date}T{hour:02}0000\r\n\
+        "BEGIN:VEVENT\r\nUID:{OWNER_PLACEHOLDER}-{number}\r\nDTSTAMP:{today}T000000Z\r\nDTSTART;TZID=Europe/Berlin:{date}T{hour:02}0000\r\n\
          DTEND;TZID=Europe/Berlin:{date}T{hour:02}4500\r\n{rule}SUMMARY:{}\r\nDESCRIPTION:Made for a trial.\r\nEND:VEVENT\r\n",
-        pick(TOPIC, number)
+        pick(EVENT_TITLES, number)
     )
 }
 
@@ -121,7 +128,7 @@ fn contact(number: u32) -> String {
     let (given, surname) = names(number * 27 + 100);
     let address = format!("{given}.{surname}.{number}@customer.example").to_lowercase();
     format!(
-        "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{OWNER}-{number}\r\nFN:{given} {surname}\r\nN:{surname};{given};;;\r\n\
+        "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{OWNER_PLACEHOLDER}-{number}\r\nFN:{given} {surname}\r\nN:{surname};{given};;;\r\n\
          EMAIL:{address}\r\nTEL:+49 40 5550 {number:05}\r\nEND:VCARD\r\n"
     )
 }

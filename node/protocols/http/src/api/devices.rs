@@ -9,10 +9,10 @@ use axum::{
 };
 use time::UtcDateTime;
 
-use super::tls::authority;
+use super::tls::internal_ca;
 use crate::{
-    Caller, Context, Problem,
-    profile::{CONTENT_TYPE, Ports, Profile, SignError, sign},
+    Caller, HttpContext, Problem,
+    profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign},
 };
 
 /// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
@@ -20,15 +20,19 @@ use crate::{
 #[utoipa::path(get, path = "/session/apple-profile", tag = "session",
     responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
 pub(crate) async fn apple_profile(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     // Prefer the host name that the client used, because it outlives any single node.
-    let asked = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let asked = asked.split(':').next().unwrap_or_default();
-    let is_good = context.tls.presented().is_some_and(|presented| presented.is_for(asked));
-    let host = if is_good { asked } else { &context.host };
+    let requested_host =
+        headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let requested_host = requested_host.split(':').next().unwrap_or_default();
+    let is_certified = context
+        .tls
+        .certificate_info()
+        .is_some_and(|presented| presented.matches_host(requested_host));
+    let host = if is_certified { requested_host } else { &context.host };
     let account = caller.account.as_deref();
     let account = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
     let address = context.directory.address_of(account).ok_or_else(|| {
@@ -38,7 +42,7 @@ pub(crate) async fn apple_profile(
     let domain = context.directory.domains().into_iter().find(|one| one.id == account.domain);
     let domain = domain.map(|domain| domain.name.clone()).unwrap_or_default();
     let name = &account.display_name;
-    let profile = Profile {
+    let profile = AppleProfile {
         host,
         organization: "",
         domain: &domain,
@@ -48,14 +52,14 @@ pub(crate) async fn apple_profile(
         ldap: true,
         dav: "/dav/",
         ports: Ports::default(),
-        authority: authority(&context),
+        ca: internal_ca(&context),
     };
     let plist = profile.plist().into_bytes();
     let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
     let at = UtcDateTime::from_unix_timestamp(now).unwrap_or(UtcDateTime::UNIX_EPOCH);
     let signed = context.tls.keys().iter().map(|key| sign(&plist, key, at)).find(|signed| {
         // Another certificate may have a key type that devices support.
-        !matches!(signed, Err(SignError::Kind))
+        !matches!(signed, Err(SignError::UnsupportedKeyType))
     });
     let file = match signed {
         Some(Ok(signed)) => signed,

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Change, Domain, DomainId, LeaverPolicy, Listing, fresh_id};
+use posthouse_directory::{AccountFilter, Change, Domain, DomainId, LeaverPolicy, new_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// A mail domain.
 #[derive(Serialize, ToSchema)]
@@ -44,8 +44,9 @@ pub(crate) struct DomainInput {
 }
 
 impl DomainView {
-    fn of(context: &Context, domain: &Domain) -> Self {
-        let listing = Listing { domain: Some(domain.id), limit: 1, ..Listing::default() };
+    fn new(context: &HttpContext, domain: &Domain) -> Self {
+        let listing =
+            AccountFilter { domain: Some(domain.id), limit: 1, ..AccountFilter::default() };
         Self {
             id: domain.id.0,
             name: domain.name.clone(),
@@ -72,55 +73,59 @@ impl DomainInput {
     }
 }
 
-pub(super) fn find(context: &Context, caller: &Caller, id: Uuid) -> Result<Arc<Domain>, Problem> {
+pub(super) fn find(
+    context: &HttpContext,
+    caller: &Caller,
+    id: Uuid,
+) -> Result<Arc<Domain>, Problem> {
     let id = DomainId(id);
     let mut domains = context.directory.domains().into_iter();
     domains
-        .find(|domain| domain.id == id && caller.sees(id))
+        .find(|domain| domain.id == id && caller.can_see(id))
         .ok_or_else(|| Problem::not_found("domain"))
 }
 
 async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     domain: Domain,
 ) -> Result<Json<DomainView>, Problem> {
     let id = domain.id.0;
     context.directory.change(caller.actor.clone(), Change::PutDomain(domain)).await?;
-    Ok(Json(DomainView::of(context, &*find(context, caller, id)?)))
+    Ok(Json(DomainView::new(context, &*find(context, caller, id)?)))
 }
 
 /// Lists the domains that the caller may see, the primary one first.
 #[utoipa::path(get, path = "/domains", tag = "domains", responses((status = 200, body = Vec<DomainView>)))]
 pub(crate) async fn list_domains(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Json<Vec<DomainView>> {
     let domains = context.directory.domains();
-    let seen = domains.iter().filter(|domain| caller.sees(domain.id));
-    Json(seen.map(|domain| DomainView::of(&context, domain)).collect())
+    let seen = domains.iter().filter(|domain| caller.can_see(domain.id));
+    Json(seen.map(|domain| DomainView::new(&context, domain)).collect())
 }
 
 /// Returns a domain.
 #[utoipa::path(get, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = DomainView)))]
 pub(crate) async fn get_domain(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<DomainView>, Problem> {
-    Ok(Json(DomainView::of(&context, &*find(&context, &caller, id)?)))
+    Ok(Json(DomainView::new(&context, &*find(&context, &caller, id)?)))
 }
 
 /// Creates a domain.
 #[utoipa::path(post, path = "/domains", tag = "domains", request_body = DomainInput,
     responses((status = 201, body = DomainView)))]
 pub(crate) async fn create_domain(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<DomainInput>,
 ) -> Result<(StatusCode, Json<DomainView>), Problem> {
-    let domain = input.domain(DomainId(fresh_id()))?;
+    let domain = input.domain(DomainId(new_id()))?;
     Ok((StatusCode::CREATED, put(&context, &caller, domain).await?))
 }
 
@@ -128,9 +133,9 @@ pub(crate) async fn create_domain(
 #[utoipa::path(put, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     request_body = DomainInput, responses((status = 200, body = DomainView)))]
 pub(crate) async fn update_domain(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<DomainInput>,
 ) -> Result<Json<DomainView>, Problem> {
     let before = find(&context, &caller, id)?;
@@ -145,9 +150,9 @@ pub(crate) async fn update_domain(
 #[utoipa::path(delete, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_domain(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let domain = find(&context, &caller, id)?;
     let mut changes = vec![Change::RemoveDomain(domain.id)];

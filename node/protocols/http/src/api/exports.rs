@@ -10,44 +10,46 @@ use axum::{
 };
 use parking_lot::Mutex;
 use posthouse_directory::{Account, AccountId, Change, DomainId};
-use posthouse_migration::out::{Export, Format, Packing};
+use posthouse_migration::export::{ExportFormat, ExportPacking, MailboxExport};
 use posthouse_store::MailboxId;
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, kept, users};
+use super::{accounts, retained_mailboxes, users};
 use crate::{
-    Caller, Context, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Problem,
+    problem::{Params, PathParams},
 };
 
 /// The maximum number of concurrent exports per user on this node. Each export buffers some
 /// messages until the client reads them.
-const AT_ONCE: usize = 3;
-static RUNNING: Mutex<Vec<Option<AccountId>>> = Mutex::new(Vec::new());
+const MAX_EXPORTS_PER_USER: usize = 3;
+static RUNNING_EXPORTS: Mutex<Vec<Option<AccountId>>> = Mutex::new(Vec::new());
 
 /// The format of an export.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct How {
+pub(crate) struct ExportParams {
     /// The mail format. The default is mbox.
     #[param(inline)]
-    format: Option<Format>,
+    format: Option<ExportFormat>,
     /// The archive format. The default is ZIP.
     #[param(inline)]
-    packing: Option<Packing>,
+    packing: Option<ExportPacking>,
 }
 
 /// An entry in [`RUNNING_EXPORTS`], which is removed on drop.
-struct Turn(Option<AccountId>);
+struct ExportSlot(Option<AccountId>);
 
-impl Turn {
-    fn of(caller: &Caller) -> Result<Self, Problem> {
+impl ExportSlot {
+    fn acquire(caller: &Caller) -> Result<Self, Problem> {
         let (who, mut running) =
-            (caller.account.as_ref().map(|account| account.id), RUNNING.lock());
-        if who.is_some() && running.iter().filter(|other| **other == who).count() >= AT_ONCE {
-            let text = format!("{AT_ONCE} exports of yours are running");
+            (caller.account.as_ref().map(|account| account.id), RUNNING_EXPORTS.lock());
+        if who.is_some()
+            && running.iter().filter(|other| **other == who).count() >= MAX_EXPORTS_PER_USER
+        {
+            let text = format!("{MAX_EXPORTS_PER_USER} exports of yours are running");
             return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "busy", text)
                 .remedy("Wait until one has ended."));
         }
@@ -56,9 +58,9 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for ExportSlot {
     fn drop(&mut self) {
-        let mut running = RUNNING.lock();
+        let mut running = RUNNING_EXPORTS.lock();
         if let Some(at) = running.iter().position(|other| *other == self.0) {
             running.swap_remove(at);
         }
@@ -68,20 +70,20 @@ impl Drop for Turn {
 /// Streams an export of `mailboxes`. `what` describes it in the audit log, and `name` is used for
 /// the file name.
 async fn export(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
-    how: How,
+    params: ExportParams,
     (what, name): (&str, &str),
     mailboxes: Vec<(MailboxId, String)>,
 ) -> Result<Response, Problem> {
-    let turn = Turn::of(caller)?;
-    let (format, packing) = (how.format.unwrap_or_default(), how.packing.unwrap_or_default());
+    let slot = ExportSlot::acquire(caller)?;
+    let (format, packing) = (params.format.unwrap_or_default(), params.packing.unwrap_or_default());
     let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
-    let export = Export { stores: context.stores.clone(), mailboxes, format, packing, now };
+    let export = MailboxExport { stores: context.stores.clone(), mailboxes, format, packing, now };
     if export.is_too_large().await? {
         let text = format!(
             "more than {} messages are too many for a Maildir in a ZIP file",
-            Export::MAX_FILES
+            MailboxExport::MAX_FILES
         );
         return Err(Problem::invalid("format", text)
             .remedy("Take mbox, or have it written by `posthouse export`."));
@@ -91,51 +93,56 @@ async fn export(
         .directory
         .change(caller.actor.clone(), Change::Audit(format!("exported {what} {name}")))
         .await?;
-    let pieces =
-        futures_util::stream::unfold((export.begin(), turn), |(mut bytes, turn)| async move {
-            Some((bytes.recv().await?, (bytes, turn)))
+    let chunks =
+        futures_util::stream::unfold((export.start(), slot), |(mut bytes, slot)| async move {
+            Some((bytes.recv().await?, (bytes, slot)))
         });
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"@.-".contains(c), "_");
-    let kind = if packing == Packing::Zip { "application/zip" } else { "application/octet-stream" };
+    let kind =
+        if packing == ExportPacking::Zip { "application/zip" } else { "application/octet-stream" };
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
         // The export is either compressed already or read on this machine.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
-    Ok((headers, Body::from_stream(pieces)).into_response())
+    Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
 /// Checks that the caller may read the account's mailbox and returns its name.
-fn opened(context: &Context, caller: &Caller, account: &Account) -> Result<String, Problem> {
-    if !caller.sees(account.domain) || context.directory.store_of(account.id).is_none() {
+fn authorize_export(
+    context: &HttpContext,
+    caller: &Caller,
+    account: &Account,
+) -> Result<String, Problem> {
+    if !caller.can_see(account.domain) || context.directory.store_of(account.id).is_none() {
         return Err(Problem::not_found("mailbox"));
     }
-    caller.may_change(account, accounts::effective_rights(context, account))?;
-    Ok(accounts::qualified(context, account))
+    caller.check_can_modify(account, accounts::effective_rights(context, account))?;
+    Ok(accounts::qualified_name(context, account))
 }
 
 /// Exports the caller's mail, calendars and contacts as a ZIP file. The export is recorded in the
 /// audit log.
-#[utoipa::path(get, path = "/session/export", tag = "session", params(How),
+#[utoipa::path(get, path = "/session/export", tag = "session", params(ExportParams),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_own_mailbox(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Params(how): Params<How>,
+    Params(params): Params<ExportParams>,
 ) -> Result<Response, Problem> {
     let account = caller
         .account
         .as_ref()
         .ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
-    if caller.reads_only {
+    if caller.uses_app_password {
         return Err(Problem::forbidden("an application password does not take a whole mailbox"));
     }
-    let name = accounts::qualified(&context, account);
+    let name = accounts::qualified_name(&context, account);
     export(
         &context,
         &caller,
-        how,
+        params,
         ("the mailbox", &name),
         vec![(MailboxId(account.id.0), name.clone())],
     )
@@ -144,17 +151,17 @@ pub(crate) async fn export_own_mailbox(
 
 /// Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
 /// file. The export is recorded in the audit log.
-#[utoipa::path(get, path = "/mailboxes/{id}/export", tag = "users", params(("id" = Uuid, Path), How),
+#[utoipa::path(get, path = "/mailboxes/{id}/export", tag = "users", params(("id" = Uuid, Path), ExportParams),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_mailbox(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-    Params(how): Params<How>,
+    PathParams(id): PathParams<Uuid>,
+    Params(params): Params<ExportParams>,
 ) -> Result<Response, Problem> {
     let name = match context.directory.account(AccountId(id)) {
-        Some(account) => opened(&context, &caller, &account),
-        None => kept::find_to_open(&context, &caller, id),
+        Some(account) => authorize_export(&context, &caller, &account),
+        None => retained_mailboxes::authorize_access(&context, &caller, id),
     };
     // Return the same error for every mailbox that is not visible to the caller.
     let name = name.map_err(|problem| {
@@ -164,20 +171,20 @@ pub(crate) async fn export_mailbox(
             problem
         }
     })?;
-    export(&context, &caller, how, ("the mailbox", &name), vec![(MailboxId(id), name.clone())])
+    export(&context, &caller, params, ("the mailbox", &name), vec![(MailboxId(id), name.clone())])
         .await
 }
 
 /// Exports all mailboxes of a domain, including retained ones, as a ZIP file. The request is
 /// rejected if any of them belongs to an administrator with higher rights than the caller. The
 /// export is recorded in the audit log.
-#[utoipa::path(get, path = "/domains/{id}/export", tag = "domains", params(("id" = Uuid, Path), How),
+#[utoipa::path(get, path = "/domains/{id}/export", tag = "domains", params(("id" = Uuid, Path), ExportParams),
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 pub(crate) async fn export_domain(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-    Params(how): Params<How>,
+    PathParams(id): PathParams<Uuid>,
+    Params(params): Params<ExportParams>,
 ) -> Result<Response, Problem> {
     let (directory, domain): (_, DomainId) =
         (&context.directory, users::domain_of(&context, &caller, Some(id))?);
@@ -188,15 +195,19 @@ pub(crate) async fn export_domain(
     let mut mailboxes = Vec::new();
     for account in directory.users().chain(rooms) {
         if account.domain == domain && directory.store_of(account.id).is_some() {
-            mailboxes.push((MailboxId(account.id.0), opened(&context, &caller, &account)?));
+            mailboxes
+                .push((MailboxId(account.id.0), authorize_export(&context, &caller, &account)?));
         }
     }
     mailboxes.sort_by(|a, b| a.1.cmp(&b.1));
     for (id, _) in
-        directory.kept_mailboxes().into_iter().filter(|(_, kept)| kept.domain == Some(domain))
+        directory.retained_mailboxes().into_iter().filter(|(_, kept)| kept.domain == Some(domain))
     {
-        mailboxes.push((MailboxId(id.0), kept::find_to_open(&context, &caller, id.0)?));
+        mailboxes.push((
+            MailboxId(id.0),
+            retained_mailboxes::authorize_access(&context, &caller, id.0)?,
+        ));
     }
     let name = accounts::domain_name(&context, domain);
-    export(&context, &caller, how, ("all mailboxes of", &name), mailboxes).await
+    export(&context, &caller, params, ("all mailboxes of", &name), mailboxes).await
 }

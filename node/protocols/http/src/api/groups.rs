@@ -4,21 +4,20 @@ use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_directory::{
-    Account, AccountId, Change, GroupInfo, Kind, MailLimits, Origin, SendAs,
+    Account, AccountId, AccountKind, AccountOrigin, Change, GroupInfo, MailLimits, SendAs,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    above,
     accounts::{self, AccountInput, AccountView, Page, RightsName},
-    credentials,
-    senders::Senders,
+    credentials, escalation,
+    group_senders::Senders,
 };
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
 };
 
 /// A group.
@@ -105,27 +104,27 @@ impl GroupInput {
 }
 
 impl GroupView {
-    fn of(context: &Context, account: &Account) -> Self {
+    fn new(context: &HttpContext, account: &Account) -> Self {
         let info = info(account);
         Self {
-            account: AccountView::of(context, account),
+            account: AccountView::new(context, account),
             member_count: info.members.len(),
             rights: info.rights.into(),
             own_domain_only: context.directory.own_mail_limits(account.id).own_domain_only,
             members_may_send_as: context.directory.send_as(account.id).members,
-            senders: Senders::of(context, account),
-            senders_decided_here: context.directory.own_writers(account.id).is_some(),
+            senders: Senders::for_group(context, account),
+            senders_decided_here: context.directory.local_sender_restrictions(account.id).is_some(),
         }
     }
 }
 
 impl GroupDetail {
-    fn of(context: &Context, caller: &Caller, account: &Account) -> Self {
+    fn new(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
         let members = info(account)
             .members
             .iter()
             .filter_map(|id| context.directory.account(*id))
-            .filter(|member| caller.sees(member.domain))
+            .filter(|member| caller.can_see(member.domain))
             .map(|member| Member {
                 id: member.id.0,
                 kind: accounts::kind_name(&member.kind),
@@ -134,20 +133,20 @@ impl GroupDetail {
                 mail: context.directory.address_of(&member).unwrap_or_default(),
             })
             .collect();
-        Self { group: GroupView::of(context, account), members }
+        Self { group: GroupView::new(context, account), members }
     }
 }
 
 fn info(account: &Account) -> GroupInfo {
     match &account.kind {
-        Kind::Group(info) => info.clone(),
+        AccountKind::Group(info) => info.clone(),
         _ => GroupInfo::default(),
     }
 }
 
 /// Validates the requested members. Existing members that are not visible to the caller are kept.
 fn members(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: Option<&Account>,
     wanted: &[Uuid],
@@ -158,14 +157,16 @@ fn members(
         let member = context
             .directory
             .account(AccountId(*id))
-            .filter(|member| caller.sees(member.domain) && !matches!(member.kind, Kind::Alias(_)))
+            .filter(|member| {
+                caller.can_see(member.domain) && !matches!(member.kind, AccountKind::Alias(_))
+            })
             .ok_or_else(|| Problem::invalid("members", format!("there is no account {id}")))?;
         if seen.insert(member.id) {
             members.push(member.id);
         }
     }
     let hidden = before.map(info).unwrap_or_default().members.into_iter().filter(|id| {
-        context.directory.account(*id).is_some_and(|member| !caller.sees(member.domain))
+        context.directory.account(*id).is_some_and(|member| !caller.can_see(member.domain))
     });
     members.extend(hidden);
     Ok(members)
@@ -173,18 +174,18 @@ fn members(
 
 /// Returns the changes to the members' mail limits, their send-as permission and the group's sender
 /// restrictions.
-fn mail_of_members(
-    context: &Context,
+fn mail_policy_changes(
+    context: &HttpContext,
     caller: &Caller,
     group: &Account,
     input: &GroupInput,
 ) -> Result<Vec<Change>, Problem> {
-    let limits = accounts::limit_mail(context, group, input.mail_limits());
+    let limits = accounts::mail_limit_changes(context, group, input.mail_limits());
     let may_send = input.members_may_send_as.map(|members| SendAs { members });
-    let may_send = may_send.map(|wanted| accounts::let_send(context, group, wanted));
+    let may_send = may_send.map(|wanted| accounts::send_as_changes(context, group, wanted));
     let changes = [limits, may_send.unwrap_or_default()].concat();
     if !changes.is_empty() {
-        above::gifts_stay_within(context, caller, group)?;
+        escalation::check_no_cross_domain_members(context, caller, group)?;
     }
     let senders = input.senders.map(|senders| senders.set(context, group)).transpose()?;
     Ok([changes, senders.unwrap_or_default()].concat())
@@ -193,12 +194,12 @@ fn mail_of_members(
 /// Lists groups.
 #[utoipa::path(get, path = "/groups", tag = "groups", params(Page), responses((status = 200, body = GroupPage)))]
 pub(crate) async fn list_groups(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
 ) -> Json<GroupPage> {
     let (found, total) = accounts::list(&context, &caller, "group", &page);
-    let items = found.iter().map(|account| GroupView::of(&context, account)).collect();
+    let items = found.iter().map(|account| GroupView::new(&context, account)).collect();
     Json(GroupPage { items, total })
 }
 
@@ -206,52 +207,52 @@ pub(crate) async fn list_groups(
 #[utoipa::path(get, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn get_group(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<GroupDetail>, Problem> {
     let account = accounts::find(&context, &caller, "group", id)?;
-    Ok(Json(GroupDetail::of(&context, &caller, &account)))
+    Ok(Json(GroupDetail::new(&context, &caller, &account)))
 }
 
 /// Creates a group. The group receives mail only if it has an address.
 #[utoipa::path(post, path = "/groups", tag = "groups", request_body = GroupInput,
     responses((status = 201, body = GroupDetail)))]
 pub(crate) async fn create_group(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<GroupInput>,
 ) -> Result<(StatusCode, Json<GroupDetail>), Problem> {
-    caller.may_grant(input.rights.into())?;
-    let kind = Kind::Group(GroupInfo {
+    caller.check_can_grant(input.rights.into())?;
+    let kind = AccountKind::Group(GroupInfo {
         members: members(&context, &caller, None, &input.members)?,
         rights: input.rights.into(),
     });
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
-    let limits = mail_of_members(&context, &caller, &account, &input)?;
+    let limits = mail_policy_changes(&context, &caller, &account, &input)?;
     let account = accounts::put_with(&context, &caller, account, limits).await?;
-    Ok((StatusCode::CREATED, Json(GroupDetail::of(&context, &caller, &account))))
+    Ok((StatusCode::CREATED, Json(GroupDetail::new(&context, &caller, &account))))
 }
 
 /// Updates a group.
 #[utoipa::path(put, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     request_body = GroupInput, responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn update_group(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<GroupInput>,
 ) -> Result<Json<GroupDetail>, Problem> {
-    caller.may_grant(input.rights.into())?;
-    let before = accounts::find_to_change(&context, &caller, "group", id)?;
-    let kind = Kind::Group(GroupInfo {
+    caller.check_can_grant(input.rights.into())?;
+    let before = accounts::find_modifiable(&context, &caller, "group", id)?;
+    let kind = AccountKind::Group(GroupInfo {
         members: members(&context, &caller, Some(&before), &input.members)?,
         rights: input.rights.into(),
     });
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
-    let limits = mail_of_members(&context, &caller, &account, &input)?;
+    let limits = mail_policy_changes(&context, &caller, &account, &input)?;
     let account = accounts::replace_with(&context, &caller, &before, account, limits).await?;
-    Ok(Json(GroupDetail::of(&context, &caller, &account)))
+    Ok(Json(GroupDetail::new(&context, &caller, &account)))
 }
 
 /// The members to add to and remove from a group.
@@ -270,9 +271,9 @@ pub(crate) struct MemberChange {
 #[utoipa::path(post, path = "/groups/{id}/members", tag = "groups", params(("id" = Uuid, Path)),
     request_body = MemberChange, responses((status = 200, body = GroupDetail)))]
 pub(crate) async fn change_members(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<MemberChange>,
 ) -> Result<Json<GroupDetail>, Problem> {
     let add = members(&context, &caller, None, &input.add)?;
@@ -280,25 +281,25 @@ pub(crate) async fn change_members(
     let change = member_change(&context, &caller, id, &add, &remove)?;
     context.directory.change(caller.actor.clone(), change).await?;
     let group = accounts::find(&context, &caller, "group", id)?;
-    Ok(Json(GroupDetail::of(&context, &caller, &group)))
+    Ok(Json(GroupDetail::new(&context, &caller, &group)))
 }
 
 /// Checks the caller's rights and returns the change that adds and removes members of a local
 /// group. The accounts must be visible to the caller.
 pub(super) fn member_change(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     group: Uuid,
     add: &[AccountId],
     remove: &[AccountId],
 ) -> Result<Change, Problem> {
-    let group = accounts::find_to_change(context, caller, "group", group)?;
-    if group.origin != Origin::Local {
-        return Err(accounts::mapped("members"));
+    let group = accounts::find_modifiable(context, caller, "group", group)?;
+    if group.origin != AccountOrigin::Local {
+        return Err(accounts::mapped_error("members"));
     }
     let after = accounts::with_members(&group, add, remove);
-    above::mail_stays(context, caller, &after)?;
-    above::rights_stay_within(context, caller, Some(&group), &after)?;
+    escalation::check_no_mail_interception(context, caller, &after)?;
+    escalation::check_no_cross_domain_grant(context, caller, Some(&group), &after)?;
     Ok(accounts::edit_members(context, &group, add, remove))
 }
 
@@ -306,12 +307,12 @@ pub(super) fn member_change(
 #[utoipa::path(delete, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_group(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "group", id)?;
-    let rules = credentials::rules_of_groups(&context);
+    let account = accounts::find_modifiable(&context, &caller, "group", id)?;
+    let rules = credentials::group_access_rules(&context);
     if let Some((rule, _)) = rules.iter().find(|(_, group)| *group == account.id) {
         let text = format!("the access rule {:?} is for this group", rule.name);
         return Err(Problem::new(StatusCode::CONFLICT, "has_access_rule", text)

@@ -4,15 +4,15 @@
 mod columns;
 mod csv;
 mod export;
-mod judge;
+mod from_directory;
 mod lists;
-mod others;
-mod people;
+mod other_formats;
 mod table;
 mod text;
+mod user_rows;
 
 pub(crate) use export::*;
-pub(crate) use people::*;
+pub(crate) use from_directory::*;
 pub(crate) use text::*;
 
 use std::{collections::HashMap, sync::Arc};
@@ -22,19 +22,19 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use self::{judge::Judge, lists::Lists, table::Table};
+use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
 use super::users;
-use crate::{Caller, Context, Input, MAX_BODY, Problem};
+use crate::{Caller, HttpContext, Input, MAX_BODY, Problem};
 
 /// The maximum number of users that one request creates. Password hashing is slow.
-const MAX_MADE: usize = 100;
+const MAX_CREATED_PER_REQUEST: usize = 100;
 
 /// The maximum size of a request that contains a table. A file of [`MAX_BODY`] bytes can triple in
 /// size when it is converted to UTF-8, and JSON escaping doubles quotation marks and line breaks.
-pub(super) const MAX_TABLE: usize = 4 * MAX_BODY;
+pub(super) const MAX_TABLE_BYTES: usize = 4 * MAX_BODY;
 
 /// The number of rows after which the task yields to the runtime.
-const TURN: usize = 100;
+const ROWS_PER_YIELD: usize = 100;
 
 /// A table of users.
 #[derive(Deserialize, ToSchema)]
@@ -94,6 +94,7 @@ pub(crate) enum RowState {
 }
 
 /// A row of the table.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ImportRow {
     /// The spreadsheet row number for a table of users, or a sequence number for other files. Rows
@@ -130,24 +131,29 @@ pub(crate) struct ImportReport {
 #[utoipa::path(post, path = "/users/import", tag = "users", request_body = ImportInput,
     responses((status = 200, body = ImportReport)))]
 pub(crate) async fn import_users(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ImportInput>,
 ) -> Result<Json<ImportReport>, Problem> {
-    if input.make.len() > MAX_MADE {
-        return Err(Problem::invalid("make", format!("at most {MAX_MADE} lines at a time")));
+    if input.make.len() > MAX_CREATED_PER_REQUEST {
+        return Err(Problem::invalid(
+            "make",
+            format!("at most {MAX_CREATED_PER_REQUEST} lines at a time"),
+        ));
     }
-    let mut table = Table::read(&input.text).map_err(|why| Problem::invalid("text", why))?;
+    let mut table =
+        ImportTable::read(&input.text).map_err(|reason| Problem::invalid("text", reason))?;
     let domain = users::domain_of(&context, &caller, input.domain)?;
-    let mut lists = Lists { context: &context, caller: &caller, domain, coming: HashMap::new() };
+    let mut lists =
+        ListImporter { context: &context, caller: &caller, domain, pending: HashMap::new() };
     if input.make_groups == Some(true) {
         let found = |name: &str| {
-            let (domain, name) = lists.place(name, domain)?;
+            let (domain, name) = lists.split_name(name, domain)?;
             users::group_named(&context, domain, &name)
         };
-        lists::of_column(&mut table, |name| found(name).is_some());
+        lists::add_missing_groups(&mut table, |name| found(name).is_some());
     }
-    let mut judge = Judge::new(&context, &caller, &input, &table, domain);
+    let mut importer = UserImporter::new(&context, &caller, &input, &table, domain);
     let mut rows = Vec::new();
     for user in &table.users {
         let (line, display_name) = (user.line, user.display_name.clone());
@@ -161,22 +167,22 @@ pub(crate) async fn import_users(
             password,
         };
         if input.make.is_empty() {
-            let (name, state, problem) = judge.look(user).await;
+            let (name, state, problem) = importer.validate(user).await;
             if state == RowState::New {
-                lists.expect(&user.name, &user.addresses, true);
+                lists.add_pending(&user.name, &user.addresses, true);
             }
             rows.push(row(name, state, problem, None));
         } else if input.make.contains(&user.line) {
-            let (name, state, problem, password) = judge.make(user).await;
+            let (name, state, problem, password) = importer.create(user).await;
             rows.push(row(name, state, problem, password));
         }
-        if rows.len().is_multiple_of(TURN) {
+        if rows.len().is_multiple_of(ROWS_PER_YIELD) {
             tokio::task::yield_now().await;
         }
     }
     for (line, list) in &table.lists {
         if input.make.is_empty() || input.make.contains(line) {
-            let (kind, state, problem) = lists.judge(list, !input.make.is_empty()).await;
+            let (kind, state, problem) = lists.import(list, !input.make.is_empty()).await;
             let (name, display_name) = (list.name.clone(), list.display_name.clone());
             rows.push(ImportRow {
                 line: *line,
@@ -197,7 +203,7 @@ pub(crate) async fn import_users(
 /// Parses arbitrary bytes as a user file, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
-    if let Ok(found) = posthouse_import::charset::read(bytes, None, "test") {
-        let _ = Table::read(&found.text);
+    if let Ok(found) = posthouse_import::charset::decode(bytes, None, "test") {
+        let _ = ImportTable::read(&found.text);
     }
 }

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{join, sources};
-use crate::{Caller, Context, Input, Problem, problem::At};
+use super::{domain_join, sources};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The keytab entries, without their keys.
 #[derive(Serialize, ToSchema)]
@@ -19,7 +19,7 @@ pub(crate) struct KeytabView {
 
 /// Lists the entries of the current keytab.
 #[utoipa::path(get, path = "/keytab", tag = "kerberos", responses((status = 200, body = KeytabView)))]
-pub(crate) async fn list_keytab(State(context): State<Arc<Context>>) -> Json<KeytabView> {
+pub(crate) async fn list_keytab(State(context): State<Arc<HttpContext>>) -> Json<KeytabView> {
     Json(KeytabView { entries: context.auth.keytab() })
 }
 
@@ -28,20 +28,21 @@ pub(crate) async fn list_keytab(State(context): State<Arc<Context>>) -> Json<Key
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = KeytabView)))]
 pub(crate) async fn put_keytab(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     body: Bytes,
 ) -> Result<Json<KeytabView>, Problem> {
-    let entries = join::of(&context).put_keytab(caller.actor, &body).await;
-    let entries = entries.map_err(join::problem)?;
+    let entries = domain_join::open_membership(&context).put_keytab(caller.actor, &body).await;
+    let entries = entries.map_err(domain_join::problem)?;
     Ok(Json(KeytabView { entries }))
 }
 
 /// A request to create service keys.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct KeysInput {
     #[serde(flatten)]
-    by: join::AdministratorInput,
+    by: domain_join::AdministratorInput,
     /// Host names that clients use besides those of the nodes.
     #[serde(default)]
     names: Vec<String>,
@@ -56,13 +57,15 @@ pub(crate) struct KeysInput {
 #[utoipa::path(post, path = "/sources/{id}/keys", tag = "kerberos", params(("id" = Uuid, Path)),
     request_body = KeysInput, responses((status = 200, body = KeytabView)))]
 pub(crate) async fn make_keys(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<KeysInput>,
 ) -> Result<Json<KeytabView>, Problem> {
     let source = sources::find(&context, id)?.id;
-    let (by, names) = (input.by.administrator()?, join::hosts("names", &input.names)?);
-    let made = join::of(&context).make_keys(caller.actor, source, by, names, input.replace).await;
-    Ok(Json(KeytabView { entries: made.map_err(join::problem)? }))
+    let (by, names) = (input.by.administrator()?, domain_join::hosts("names", &input.names)?);
+    let created = domain_join::open_membership(&context)
+        .create_service_keys(caller.actor, source, by, names, input.replace)
+        .await;
+    Ok(Json(KeytabView { entries: created.map_err(domain_join::problem)? }))
 }

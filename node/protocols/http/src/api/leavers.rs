@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_directory::{Account, AccountId, Change, DomainId, LeaverMail, LeaverPolicy, Target};
+use posthouse_directory::{
+    Account, AccountId, Change, DeliveryTarget, DomainId, LeaverMail, LeaverPolicy,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, aliases, domains};
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// How mail for a leaver is handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -58,7 +60,7 @@ pub(crate) struct LeaverMailInput {
     outside: Option<bool>,
 }
 
-fn words(mail: &LeaverMail) -> String {
+fn describe(mail: &LeaverMail) -> String {
     match mail {
         LeaverMail::Keep => "kept in the mailbox".to_owned(),
         LeaverMail::Forward { to, copy: false } => format!("forwarded to {to}"),
@@ -70,25 +72,25 @@ fn words(mail: &LeaverMail) -> String {
 }
 
 impl LeaverMailView {
-    fn of(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> Self {
+    fn new(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> Self {
         let (choice, to, copy) = match chosen {
             None => (LeaverChoice::Domain, String::new(), false),
             Some(LeaverMail::Keep) => (LeaverChoice::Keep, String::new(), false),
             Some(LeaverMail::Forward { to, copy }) => (LeaverChoice::Forward, to.clone(), *copy),
             Some(LeaverMail::Reject) => (LeaverChoice::Reject, String::new(), false),
         };
-        let holds = words(chosen.unwrap_or(&domain.mail));
+        let holds = describe(chosen.unwrap_or(&domain.mail));
         Self { mail: choice, to, copy, outside: domain.outside, holds }
     }
 
-    fn of_user(context: &Context, account: &Account) -> Json<Self> {
+    fn for_user(context: &HttpContext, account: &Account) -> Json<Self> {
         let own = context.directory.leaver_mail(account.id);
-        Json(Self::of(own.as_ref(), &context.directory.leaver_policy(account.domain)))
+        Json(Self::new(own.as_ref(), &context.directory.leaver_policy(account.domain)))
     }
 
-    fn of_domain(context: &Context, domain: DomainId) -> Json<Self> {
+    fn for_domain(context: &HttpContext, domain: DomainId) -> Json<Self> {
         let policy = context.directory.leaver_policy(domain);
-        Json(Self::of(Some(&policy.mail), &policy))
+        Json(Self::new(Some(&policy.mail), &policy))
     }
 }
 
@@ -96,7 +98,7 @@ impl LeaverMailInput {
     /// Validates the input. Returns `None` if the domain's policy applies.
     fn mail(
         &self,
-        context: &Context,
+        context: &HttpContext,
         caller: &Caller,
         domain: DomainId,
         outside: bool,
@@ -107,17 +109,18 @@ impl LeaverMailInput {
             LeaverChoice::Keep => Some(LeaverMail::Keep),
             LeaverChoice::Reject => Some(LeaverMail::Reject),
             LeaverChoice::Forward => {
-                let to = successor(context, domain, &self.to, outside, own)?;
+                let to = validate_forward_target(context, domain, &self.to, outside, own)?;
                 let before = match own {
                     Some(user) => context.directory.leaver_mail(user),
                     None => Some(context.directory.leaver_policy(domain).mail),
                 };
                 // Clients write back what they have read, so an unchanged target is not checked
                 // again.
-                let is_new =
-                    !matches!(&before, Some(LeaverMail::Forward { to: had, .. }) if *had == to);
+                let is_new = !matches!(&before, Some(LeaverMail::Forward { to: previous, .. }) if *previous == to);
                 // A name without a domain belongs to this domain.
-                if is_new && to.contains('@') && aliases::is_closed_elsewhere(context, caller, &to)
+                if is_new
+                    && to.contains('@')
+                    && aliases::is_restricted_list_in_other_domain(context, caller, &to)
                 {
                     let text = "a list in another domain is not open to everybody";
                     return Err(Problem::forbidden(text));
@@ -129,8 +132,8 @@ impl LeaverMailInput {
 }
 
 /// Checks that the forwarding target is allowed and can receive mail.
-fn successor(
-    context: &Context,
+fn validate_forward_target(
+    context: &HttpContext,
     domain: DomainId,
     to: &str,
     outside: bool,
@@ -150,7 +153,7 @@ fn successor(
         (_, []) => Err(bad("nobody gets mail by this address")),
         (false, _) if !outside => Err(bad("this address is not in a domain of ours")
             .remedy("Let the domain forward mail of leavers to other domains first.")),
-        (true, [Target::Mailbox(only)]) if Some(*only) == own => {
+        (true, [DeliveryTarget::Mailbox(only)]) if Some(*only) == own => {
             Err(bad("this is the mailbox of the one who leaves"))
         }
         _ => Ok(to),
@@ -161,12 +164,12 @@ fn successor(
 #[utoipa::path(get, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn get_user_leaver_mail(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    Ok(LeaverMailView::of_user(&context, &account))
+    Ok(LeaverMailView::for_user(&context, &account))
 }
 
 /// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
@@ -174,35 +177,35 @@ pub(crate) async fn get_user_leaver_mail(
 #[utoipa::path(put, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
     request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn set_user_leaver_mail(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<LeaverMailInput>,
 ) -> Result<Json<LeaverMailView>, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     if input.outside.is_some() {
         return Err(Problem::invalid("outside", "this is said for a whole domain"));
     }
     let policy = context.directory.leaver_policy(account.domain);
     let mail = input.mail(&context, &caller, account.domain, policy.outside, Some(account.id))?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    let holds = mail.as_ref().map_or_else(|| "what the domain says".to_owned(), words);
+    let holds = mail.as_ref().map_or_else(|| "what the domain says".to_owned(), describe);
     let text = format!("mail for {name}, once the user has left: {holds}");
     let changes = vec![LeaverMail::set(account.id, mail.as_ref()), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(LeaverMailView::of_user(&context, &account))
+    Ok(LeaverMailView::for_user(&context, &account))
 }
 
 /// Returns how mail is handled for a domain's disabled or expired users.
 #[utoipa::path(get, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn get_domain_leaver_mail(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(LeaverMailView::of_domain(&context, domain.id))
+    Ok(LeaverMailView::for_domain(&context, domain.id))
 }
 
 /// Sets how mail is handled for a domain's disabled or expired users who have no setting of their
@@ -210,9 +213,9 @@ pub(crate) async fn get_domain_leaver_mail(
 #[utoipa::path(put, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
     request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
 pub(crate) async fn set_domain_leaver_mail(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<LeaverMailInput>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
@@ -222,11 +225,11 @@ pub(crate) async fn set_domain_leaver_mail(
     let text = format!(
         "mail for those who left {}: {}; {} be forwarded to other domains",
         domain.name,
-        words(&mail),
+        describe(&mail),
         if outside { "may" } else { "must not" }
     );
     let policy = LeaverPolicy { mail, outside };
     let changes = vec![LeaverPolicy::set(domain.id, Some(&policy)), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(LeaverMailView::of_domain(&context, domain.id))
+    Ok(LeaverMailView::for_domain(&context, domain.id))
 }

@@ -16,31 +16,31 @@ use uuid::Uuid;
 
 use super::{
     API_PREFIX,
-    appearance::{AppearanceForm, Whose},
-    relay::keep,
+    appearance::{AppearanceForm, AppearanceScope},
+    relay::apply_audited,
 };
-use crate::{Caller, Context, Problem, problem::At};
+use crate::{Caller, HttpContext, Problem, problem::PathParams};
 
-const MAX_LOGO: usize = 100 << 10;
+const MAX_LOGO_BYTES: usize = 100 << 10;
 /// An SVG that is opened directly is a document. This policy prevents it from running scripts or
 /// fetching resources, and gives it a unique origin.
-const POLICY: &str =
+const LOGO_CSP: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; sandbox";
 
 /// Returns the URL path of a logo.
-pub(super) fn address(name: &str) -> String {
+pub(super) fn url(name: &str) -> String {
     format!("{API_PREFIX}/logos/{name}")
 }
 
 /// Detects the media type from the content.
-fn kind(picture: &[u8]) -> Option<&'static str> {
-    if picture.starts_with(b"\x89PNG\r\n\x1a\n") {
+fn media_type(image: &[u8]) -> Option<&'static str> {
+    if image.starts_with(b"\x89PNG\r\n\x1a\n") {
         return Some("image/png");
     }
-    if picture.starts_with(super::photos::JPEG) {
+    if image.starts_with(super::photos::JPEG_MAGIC) {
         return Some("image/jpeg");
     }
-    let text = std::str::from_utf8(picture).ok()?.trim_start_matches('\u{feff}').trim();
+    let text = std::str::from_utf8(image).ok()?.trim_start_matches('\u{feff}').trim();
     (text.starts_with('<') && text.contains("<svg") && !text.contains("<html"))
         .then_some("image/svg+xml")
 }
@@ -49,50 +49,56 @@ fn kind(picture: &[u8]) -> Option<&'static str> {
 #[utoipa::path(get, path = "/logos/{name}", tag = "appearance", params(("name" = String, Path)),
     responses((status = 200, content_type = "image/*", body = Vec<u8>)))]
 pub(crate) async fn get_logo(
-    State(context): State<Arc<Context>>,
-    At(name): At<String>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(name): PathParams<String>,
 ) -> Result<Response, Problem> {
     let directory = &context.directory;
-    let whose = directory.appearance_with(&name, |one| one.logo.as_ref() == Some(&name));
-    let picture = whose.and_then(|whose| STANDARD.decode(directory.logo(whose)?).ok());
-    let found = picture.and_then(|picture| Some((kind(&picture)?, picture)));
-    let (kind, picture) = found.ok_or_else(|| Problem::not_found("logo"))?;
+    let scope = directory.find_appearance(&name, |one| one.logo.as_ref() == Some(&name));
+    let image = scope.and_then(|scope| STANDARD.decode(directory.logo(scope)?).ok());
+    let found = image.and_then(|image| Some((media_type(&image)?, image)));
+    let (content_type, image) = found.ok_or_else(|| Problem::not_found("logo"))?;
     let headers = [
-        (header::CONTENT_TYPE, kind),
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_TYPE, content_type),
+        (header::CONTENT_SECURITY_POLICY, LOGO_CSP),
         (header::CONTENT_DISPOSITION, "attachment"),
         // The name is a hash of the content.
         (header::CACHE_CONTROL, "public, max-age=31536000, immutable"),
     ];
-    Ok((headers, picture).into_response())
+    Ok((headers, image).into_response())
 }
 
 /// Stores a logo. An empty image removes the current one.
 async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: Caller,
-    whose: Whose,
-    picture: &[u8],
+    scope: AppearanceScope,
+    image: &[u8],
 ) -> Result<Json<AppearanceForm>, Problem> {
-    if picture.len() > MAX_LOGO {
-        let text = format!("the logo is larger than {} KB", MAX_LOGO >> 10);
+    if image.len() > MAX_LOGO_BYTES {
+        let text = format!("the logo is larger than {} KB", MAX_LOGO_BYTES >> 10);
         return Err(
             Problem::invalid("logo", text).remedy("Save it smaller: it is shown 40 points high.")
         );
     }
-    let picture = Some(picture).filter(|picture| !picture.is_empty());
-    if picture.is_some_and(|picture| kind(picture).is_none()) {
+    let image = Some(image).filter(|image| !image.is_empty());
+    if image.is_some_and(|image| media_type(image).is_none()) {
         return Err(Problem::invalid("logo", "this is no PNG, JPEG or SVG")
             .remedy("Save the logo as one of these."));
     }
-    let logo = picture.map(|picture| blake3::hash(picture).to_hex().chars().take(32).collect());
-    let look = Appearance { logo, ..context.directory.appearance_set(whose.domain) };
-    let text = picture.map(|picture| STANDARD.encode(picture));
-    let changes = vec![Appearance::set_logo(whose.domain, text.as_deref()), look.set(whose.domain)];
-    let what = if picture.is_some() { "was set" } else { "is gone" };
-    keep(context, caller, Change::All(changes), format!("the logo of {} {what}", whose.name))
-        .await?;
-    Ok(Json(look.into()))
+    let logo = image.map(|image| blake3::hash(image).to_hex().chars().take(32).collect());
+    let appearance = Appearance { logo, ..context.directory.configured_appearance(scope.domain) };
+    let text = image.map(|image| STANDARD.encode(image));
+    let changes =
+        vec![Appearance::set_logo(scope.domain, text.as_deref()), appearance.set(scope.domain)];
+    let what = if image.is_some() { "was set" } else { "is gone" };
+    apply_audited(
+        context,
+        caller,
+        Change::All(changes),
+        format!("the logo of {} {what}", scope.name),
+    )
+    .await?;
+    Ok(Json(appearance.into()))
 }
 
 /// Sets the default logo for all domains: a PNG, JPEG or SVG of at most 100 KB. An empty body
@@ -101,11 +107,11 @@ async fn put(
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_logo(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     body: Bytes,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    put(&context, caller, Whose::all(), &body).await
+    put(&context, caller, AppearanceScope::all(), &body).await
 }
 
 /// Sets the logo of a domain: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it.
@@ -113,11 +119,11 @@ pub(crate) async fn put_logo(
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = AppearanceForm)))]
 pub(crate) async fn put_domain_logo(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     body: Bytes,
 ) -> Result<Json<AppearanceForm>, Problem> {
-    let whose = Whose::domain(&context, &caller, id)?;
-    put(&context, caller, whose, &body).await
+    let scope = AppearanceScope::domain(&context, &caller, id)?;
+    put(&context, caller, scope, &body).await
 }

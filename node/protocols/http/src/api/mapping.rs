@@ -5,18 +5,19 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Json, extract::State};
 use posthouse_directory::{
-    Change, OriginView, PersonEntry, SourceKind, SourceSpec, Space, StateView,
+    AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
+    SourceSpec,
 };
 use posthouse_sources::{
-    Mode, PasswordChange, SourceOptions,
-    options::{CLASSES, FIELDS, Field, Options, key_text},
+    PasswordChange, SelectionMode, SourceOptions,
+    options::{CLASSES, EffectiveOptions, FIELDS, Field, format_key},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::sources::{find, not_read};
-use crate::{Caller, Context, Input, Problem, SourceEntryPreview, problem::At};
+use super::sources::{find, sync_error};
+use crate::{Caller, HttpContext, Input, Problem, SourceEntryPreview, problem::PathParams};
 
 /// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -172,16 +173,16 @@ impl MappingInput {
             bases: list(&self.bases),
             realm: trimmed(&self.realm),
             mode: match self.mode {
-                ModeName::All => Mode::All,
-                ModeName::Chosen => Mode::Chosen,
+                ModeName::All => SelectionMode::All,
+                ModeName::Chosen => SelectionMode::Chosen,
             },
             chosen: list(&self.chosen),
             password_change: self.password_change.into(),
             cached_passwords_hours: self.cached_passwords_hours,
         };
-        options.check(kind).map_err(|bad| Problem::invalid("mapping", bad.to_string()))?;
+        options.validate(kind).map_err(|bad| Problem::invalid("mapping", bad.to_string()))?;
         let fixed = |name: &&String| {
-            FIELDS.iter().any(|row| row.name == name.as_str() && !row.editable(kind))
+            FIELDS.iter().any(|row| row.name == name.as_str() && !row.is_editable(kind))
         };
         let unused = match kind == SourceKind::ActiveDirectory {
             true if !options.bases.is_empty() => Some("bases"),
@@ -206,8 +207,8 @@ impl From<&SourceOptions> for MappingInput {
             bases: options.bases.clone(),
             realm: options.realm.clone(),
             mode: match options.mode {
-                Mode::All => ModeName::All,
-                Mode::Chosen => ModeName::Chosen,
+                SelectionMode::All => ModeName::All,
+                SelectionMode::Chosen => ModeName::Chosen,
             },
             chosen: options.chosen.clone(),
             password_change: options.password_change.into(),
@@ -216,17 +217,17 @@ impl From<&SourceOptions> for MappingInput {
     }
 }
 
-fn view(context: &Context, spec: &SourceSpec) -> MappingView {
-    let (given, problem) = match SourceOptions::of(&context.directory, spec.id) {
+fn view(context: &HttpContext, spec: &SourceSpec) -> MappingView {
+    let (given, problem) = match SourceOptions::load(&context.directory, spec.id) {
         Ok(given) => {
-            let problem = given.check(spec.kind).err().map(|bad| bad.to_string());
+            let problem = given.validate(spec.kind).err().map(|bad| bad.to_string());
             (given, problem.unwrap_or_default())
         }
         Err(bad) => (SourceOptions::default(), bad.to_string()),
     };
-    let options = Options::new(spec.kind, given.clone());
+    let options = EffectiveOptions::new(spec.kind, given.clone());
     let attributes = |field: Field| options.attributes(field).into_iter().map(str::to_owned);
-    let fields = FIELDS.iter().filter(|row| row.editable(spec.kind)).map(|row| FieldView {
+    let fields = FIELDS.iter().filter(|row| row.is_editable(spec.kind)).map(|row| FieldView {
         name: row.name,
         description: row.description,
         defaults: row.defaults(spec.kind).to_vec(),
@@ -235,7 +236,7 @@ fn view(context: &Context, spec: &SourceSpec) -> MappingView {
     let classes = CLASSES.iter().filter(|_| spec.kind != SourceKind::ActiveDirectory);
     let classes = classes.map(|row| ClassView {
         name: row.name,
-        default: row.default(spec.kind),
+        default: row.default_filter(spec.kind),
         filter: options.filter(row.class).unwrap_or_default().to_owned(),
     });
     MappingView {
@@ -247,7 +248,7 @@ fn view(context: &Context, spec: &SourceSpec) -> MappingView {
 }
 
 async fn store(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     spec: &SourceSpec,
     options: &SourceOptions,
@@ -256,7 +257,7 @@ async fn store(
     let text = format!("changed the mapping of the source {}", spec.name);
     let change = Change::All(vec![
         Change::PutDocument {
-            space: Space::SourceOptions,
+            space: DocumentSpace::SourceOptions,
             key: spec.id.0.as_bytes().to_vec(),
             value,
         },
@@ -270,8 +271,8 @@ async fn store(
 #[utoipa::path(get, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = MappingView)))]
 pub(crate) async fn get_mapping(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MappingView>, Problem> {
     Ok(Json(view(&context, &*find(&context, id)?)))
 }
@@ -280,9 +281,9 @@ pub(crate) async fn get_mapping(
 #[utoipa::path(put, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
     request_body = MappingInput, responses((status = 200, body = MappingView)))]
 pub(crate) async fn set_mapping(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<MappingInput>,
 ) -> Result<Json<MappingView>, Problem> {
     let spec = find(&context, id)?;
@@ -294,67 +295,73 @@ pub(crate) async fn set_mapping(
 #[utoipa::path(post, path = "/sources/{id}/entry", tag = "sources", params(("id" = Uuid, Path)),
     request_body = EntryInput, responses((status = 200, body = SourceEntryPreview)))]
 pub(crate) async fn preview_entry(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<EntryInput>,
 ) -> Result<Json<SourceEntryPreview>, Problem> {
     let spec = find(&context, id)?;
     let options = match &input.mapping {
         Some(mapping) => mapping.options(spec.kind)?,
-        None => stored(&context, &spec)?,
+        None => stored_options(&context, &spec)?,
     };
-    look(&context, &spec, options, &input.entry).await.map(Json)
+    fetch_preview(&context, &spec, options, &input.entry).await.map(Json)
 }
 
 /// Selects or deselects directory accounts by name.
 #[utoipa::path(post, path = "/sources/{id}/chosen", tag = "sources", params(("id" = Uuid, Path)),
     request_body = ChooseInput, responses((status = 200, body = MappingView)))]
 pub(crate) async fn choose_entries(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<ChooseInput>,
 ) -> Result<Json<MappingView>, Problem> {
     let spec = find(&context, id)?;
-    let mut options = stored(&context, &spec)?;
+    let mut options = stored_options(&context, &spec)?;
     if input.entries.len() > 100 {
         return Err(Problem::invalid("entries", "at most 100 at a time"));
     }
     for entry in &input.entries {
-        let key =
-            match input.remove.then(|| chosen_here(&context, &spec, &options, entry)).flatten() {
-                Some(key) => key,
-                None => {
-                    let found = look(&context, &spec, options.clone(), entry).await?;
-                    // An account that is already mapped keeps its existing key.
-                    known_key(&context, &spec, &found.dn).unwrap_or(found.key)
-                }
-            };
+        let key = match input
+            .remove
+            .then(|| find_selected_key(&context, &spec, &options, entry))
+            .flatten()
+        {
+            Some(key) => key,
+            None => {
+                let found = fetch_preview(&context, &spec, options.clone(), entry).await?;
+                // An account that is already mapped keeps its existing key.
+                known_key(&context, &spec, &found.dn).unwrap_or(found.key)
+            }
+        };
         options.chosen.retain(|chosen| *chosen != key);
         if !input.remove {
             options.chosen.push(key);
         }
     }
     if !input.remove {
-        options.mode = Mode::Chosen;
+        options.mode = SelectionMode::Chosen;
     }
-    options.check(spec.kind).map_err(|bad| Problem::invalid("entries", bad.to_string()))?;
+    options.validate(spec.kind).map_err(|bad| Problem::invalid("entries", bad.to_string()))?;
     store(&context, &caller, &spec, &options).await?;
     Ok(Json(view(&context, &spec)))
 }
 
 /// Returns the key of the account that is mapped from the entry with this distinguished name.
-fn known_key(context: &Context, spec: &SourceSpec, entry: &str) -> Option<String> {
+fn known_key(context: &HttpContext, spec: &SourceSpec, entry: &str) -> Option<String> {
     if spec.kind == SourceKind::ActiveDirectory {
         return None; // Active Directory keys never change.
     }
     let accounts = context.directory.accounts_of(spec.id);
-    accounts.iter().map(PersonEntry::view).find_map(|account| match account.origin {
-        OriginView::Mapped { key, dn, .. }
+    accounts.iter().map(AccountEntry::view).find_map(|account| match account.origin {
+        AccountOriginView::Mapped { key, dn, .. }
             if dn == entry
-                && account.state != StateView::Disabled(posthouse_directory::State::GONE_THERE) =>
+                && account.state
+                    != AccountStateView::Disabled(
+                        posthouse_directory::AccountState::REMOVED_FROM_SOURCE,
+                    ) =>
         {
-            Some(key_text(spec.kind, key))
+            Some(format_key(spec.kind, key))
         }
         _ => None,
     })
@@ -362,8 +369,8 @@ fn known_key(context: &Context, spec: &SourceSpec, entry: &str) -> Option<String
 
 /// Finds the key of a selected entry from local data only, because the entry may have been deleted
 /// from the directory.
-fn chosen_here(
-    context: &Context,
+fn find_selected_key(
+    context: &HttpContext,
     spec: &SourceSpec,
     options: &SourceOptions,
     entry: &str,
@@ -375,23 +382,23 @@ fn chosen_here(
     }
     let accounts = context.directory.accounts_of(spec.id);
     let mut keys =
-        accounts.iter().map(PersonEntry::view).filter_map(|account| match account.origin {
-            OriginView::Mapped { key, dn, .. } => {
+        accounts.iter().map(AccountEntry::view).filter_map(|account| match account.origin {
+            AccountOriginView::Mapped { key, dn, .. } => {
                 let named = is(account.name) || is(dn) || account.addresses().any(is);
-                named.then(|| key_text(spec.kind, key))
+                named.then(|| format_key(spec.kind, key))
             }
-            OriginView::Local => None,
+            AccountOriginView::Local => None,
         });
     keys.find(|key| options.chosen.contains(key))
 }
 
-fn stored(context: &Context, spec: &SourceSpec) -> Result<SourceOptions, Problem> {
-    SourceOptions::of(&context.directory, spec.id)
+fn stored_options(context: &HttpContext, spec: &SourceSpec) -> Result<SourceOptions, Problem> {
+    SourceOptions::load(&context.directory, spec.id)
         .map_err(|bad| Problem::invalid("mapping", bad.to_string()))
 }
 
-async fn look(
-    context: &Context,
+async fn fetch_preview(
+    context: &HttpContext,
     spec: &SourceSpec,
     options: SourceOptions,
     entry: &str,
@@ -406,7 +413,7 @@ async fn look(
         .and_then(|secret| String::from_utf8(secret).ok())
         .ok_or_else(|| Problem::invalid("bind_password", "the stored password cannot be read"))?;
     let found = context.sources.preview_entry(spec.clone(), options, password, entry.clone());
-    let found = found.await.map_err(not_read)?;
+    let found = found.await.map_err(sync_error)?;
     found.ok_or_else(|| {
         Problem::new(
             axum::http::StatusCode::NOT_FOUND,

@@ -3,20 +3,22 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_migration::{Error, Migrations, Origin, Plan, Settings};
-use posthouse_remote_storage::Location;
+use posthouse_migration::{
+    MigrationError, MigrationPlan, MigrationSettings, MigrationSource, Migrations,
+};
+use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::{Caller, Context, Input, Problem, problem::At};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// All migrations.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct MigrationList {
     /// The migrations, oldest first.
-    items: Vec<Plan>,
+    items: Vec<MigrationPlan>,
 }
 
 /// A migration to create or update.
@@ -24,7 +26,7 @@ pub(crate) struct MigrationList {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MigrationInput {
     /// The migration settings.
-    settings: Settings,
+    settings: MigrationSettings,
     /// For each origin, the administrator's password or the secret of its storage location. `null`
     /// keeps the stored value for the same address.
     #[serde(default)]
@@ -32,14 +34,14 @@ pub(crate) struct MigrationInput {
     passwords: Vec<Option<Zeroizing<String>>>,
 }
 
-impl From<Error> for Problem {
-    fn from(error: Error) -> Self {
+impl From<MigrationError> for Problem {
+    fn from(error: MigrationError) -> Self {
         match error {
-            Error::NotFound(what) => Self::not_found(what),
-            Error::Invalid(field, text) => Self::invalid(field, text),
-            Error::Conflict(text) => Self::new(StatusCode::CONFLICT, "conflict", text),
-            Error::Change(error) => error.into(),
-            Error::Unavailable(text) => {
+            MigrationError::NotFound(what) => Self::not_found(what),
+            MigrationError::Invalid(field, text) => Self::invalid(field, text),
+            MigrationError::Conflict(text) => Self::new(StatusCode::CONFLICT, "conflict", text),
+            MigrationError::Change(error) => error.into(),
+            MigrationError::Unavailable(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
                     .remedy("Try again in a moment.")
             }
@@ -47,35 +49,38 @@ impl From<Error> for Problem {
     }
 }
 
-pub(super) fn migrations(context: &Context) -> Migrations {
+pub(super) fn migrations(context: &HttpContext) -> Migrations {
     Migrations::new(context.directory.clone(), context.auth.clone(), context.stores.clone())
 }
 
 /// Lists the migrations.
 #[utoipa::path(get, path = "/migrations", tag = "migrations", responses((status = 200, body = MigrationList)))]
-pub(crate) async fn list_migrations(State(context): State<Arc<Context>>) -> Json<MigrationList> {
+pub(crate) async fn list_migrations(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<MigrationList> {
     Json(MigrationList { items: migrations(&context).plans() })
 }
 
 async fn save(
-    context: &Context,
+    context: &HttpContext,
     caller: Caller,
     id: Option<Uuid>,
     input: MigrationInput,
-) -> Result<Plan, Problem> {
+) -> Result<MigrationPlan, Problem> {
     let MigrationInput { mut settings, passwords } = input;
     let migrations = migrations(context);
     let before = id.map(|id| migrations.plan(id)).transpose()?.map(|plan| plan.settings.origins);
-    let is_new = |origin: &&mut Origin| !before.iter().flatten().any(|old| old == &**origin);
+    let is_new =
+        |origin: &&mut MigrationSource| !before.iter().flatten().any(|old| old == &**origin);
     let nodes = context.directory.nodes();
     let own = nodes.iter().find(|node| node.host == context.host).map(|node| node.id);
     for origin in settings.origins.iter_mut().filter(is_new) {
         // A local directory exists on one node, and only that node can inspect it.
-        if let Origin::Files { place: place @ Location::Folder { .. } } = origin
+        if let MigrationSource::Files { place: location @ StorageLocation::Folder { .. } } = origin
             && settings.node.is_none_or(|node| Some(node) == own)
         {
-            let settled = place.clone().settled().await;
-            *place = settled.map_err(|error| Problem::invalid("origins", error.to_string()))?;
+            let resolved = location.clone().resolve().await;
+            *location = resolved.map_err(|error| Problem::invalid("origins", error.to_string()))?;
             settings.node = own;
         }
     }
@@ -84,43 +89,43 @@ async fn save(
 
 /// Creates a migration. Nothing is fetched until a run is requested.
 #[utoipa::path(post, path = "/migrations", tag = "migrations", request_body = MigrationInput,
-    responses((status = 201, body = Plan)))]
+    responses((status = 201, body = MigrationPlan)))]
 pub(crate) async fn add_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<MigrationInput>,
-) -> Result<(StatusCode, Json<Plan>), Problem> {
+) -> Result<(StatusCode, Json<MigrationPlan>), Problem> {
     Ok((StatusCode::CREATED, Json(save(&context, caller, None, input).await?)))
 }
 
 /// Returns a migration.
 #[utoipa::path(get, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
-    responses((status = 200, body = Plan)))]
+    responses((status = 200, body = MigrationPlan)))]
 pub(crate) async fn get_migration(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
-) -> Result<Json<Plan>, Problem> {
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<MigrationPlan>, Problem> {
     Ok(Json(migrations(&context).plan(id)?))
 }
 
 /// Updates a migration.
 #[utoipa::path(put, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
-    request_body = MigrationInput, responses((status = 200, body = Plan)))]
+    request_body = MigrationInput, responses((status = 200, body = MigrationPlan)))]
 pub(crate) async fn change_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<MigrationInput>,
-) -> Result<Json<Plan>, Problem> {
+) -> Result<Json<MigrationPlan>, Problem> {
     Ok(Json(save(&context, caller, Some(id), input).await?))
 }
 
 /// Starts recurring synchronisation of all users who have not been switched over.
 #[utoipa::path(post, path = "/migrations/{id}/start", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn start_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     migrations(&context).start(caller.actor, id).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -129,9 +134,9 @@ pub(crate) async fn start_migration(
 /// Stops all runs. The next run resumes where they stopped.
 #[utoipa::path(post, path = "/migrations/{id}/stop", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn stop_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     migrations(&context).stop(caller.actor, id).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -141,9 +146,9 @@ pub(crate) async fn stop_migration(
 /// users is delivered locally.
 #[utoipa::path(post, path = "/migrations/{id}/finish", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn finish_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     migrations(&context).finish(caller.actor, id).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -152,9 +157,9 @@ pub(crate) async fn finish_migration(
 /// Removes a migration with its passwords and reports. Migrated data is kept.
 #[utoipa::path(delete, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
 pub(crate) async fn remove_migration(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     migrations(&context).remove(caller.actor, id).await?;
     Ok(StatusCode::NO_CONTENT)

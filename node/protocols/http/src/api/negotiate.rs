@@ -11,19 +11,19 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Exchange, Reason, Step};
+use posthouse_auth::{AuthError, Exchange, Step};
 
-use super::session::{WhoAmI, refused, start_session};
-use crate::{Context, Peer, Problem};
+use super::session::{WhoAmI, login_error, start_session};
+use crate::{HttpContext, Peer, Problem};
 
 /// An authentication scheme that takes several requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Scheme {
+enum AuthScheme {
     Negotiate,
     Ntlm,
 }
 
-impl Scheme {
+impl AuthScheme {
     /// All schemes, in order of preference.
     const ALL: [Self; 2] = [Self::Negotiate, Self::Ntlm];
 
@@ -38,17 +38,17 @@ impl Scheme {
 
 /// An exchange that waits for the client's next message on its connection.
 pub(crate) struct Negotiation {
-    scheme: Scheme,
+    scheme: AuthScheme,
     exchange: Exchange,
 }
 
-fn offered(context: &Context, peer: &Peer) -> Vec<Scheme> {
-    let names = context.auth.offered(&peer.origin());
-    Scheme::ALL.into_iter().filter(|scheme| names.contains(&scheme.name())).collect()
+fn offered(context: &HttpContext, peer: &Peer) -> Vec<AuthScheme> {
+    let names = context.auth.offered_mechanisms(&peer.origin());
+    AuthScheme::ALL.into_iter().filter(|scheme| names.contains(&scheme.name())).collect()
 }
 
 /// Returns whether any scheme is offered to this client.
-pub(super) fn is_offered(context: &Context, peer: &Peer) -> bool {
+pub(super) fn is_offered(context: &HttpContext, peer: &Peer) -> bool {
     !offered(context, peer).is_empty()
 }
 
@@ -57,58 +57,59 @@ pub(super) fn is_offered(context: &Context, peer: &Peer) -> bool {
 #[utoipa::path(get, path = "/session/negotiate", tag = "session",
     responses((status = 200, body = WhoAmI), (status = 401, description = "Token wanted, or refused")))]
 pub(crate) async fn negotiate(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     peer: Peer,
     version: Version,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let offered = offered(&context, &peer);
     if offered.is_empty() {
-        return Err(refused(&Reason::NotAvailable("Negotiate".to_owned())));
+        return Err(login_error(&AuthError::NotAvailable("Negotiate".to_owned())));
     }
     let Some((scheme, token)) = authorization(&headers, &offered)? else {
-        return Ok(asking(&offered));
+        return Ok(challenge_response(&offered));
     };
     // NTLM authenticates a connection, but HTTP/2 shares a connection between requests. Clients
     // fall back to HTTP/1.1.
-    if scheme == Scheme::Ntlm && version > Version::HTTP_11 {
-        return Ok(asking(&[Scheme::Ntlm]));
+    if scheme == AuthScheme::Ntlm && version > Version::HTTP_11 {
+        return Ok(challenge_response(&[AuthScheme::Ntlm]));
     }
-    let waiting = peer.negotiation.lock().take().filter(|waiting| waiting.scheme == scheme);
-    let mut exchange = match waiting {
-        Some(waiting) => waiting.exchange,
-        None => {
-            context.auth.start(scheme.name(), peer.origin()).map_err(|reason| refused(&reason))?
-        }
+    let pending = peer.negotiation.lock().take().filter(|pending| pending.scheme == scheme);
+    let mut exchange = match pending {
+        Some(pending) => pending.exchange,
+        None => context
+            .auth
+            .start(scheme.name(), peer.origin())
+            .map_err(|reason| login_error(&reason))?,
     };
     match exchange.step(&token).await {
         // The same applies to NTLM inside Negotiate, which only the exchange can detect.
-        Step::Challenge(_) if exchange.goes_on_with_ntlm() && version > Version::HTTP_11 => {
-            Ok(asking(&[scheme]))
+        Step::Challenge(_) if exchange.awaits_ntlm_message() && version > Version::HTTP_11 => {
+            Ok(challenge_response(&[scheme]))
         }
         Step::Challenge(challenge) => {
             *peer.negotiation.lock() = Some(Negotiation { scheme, exchange });
-            let mut response = Problem::not_signed_on().into_response();
-            add(&mut response, scheme, Some(&challenge));
+            let mut response = Problem::unauthenticated().into_response();
+            add_www_authenticate(&mut response, scheme, Some(&challenge));
             Ok(response)
         }
         Step::Done { identity, last } => {
             let mut response =
                 start_session(&context, peer.address().into(), &headers, identity).await?;
             if let Some(last) = last {
-                add(&mut response, scheme, Some(&last));
+                add_www_authenticate(&mut response, scheme, Some(&last));
             }
             Ok(response)
         }
-        Step::Failed(reason) => Err(refused(&reason)),
+        Step::Failed(reason) => Err(login_error(&reason)),
     }
 }
 
 /// Returns the client's scheme and token, or `None` if the client used none of the offered schemes.
 fn authorization(
     headers: &HeaderMap,
-    offered: &[Scheme],
-) -> Result<Option<(Scheme, Vec<u8>)>, Problem> {
+    offered: &[AuthScheme],
+) -> Result<Option<(AuthScheme, Vec<u8>)>, Problem> {
     let value = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let Some((name, token)) = value.and_then(|value| value.split_once(' ')) else {
         return Ok(None);
@@ -121,13 +122,13 @@ fn authorization(
     Ok(Some((scheme, STANDARD.decode(token.trim()).map_err(bad)?)))
 }
 
-fn asking(schemes: &[Scheme]) -> Response {
-    let mut response = Problem::not_signed_on().into_response();
-    schemes.iter().for_each(|scheme| add(&mut response, *scheme, None));
+fn challenge_response(schemes: &[AuthScheme]) -> Response {
+    let mut response = Problem::unauthenticated().into_response();
+    schemes.iter().for_each(|scheme| add_www_authenticate(&mut response, *scheme, None));
     response
 }
 
-fn add(response: &mut Response, scheme: Scheme, token: Option<&[u8]>) {
+fn add_www_authenticate(response: &mut Response, scheme: AuthScheme, token: Option<&[u8]>) {
     let name = scheme.name();
     let value = match token {
         Some(token) => format!("{name} {}", STANDARD.encode(token)),

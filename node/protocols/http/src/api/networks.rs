@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{NetworkGroup, network_names};
+use posthouse_directory::{NetworkGroup, network_group_names};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// A network group.
 #[derive(Serialize, ToSchema)]
@@ -42,28 +42,28 @@ pub(crate) struct NetworkGroupInput {
 }
 
 /// Checks that a list of networks is well-formed and that all groups in it exist.
-pub(super) fn check(context: &Context, networks: &str) -> Result<(), Problem> {
-    network_names(networks).map_err(|error| Problem::invalid("networks", &error))?;
-    match context.directory.unknown_networks(networks) {
+pub(super) fn check(context: &HttpContext, networks: &str) -> Result<(), Problem> {
+    network_group_names(networks).map_err(|error| Problem::invalid("networks", &error))?;
+    match context.directory.find_unknown_network_group(networks) {
         Some(name) => Err(Problem::invalid("networks", format!("there is no group @{name}"))
             .remedy("Make it on the page Networks and times first.".to_owned())),
         None => Ok(()),
     }
 }
 
-fn uses(context: &Context, name: &str) -> Vec<String> {
-    let of_mail = posthouse_filter::rules::uses_of_networks(&context.directory, name);
-    [context.directory.uses_of_networks(name), of_mail].concat()
+fn uses(context: &HttpContext, name: &str) -> Vec<String> {
+    let of_mail = posthouse_filter::rules::network_group_references(&context.directory, name);
+    [context.directory.network_group_references(name), of_mail].concat()
 }
 
-fn view(context: &Context, name: String, group: NetworkGroup) -> NetworkGroupView {
+fn view(context: &HttpContext, name: String, group: NetworkGroup) -> NetworkGroupView {
     let used_by = uses(context, &name);
     NetworkGroupView { name, networks: group.networks, description: group.description, used_by }
 }
 
 /// Lists the network groups.
 #[utoipa::path(get, path = "/networks", tag = "settings", responses((status = 200, body = NetworkGroups)))]
-pub(crate) async fn list_networks(State(context): State<Arc<Context>>) -> Json<NetworkGroups> {
+pub(crate) async fn list_networks(State(context): State<Arc<HttpContext>>) -> Json<NetworkGroups> {
     let groups = context.directory.network_groups().into_iter();
     Json(NetworkGroups { items: groups.map(|(name, group)| view(&context, name, group)).collect() })
 }
@@ -72,13 +72,13 @@ pub(crate) async fn list_networks(State(context): State<Arc<Context>>) -> Json<N
 #[utoipa::path(put, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
     request_body = NetworkGroupInput, responses((status = 200, body = NetworkGroupView)))]
 pub(crate) async fn put_networks(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(name): At<String>,
+    PathParams(name): PathParams<String>,
     Input(input): Input<NetworkGroupInput>,
 ) -> Result<Json<NetworkGroupView>, Problem> {
     let name = name.trim_start_matches('@').to_lowercase();
-    if !NetworkGroup::is_name(&name) {
+    if !NetworkGroup::is_valid_name(&name) {
         return Err(Problem::invalid("name", "a name has letters, digits, -, _ and . only"));
     }
     let networks = validate::line("networks", &input.networks)?;
@@ -93,9 +93,9 @@ pub(crate) async fn put_networks(
 #[utoipa::path(delete, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
     responses((status = 204)))]
 pub(crate) async fn remove_networks(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(name): At<String>,
+    PathParams(name): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
     if context.directory.network_group(&name).is_none() {
         return Err(Problem::not_found("group of networks"));

@@ -8,22 +8,22 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{Change, Kind, Origin, Person};
+use posthouse_directory::{AccountKind, AccountOrigin, Change, Person};
 use uuid::Uuid;
 
 use super::accounts;
-use crate::{Caller, Context, Problem, problem::At};
+use crate::{Caller, HttpContext, Problem, problem::PathParams};
 
 /// The first bytes of every JPEG file.
-pub(super) const JPEG: &[u8] = &[0xff, 0xd8, 0xff];
+pub(super) const JPEG_MAGIC: &[u8] = &[0xff, 0xd8, 0xff];
 
 /// Returns a user's photo.
 #[utoipa::path(get, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, content_type = "image/jpeg", body = Vec<u8>)))]
 pub(crate) async fn get_photo(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Response, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     let photo = context.directory.photo(account.id).await;
@@ -37,12 +37,12 @@ pub(crate) async fn get_photo(
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 204, description = "Set")))]
 pub(crate) async fn put_photo(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     body: Bytes,
 ) -> Result<StatusCode, Problem> {
-    if !body.starts_with(JPEG) {
+    if !body.starts_with(JPEG_MAGIC) {
         return Err(Problem::invalid("photo", "this is no JPEG").remedy("Save the photo as JPEG."));
     }
     if body.len() > Person::MAX_PHOTO {
@@ -57,26 +57,26 @@ pub(crate) async fn put_photo(
 #[utoipa::path(delete, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_photo(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     put(&context, &caller, id, Vec::new()).await
 }
 
 /// Stores a photo. An empty photo removes the current one.
 async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     id: Uuid,
     photo: Vec<u8>,
 ) -> Result<StatusCode, Problem> {
-    let before = accounts::find_to_change(context, caller, "user", id)?;
-    if before.origin != Origin::Local {
-        return Err(accounts::mapped("the photo"));
+    let before = accounts::find_modifiable(context, caller, "user", id)?;
+    if before.origin != AccountOrigin::Local {
+        return Err(accounts::mapped_error("the photo"));
     }
     let (mut account, removes) = (before.as_ref().clone(), photo.is_empty());
-    if let Kind::User(user) = &mut account.kind {
+    if let AccountKind::User(user) = &mut account.kind {
         user.person.photo = Some(photo);
     }
     account.changed = context.env.clock.now();
@@ -84,7 +84,7 @@ async fn put(
     let whom = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
     // Photos are stored separately from accounts, so the account change alone would not record the
     // photo in the audit log.
-    let told = vec![Change::Audit(format!("{what} the photo of {whom}"))];
-    accounts::replace_with(context, caller, &before, account, told).await?;
+    let audit = vec![Change::Audit(format!("{what} the photo of {whom}"))];
+    accounts::replace_with(context, caller, &before, account, audit).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::{
-    Caller, Context, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Problem,
+    problem::{Params, PathParams},
 };
 
 /// The part of the queue to return.
@@ -84,30 +84,34 @@ impl From<SpoolEntry> for QueueEntry {
 }
 
 /// The timeout for a request to one store.
-const PATIENCE: Duration = Duration::from_secs(3);
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-async fn ask(context: &Context, store: GroupId, request: Request) -> Result<Response, Problem> {
-    match context.stores.patient(PATIENCE).request_in(store, request).await? {
+async fn send_request(
+    context: &HttpContext,
+    store: GroupId,
+    request: Request,
+) -> Result<Response, Problem> {
+    match context.stores.with_timeout(STORE_TIMEOUT).request_in(store, request).await? {
         Response::Refused(refusal) => Err(refusal.into()),
         response => Ok(response),
     }
 }
 
 /// Fails if the entry does not exist. An id encodes its store, which may not exist either.
-async fn check(context: &Context, id: SpoolId) -> Result<(), Problem> {
+async fn check_exists(context: &HttpContext, id: SpoolId) -> Result<(), Problem> {
     let missing = || Problem::not_found("message in the queue");
     let before = id.0.checked_sub(1).ok_or_else(missing)?;
     if !context.stores.all().contains(&id.store()) {
         return Err(missing());
     }
     let request = Request::Spool { after: SpoolId(before), limit: 1, due: None };
-    match ask(context, id.store(), request).await? {
+    match send_request(context, id.store(), request).await? {
         Response::Spool(found) if found.first().is_some_and(|entry| entry.id == id) => Ok(()),
         _ => Err(missing()),
     }
 }
 
-async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Problem> {
+async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
     context.directory.change(caller.actor.clone(), Change::Audit(text)).await?;
     Ok(())
 }
@@ -115,18 +119,20 @@ async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Pr
 /// Returns up to `limit` entries of all stores with ids above `after`. Unreachable stores are
 /// skipped, and their error is returned only if no entries were found.
 pub(crate) async fn entries(
-    context: &Context,
+    context: &HttpContext,
     after: SpoolId,
     limit: u32,
 ) -> Result<Vec<SpoolEntry>, Problem> {
     let (mut found, mut failed) = (Vec::new(), None);
     for store in context.stores.all() {
-        let after = after.max(SpoolId::beginning(store));
-        let left = limit.saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
-        if after.store() != store || left == 0 {
+        let after = after.max(SpoolId::base(store));
+        let remaining = limit.saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
+        if after.store() != store || remaining == 0 {
             continue;
         }
-        match ask(context, store, Request::Spool { after, limit: left, due: None }).await {
+        match send_request(context, store, Request::Spool { after, limit: remaining, due: None })
+            .await
+        {
             Ok(Response::Spool(entries)) => found.extend(entries),
             Ok(other) => {
                 let text = format!("unexpected answer of the store: {other:?}");
@@ -145,7 +151,7 @@ pub(crate) async fn entries(
 #[utoipa::path(get, path = "/queue", tag = "queue", params(QueuePage),
     responses((status = 200, body = Vec<QueueEntry>)))]
 pub(crate) async fn list_queue(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     Params(page): Params<QueuePage>,
 ) -> Result<Json<Vec<QueueEntry>>, Problem> {
     let limit = page.limit.min(QueuePage::MAX);
@@ -156,13 +162,13 @@ pub(crate) async fn list_queue(
 /// Retries all queued messages now.
 #[utoipa::path(post, path = "/queue/retry", tag = "queue", responses((status = 204, description = "Due now")))]
 pub(crate) async fn retry_queue(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
     for store in context.stores.all() {
-        ask(&context, store, Request::SpoolRetry { id: None }).await?;
+        send_request(&context, store, Request::SpoolRetry { id: None }).await?;
     }
-    note(&context, &caller, "retried the whole queue".to_owned()).await?;
+    audit(&context, &caller, "retried the whole queue".to_owned()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -170,14 +176,14 @@ pub(crate) async fn retry_queue(
 #[utoipa::path(post, path = "/queue/{id}/retry", tag = "queue", params(("id" = u64, Path)),
     responses((status = 204, description = "Due now")))]
 pub(crate) async fn retry_entry(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<u64>,
+    PathParams(id): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
-    check(&context, id).await?;
-    ask(&context, id.store(), Request::SpoolRetry { id: Some(id) }).await?;
-    note(&context, &caller, format!("retried message {} of the queue", id.0)).await?;
+    check_exists(&context, id).await?;
+    send_request(&context, id.store(), Request::SpoolRetry { id: Some(id) }).await?;
+    audit(&context, &caller, format!("retried message {} of the queue", id.0)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -185,13 +191,13 @@ pub(crate) async fn retry_entry(
 #[utoipa::path(delete, path = "/queue/{id}", tag = "queue", params(("id" = u64, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_entry(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<u64>,
+    PathParams(id): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
-    check(&context, id).await?;
-    note(&context, &caller, format!("removes message {} from the queue", id.0)).await?;
-    ask(&context, id.store(), Request::SpoolRemove { id }).await?;
+    check_exists(&context, id).await?;
+    audit(&context, &caller, format!("removes message {} from the queue", id.0)).await?;
+    send_request(&context, id.store(), Request::SpoolRemove { id }).await?;
     Ok(StatusCode::NO_CONTENT)
 }

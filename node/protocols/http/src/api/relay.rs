@@ -10,12 +10,13 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::domains;
-use crate::{Caller, Context, Input, Problem, RelayTest, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, RelayTest, problem::PathParams, validate};
 
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Protection {
+#[schema(as = Protection)]
+pub(crate) enum RelayTlsMode {
     /// Mandatory STARTTLS.
     #[default]
     StartTls,
@@ -43,7 +44,7 @@ pub(crate) struct RelayView {
     /// The port.
     port: u16,
     /// The TLS mode.
-    tls: Protection,
+    tls: RelayTlsMode,
     /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
     ca: String,
     /// The user name for SMTP authentication; empty for no authentication.
@@ -63,7 +64,7 @@ pub(crate) struct RelayInput {
     /// The port. The default is 465 for `tls`, 587 with authentication, and otherwise 25.
     port: Option<u16>,
     /// The TLS mode.
-    tls: Protection,
+    tls: RelayTlsMode,
     /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
     ca: String,
     /// The user name for SMTP authentication; empty for no authentication.
@@ -83,9 +84,9 @@ impl From<Relay> for RelayView {
     fn from(relay: Relay) -> Self {
         let Relay { host, port, tls, ca, user, dkim, .. } = relay;
         let tls = match tls {
-            RelayTls::StartTls => Protection::StartTls,
-            RelayTls::Tls => Protection::Tls,
-            RelayTls::None => Protection::None,
+            RelayTls::StartTls => RelayTlsMode::StartTls,
+            RelayTls::Tls => RelayTlsMode::Tls,
+            RelayTls::None => RelayTlsMode::None,
         };
         let dkim = match dkim {
             RelayDkim::Both => DkimSignatures::Both,
@@ -99,7 +100,7 @@ impl From<Relay> for RelayView {
 impl RelayInput {
     pub(super) fn relay(
         self,
-        context: &Context,
+        context: &HttpContext,
         before: Option<Relay>,
     ) -> Result<Option<Relay>, Problem> {
         if self.host.trim().is_empty() {
@@ -113,13 +114,13 @@ impl RelayInput {
             Problem::invalid("host", "this is no host name such as mail.provider.example")
         })?;
         let tls = match self.tls {
-            Protection::StartTls => RelayTls::StartTls,
-            Protection::Tls => RelayTls::Tls,
-            Protection::None if !user.is_empty() => {
+            RelayTlsMode::StartTls => RelayTls::StartTls,
+            RelayTlsMode::Tls => RelayTls::Tls,
+            RelayTlsMode::None if !user.is_empty() => {
                 let text = "a password needs a protected connection: choose tls or starttls";
                 return Err(Problem::invalid("tls", text));
             }
-            Protection::None => RelayTls::None,
+            RelayTlsMode::None => RelayTls::None,
         };
         let dkim = match self.dkim {
             Some(DkimSignatures::Both) => RelayDkim::Both,
@@ -137,19 +138,19 @@ impl RelayInput {
                 return Err(Problem::invalid("password", "the sign-on needs a password"));
             }
         };
-        let usual = match (tls, user.is_empty()) {
+        let default_port = match (tls, user.is_empty()) {
             (RelayTls::Tls, _) => 465,
             (_, false) => 587,
             (_, true) => 25,
         };
-        let port = self.port.filter(|port| *port > 0).unwrap_or(usual);
+        let port = self.port.filter(|port| *port > 0).unwrap_or(default_port);
         Ok(Some(Relay { host, port, tls, ca, user, password, dkim }))
     }
 }
 
 /// Applies a change and writes `text` to the audit log, atomically.
-pub(super) async fn keep(
-    context: &Context,
+pub(super) async fn apply_audited(
+    context: &HttpContext,
     caller: Caller,
     change: Change,
     text: String,
@@ -159,19 +160,19 @@ pub(super) async fn keep(
 }
 
 async fn set(
-    context: &Context,
+    context: &HttpContext,
     caller: Caller,
     domain: Option<DomainId>,
-    (whose, input): (&str, RelayInput),
+    (scope, input): (&str, RelayInput),
 ) -> Result<Json<RelayView>, Problem> {
-    let relay = input.relay(context, context.directory.relay_set(domain))?;
-    let goes = relay.as_ref().map_or_else(
+    let relay = input.relay(context, context.directory.configured_relay(domain))?;
+    let route = relay.as_ref().map_or_else(
         || "goes to the mail hosts of its domains".to_owned(),
         |relay| format!("goes by {}:{}", relay.host, relay.port),
     );
-    let text = format!("mail for outside{whose} {goes}");
-    keep(context, caller, Relay::set(domain, relay.as_ref()), text).await?;
-    Ok(view(context.directory.relay_set(domain)))
+    let text = format!("mail for outside{scope} {route}");
+    apply_audited(context, caller, Relay::set(domain, relay.as_ref()), text).await?;
+    Ok(view(context.directory.configured_relay(domain)))
 }
 
 /// A relay host test.
@@ -191,7 +192,7 @@ pub(crate) struct RelayTestInput {
 #[utoipa::path(post, path = "/relay/test", tag = "settings", request_body = RelayTestInput,
     responses((status = 200, body = RelayTest)))]
 pub(crate) async fn test_relay(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RelayTestInput>,
 ) -> Result<Json<RelayTest>, Problem> {
@@ -203,7 +204,7 @@ pub(crate) async fn test_relay(
     if !is_address(&recipient) {
         return Err(Problem::invalid("recipient", "this is no address such as name@example.com"));
     }
-    let relay = context.directory.relay_set(domain.as_ref().map(|domain| domain.id));
+    let relay = context.directory.configured_relay(domain.as_ref().map(|domain| domain.id));
     let Some(relay) = relay else {
         return Err(Problem::invalid("domain", "no relay host is set: save one first"));
     };
@@ -223,43 +224,44 @@ fn is_address(text: &str) -> bool {
 
 /// Returns the server that receives mail for a domain's recipients who are not local (split-domain
 /// routing).
-#[utoipa::path(get, path = "/domains/{id}/elsewhere", tag = "domains", params(("id" = Uuid, Path)),
+#[utoipa::path(get, path = "/domains/{id}/elsewhere", operation_id = "get_elsewhere", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_elsewhere(
-    State(context): State<Arc<Context>>,
+pub(crate) async fn get_split_domain_host(
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(view(context.directory.elsewhere(domain.id)))
+    Ok(view(context.directory.split_domain_host(domain.id)))
 }
 
 /// Sets the server that receives mail for a domain's recipients who are not local, for a migration
 /// or for a backup MX.
-#[utoipa::path(put, path = "/domains/{id}/elsewhere", tag = "domains", params(("id" = Uuid, Path)),
+#[utoipa::path(put, path = "/domains/{id}/elsewhere", operation_id = "set_elsewhere", tag = "domains", params(("id" = Uuid, Path)),
     request_body = RelayInput, responses((status = 200, body = RelayView)))]
-pub(crate) async fn set_elsewhere(
-    State(context): State<Arc<Context>>,
+pub(crate) async fn set_split_domain_host(
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<RelayInput>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    let relay = input.relay(&context, context.directory.elsewhere(domain.id))?;
+    let relay = input.relay(&context, context.directory.split_domain_host(domain.id))?;
     let text = match &relay {
         Some(relay) => {
             format!("other recipients of {} are at {}:{}", domain.name, relay.host, relay.port)
         }
         None => format!("other recipients of {} are unknown", domain.name),
     };
-    keep(&context, caller, Relay::set_elsewhere(domain.id, relay.as_ref()), text).await?;
-    Ok(view(context.directory.elsewhere(domain.id)))
+    apply_audited(&context, caller, Relay::set_split_domain_host(domain.id, relay.as_ref()), text)
+        .await?;
+    Ok(view(context.directory.split_domain_host(domain.id)))
 }
 
 /// Returns the default relay host for outbound mail.
 #[utoipa::path(get, path = "/relay", tag = "settings", responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_relay(State(context): State<Arc<Context>>) -> Json<RelayView> {
-    view(context.directory.relay_set(None))
+pub(crate) async fn get_relay(State(context): State<Arc<HttpContext>>) -> Json<RelayView> {
+    view(context.directory.configured_relay(None))
 }
 
 /// Sets the default relay host for outbound mail. It applies to all senders whose domain has no
@@ -267,7 +269,7 @@ pub(crate) async fn get_relay(State(context): State<Arc<Context>>) -> Json<Relay
 #[utoipa::path(put, path = "/relay", tag = "settings", request_body = RelayInput,
     responses((status = 200, body = RelayView)))]
 pub(crate) async fn set_relay(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RelayInput>,
 ) -> Result<Json<RelayView>, Problem> {
@@ -278,21 +280,21 @@ pub(crate) async fn set_relay(
 #[utoipa::path(get, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = RelayView)))]
 pub(crate) async fn get_domain_relay(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(view(context.directory.relay_set(Some(domain.id))))
+    Ok(view(context.directory.configured_relay(Some(domain.id))))
 }
 
 /// Sets the relay host for a domain's senders.
 #[utoipa::path(put, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
     request_body = RelayInput, responses((status = 200, body = RelayView)))]
 pub(crate) async fn set_domain_relay(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<RelayInput>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;

@@ -8,27 +8,29 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{Account, AccountId, Change, Origin, State as AccountState, Succession};
-use posthouse_retention::kept;
-use posthouse_store::{MailboxId, Quota, Refusal, Request, Response as Answer, Usage};
+use posthouse_directory::{
+    Account, AccountId, AccountOrigin, AccountState, Change, MailboxTransfer,
+};
+use posthouse_retention::retained;
+use posthouse_store::{MailboxId, Quota, Refusal, Request, Response as StoreResponse, Usage};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::accounts;
 use crate::{
-    Caller, Context, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Problem,
+    problem::{Params, PathParams},
 };
 
 /// Longest folder name in bytes; see `posthouse_store`.
-const MAX_FOLDER: usize = 240;
+const MAX_FOLDER_NAME_BYTES: usize = 240;
 
 /// How the mailbox of a removed user is handled. By default it is retained; see `/kept-mailboxes`.
 /// A mailbox under a hold can only be retained.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Removal {
+pub(crate) struct RemovalParams {
     /// Deletes the mailbox too.
     #[serde(default)]
     remove_mailbox: bool,
@@ -50,12 +52,13 @@ pub(crate) struct RemovalView {
     /// The total size of the messages.
     bytes: u64,
     /// The mailbox transfer, if any.
-    successor: Option<SuccessorView>,
+    successor: Option<MailboxTransferView>,
 }
 
 /// The transfer of a removed user's mailbox to another user.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct SuccessorView {
+#[schema(as = SuccessorView)]
+pub(crate) struct MailboxTransferView {
     /// The ID of the target user.
     id: Uuid,
     /// The address of the target user.
@@ -69,31 +72,34 @@ pub(crate) struct SuccessorView {
     problem: String,
 }
 
-impl SuccessorView {
-    pub(super) fn new(context: &Context, succession: Succession) -> Self {
-        let account = context.directory.account(succession.to);
+impl MailboxTransferView {
+    pub(super) fn new(context: &HttpContext, transfer: MailboxTransfer) -> Self {
+        let account = context.directory.account(transfer.to);
         Self {
-            id: succession.to.0,
-            name: account.map(|account| shown(context, &account)).unwrap_or_default(),
-            folder: succession.folder,
-            messages: succession.messages,
-            problem: succession.problem,
+            id: transfer.to.0,
+            name: account.map(|account| address_or_name(context, &account)).unwrap_or_default(),
+            folder: transfer.folder,
+            messages: transfer.messages,
+            problem: transfer.problem,
         }
     }
 
     /// Returns the transfer in progress for an account that is being removed.
-    pub(super) fn of(context: &Context, account: AccountId) -> Option<Self> {
-        Some(Self::new(context, context.directory.succession(account)?))
+    pub(super) fn for_account(context: &HttpContext, account: AccountId) -> Option<Self> {
+        Some(Self::new(context, context.directory.mailbox_transfer(account)?))
     }
 }
 
-pub(super) fn shown(context: &Context, account: &Account) -> String {
+pub(super) fn address_or_name(context: &HttpContext, account: &Account) -> String {
     context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
 }
 
 /// Fails if the account's mailbox is being transferred. Such an account must not be enabled again.
-pub(super) fn check_staying(context: &Context, account: AccountId) -> Result<(), Problem> {
-    if context.directory.succession(account).is_none() {
+pub(super) fn check_not_being_removed(
+    context: &HttpContext,
+    account: AccountId,
+) -> Result<(), Problem> {
+    if context.directory.mailbox_transfer(account).is_none() {
         return Ok(());
     }
     let text = "the user is being removed: somebody else gets the mailbox".to_owned();
@@ -111,37 +117,42 @@ fn conflict(code: &str, message: String) -> Problem {
 /// With `mail_to`, the account is disabled immediately and removed once the target user has all
 /// messages. The user's `successor` field shows the progress. If the request is repeated with a
 /// different `mail_to`, that user receives the remainder.
-#[utoipa::path(delete, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path), Removal),
+#[utoipa::path(delete, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path), RemovalParams),
     responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"),
         (status = 204, description = "Removed")))]
 pub(crate) async fn remove_user(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-    Params(removal): Params<Removal>,
+    PathParams(id): PathParams<Uuid>,
+    Params(removal): Params<RemovalParams>,
 ) -> Result<Response, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "user", id)?;
-    let stays = is_in_its_directory(&context, &account);
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    let stays = exists_in_source(&context, &account);
     check(&context, &account, &removal, stays)?;
     let mut view = RemovalView { stays, messages: 0, bytes: 0, successor: None };
-    let mut succession = None;
+    let mut transfer = None;
     if removal.dry_run || removal.mail_to.is_some() {
         let (_, used) = usage(&context, account.id).await?;
         (view.messages, view.bytes) = (used.items, used.bytes);
-        if let Some(heir) = removal.mail_to {
-            let heir = accounts::find(&context, &caller, "user", heir)
+        if let Some(target) = removal.mail_to {
+            let target = accounts::find(&context, &caller, "user", target)
                 .map_err(|problem| problem.field("mail_to"))?;
-            let found =
-                successor(&context, (account.id, &shown(&context, &account)), &heir, used).await?;
-            view.successor = Some(SuccessorView::new(&context, found.clone()));
-            succession = Some(found);
+            let found = plan_transfer(
+                &context,
+                (account.id, &address_or_name(&context, &account)),
+                &target,
+                used,
+            )
+            .await?;
+            view.successor = Some(MailboxTransferView::new(&context, found.clone()));
+            transfer = Some(found);
         }
     }
     if removal.dry_run {
         return Ok(Json(view).into_response());
     }
-    if let Some(succession) = succession {
-        begin(&context, &caller, &account, &succession).await?;
+    if let Some(transfer) = transfer {
+        start_transfer(&context, &caller, &account, &transfer).await?;
         return Ok(Json(view).into_response());
     }
     if stays {
@@ -155,21 +166,22 @@ pub(crate) async fn remove_user(
 }
 
 /// Returns whether the account would be recreated by the next change in its external directory.
-pub(super) fn is_in_its_directory(context: &Context, account: &Account) -> bool {
-    let Origin::Mapped { source, .. } = &account.origin else { return false };
-    let is_gone = account.state == AccountState::Disabled(AccountState::GONE_THERE.to_owned());
+pub(super) fn exists_in_source(context: &HttpContext, account: &Account) -> bool {
+    let AccountOrigin::Mapped { source, .. } = &account.origin else { return false };
+    let is_gone =
+        account.state == AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.to_owned());
     // A removal that has already started must be able to continue.
-    let begun = context.directory.succession(account.id).is_some();
-    !is_gone && !begun && context.directory.sources().iter().any(|known| known.id == *source)
+    let ongoing = context.directory.mailbox_transfer(account.id).is_some();
+    !is_gone && !ongoing && context.directory.sources().iter().any(|known| known.id == *source)
 }
 
 fn check(
-    context: &Context,
+    context: &HttpContext,
     account: &Account,
-    removal: &Removal,
+    removal: &RemovalParams,
     stays: bool,
 ) -> Result<(), Problem> {
-    let name = shown(context, account);
+    let name = address_or_name(context, account);
     let with_mailbox = removal.remove_mailbox || removal.mail_to.is_some();
     if removal.remove_mailbox && removal.mail_to.is_some() {
         return Err(Problem::invalid(
@@ -184,53 +196,62 @@ fn check(
         ));
     }
     if with_mailbox {
-        kept::check_not_held(&context.directory, account.id, &name)?;
+        retained::check_not_held(&context.directory, account.id, &name)?;
     }
-    if let Some(open) = context.directory.succession(account.id).filter(|_| !with_mailbox) {
-        let to = SuccessorView::new(context, open).name;
+    if let Some(ongoing) = context.directory.mailbox_transfer(account.id).filter(|_| !with_mailbox)
+    {
+        let to = MailboxTransferView::new(context, ongoing).name;
         let text = format!("{name} is being removed: the mailbox goes to {to}");
         return Err(conflict("being_removed", text)
             .remedy("Wait until all messages are there, or say what becomes of the rest."));
     }
-    let all = context.directory.successions();
-    if let Some((whose, _)) = all.iter().find(|(_, succession)| succession.to == account.id) {
-        let kept = context.directory.kept_mailbox(*whose).map(|kept| kept.shown(*whose));
-        let whose = context.directory.account(*whose).map(|whose| shown(context, &whose)).or(kept);
-        let text = format!("{name} is about to get the mailbox of {}", whose.unwrap_or_default());
+    let all = context.directory.mailbox_transfers();
+    if let Some((owner, _)) = all.iter().find(|(_, transfer)| transfer.to == account.id) {
+        let retained =
+            context.directory.retained_mailbox(*owner).map(|retained| retained.label(*owner));
+        let owner = context
+            .directory
+            .account(*owner)
+            .map(|owner| address_or_name(context, &owner))
+            .or(retained);
+        let text = format!("{name} is about to get the mailbox of {}", owner.unwrap_or_default());
         return Err(conflict("is_successor", text).remedy("Wait until all messages are there."));
     }
     Ok(())
 }
 
-async fn usage(context: &Context, account: AccountId) -> Result<(Quota, Usage), Problem> {
+async fn usage(context: &HttpContext, account: AccountId) -> Result<(Quota, Usage), Problem> {
     match context.stores.request(Request::Quota { mailbox: MailboxId(account.0) }).await? {
-        Answer::Quota { quota, usage } => Ok((quota, usage)),
-        Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(Default::default()),
-        Answer::Refused(refusal) => Err(refusal.into()),
+        StoreResponse::Quota { quota, usage } => Ok((quota, usage)),
+        StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(Default::default()),
+        StoreResponse::Refused(refusal) => Err(refusal.into()),
         _ => Err(Problem::internal("the store gave a wrong answer")),
     }
 }
 
 /// Plans the transfer of a mailbox to `target`. The quota is checked only now, so that a transfer
 /// that has started always completes.
-pub(super) async fn successor(
-    context: &Context,
-    (id, whose): (AccountId, &str),
-    heir: &Account,
+pub(super) async fn plan_transfer(
+    context: &HttpContext,
+    (id, owner_name): (AccountId, &str),
+    target: &Account,
     used: Usage,
-) -> Result<Succession, Problem> {
-    let name = shown(context, heir);
+) -> Result<MailboxTransfer, Problem> {
+    let name = address_or_name(context, target);
     let bad = |text: String| Problem::invalid("mail_to", text);
-    if heir.id == id {
+    if target.id == id {
         return Err(bad("this is the user who is removed".to_owned()));
     }
-    if context.directory.succession(heir.id).is_some() {
+    if context.directory.mailbox_transfer(target.id).is_some() {
         return Err(bad(format!("{name} is being removed, too")));
     }
-    let (quota, has) = usage(context, heir.id).await?;
-    let short =
-        |limit: Option<u64>, has: u64, more: u64| limit.is_some_and(|limit| has + more > limit);
-    if short(quota.bytes, has.bytes, used.bytes) || short(quota.items, has.items, used.items) {
+    let (quota, current) = usage(context, target.id).await?;
+    let exceeds = |limit: Option<u64>, current: u64, more: u64| {
+        limit.is_some_and(|limit| current + more > limit)
+    };
+    if exceeds(quota.bytes, current.bytes, used.bytes)
+        || exceeds(quota.items, current.items, used.items)
+    {
         let mib = |bytes: u64| bytes.div_ceil(1 << 20);
         let text = format!(
             "the mailbox of {name} has no room for {} messages with {} MiB more",
@@ -239,31 +260,31 @@ pub(super) async fn successor(
         );
         return Err(conflict("over_quota", text).field("mail_to").remedy(format!(
             "Allow {name} at least {} MiB and {} messages, or choose somebody else.",
-            mib(has.bytes + used.bytes),
-            has.items + used.items
+            mib(current.bytes + used.bytes),
+            current.items + used.items
         )));
     }
-    let folder = free_folder(context, (id, whose), heir.id).await?;
-    Ok(Succession { to: heir.id, folder, messages: used.items, problem: String::new() })
+    let folder = unused_folder_name(context, (id, owner_name), target.id).await?;
+    Ok(MailboxTransfer { to: target.id, folder, messages: used.items, problem: String::new() })
 }
 
 /// Returns `Deleted mailbox - user@domain`, with a number appended if the target already has that
 /// folder. A transfer in progress keeps its folder.
-async fn free_folder(
-    context: &Context,
-    (id, whose): (AccountId, &str),
-    heir: AccountId,
+async fn unused_folder_name(
+    context: &HttpContext,
+    (id, owner_name): (AccountId, &str),
+    target: AccountId,
 ) -> Result<String, Problem> {
-    let begun = context.directory.succession(id);
-    if let Some(begun) = begun.filter(|begun| begun.to == heir) {
-        return Ok(begun.folder);
+    let ongoing = context.directory.mailbox_transfer(id);
+    if let Some(ongoing) = ongoing.filter(|ongoing| ongoing.to == target) {
+        return Ok(ongoing.folder);
     }
-    let mut name = format!("Deleted mailbox - {}", whose.replace('/', "-"));
-    name.truncate(name.floor_char_boundary(MAX_FOLDER));
-    let request = Request::Folders { mailbox: MailboxId(heir.0) };
+    let mut name = format!("Deleted mailbox - {}", owner_name.replace('/', "-"));
+    name.truncate(name.floor_char_boundary(MAX_FOLDER_NAME_BYTES));
+    let request = Request::Folders { mailbox: MailboxId(target.0) };
     let folders = match context.stores.request(request).await? {
-        Answer::Folders(folders) => folders,
-        Answer::Refused(refusal) => return Err(refusal.into()),
+        StoreResponse::Folders(folders) => folders,
+        StoreResponse::Refused(refusal) => return Err(refusal.into()),
         _ => return Err(Problem::internal("the store gave a wrong answer")),
     };
     let is_free = |name: &String| folders.iter().all(|folder| folder.name != *name);
@@ -272,19 +293,21 @@ async fn free_folder(
     Ok(names.find(is_free).unwrap_or(name))
 }
 
-async fn begin(
-    context: &Context,
+async fn start_transfer(
+    context: &HttpContext,
     caller: &Caller,
     account: &Account,
-    succession: &Succession,
+    transfer: &MailboxTransfer,
 ) -> Result<(), Problem> {
-    let (name, to) =
-        (shown(context, account), SuccessorView::new(context, succession.clone()).name);
-    let text = format!("removes {name}; {to} gets the mailbox as \"{}\"", succession.folder);
+    let (name, to) = (
+        address_or_name(context, account),
+        MailboxTransferView::new(context, transfer.clone()).name,
+    );
+    let text = format!("removes {name}; {to} gets the mailbox as \"{}\"", transfer.folder);
     let state = AccountState::Disabled("being removed".to_owned());
     let changes = vec![
         Change::SetState { account: account.id, state },
-        succession.set(account.id),
+        transfer.set(account.id),
         Change::Audit(text),
     ];
     context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
@@ -292,34 +315,34 @@ async fn begin(
 }
 
 async fn remove(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: &Account,
     with_mailbox: bool,
 ) -> Result<(), Problem> {
     if !with_mailbox {
-        return keep(context, caller, account).await;
+        return remove_and_retain(context, caller, account).await;
     }
     posthouse_retention::catch_up(&context.directory).await?;
-    kept::check_not_held(&context.directory, account.id, &shown(context, account))?;
+    retained::check_not_held(&context.directory, account.id, &address_or_name(context, account))?;
     let mailbox = MailboxId(account.id.0);
     let store = context.stores.store_of(mailbox);
     accounts::remove(context, caller, account).await?;
     // Address the store explicitly, because the directory has now forgotten where the mailbox is.
     match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
-        Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
-        Answer::Refused(refusal) => Err(refusal.into()),
+        StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
+        StoreResponse::Refused(refusal) => Err(refusal.into()),
         _ => Ok(()),
     }
 }
 
 /// Removes an account and retains its mailbox.
-pub(super) async fn keep(
-    context: &Context,
+pub(super) async fn remove_and_retain(
+    context: &HttpContext,
     caller: &Caller,
     account: &Account,
 ) -> Result<(), Problem> {
     let rights = accounts::effective_rights(context, account);
-    let change = kept::removal(&context.directory, account, rights);
+    let change = retained::removal_change(&context.directory, account, rights);
     Ok(context.directory.change(caller.actor.clone(), change).await?)
 }

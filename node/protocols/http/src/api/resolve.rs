@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_directory::Target;
-use posthouse_retention::kept::Former;
+use posthouse_directory::DeliveryTarget;
+use posthouse_retention::retained::FormerAddresses;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::aliases::DeadTarget;
-use crate::{Caller, Context, Problem, problem::Params, validate};
+use crate::{Caller, HttpContext, Problem, problem::Params, validate};
 
 /// The address to resolve.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Address {
+pub(crate) struct ResolveParams {
     /// Any address.
     address: String,
 }
@@ -58,32 +58,34 @@ pub(crate) struct StepView {
 }
 
 /// Shows step by step where mail for an address is delivered.
-#[utoipa::path(get, path = "/resolve", tag = "addresses", params(Address),
+#[utoipa::path(get, path = "/resolve", tag = "addresses", params(ResolveParams),
     responses((status = 200, body = ResolutionView)))]
 pub(crate) async fn resolve_address(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Params(query): Params<Address>,
+    Params(query): Params<ResolveParams>,
 ) -> Result<Json<ResolutionView>, Problem> {
     let address = validate::line("address", &query.address)?;
-    if let Some(own) = caller.only_domain() {
+    if let Some(own) = caller.domain_scope() {
         let domain = address.rsplit_once('@').map(|(_, domain)| domain.to_lowercase());
-        let ours = context.directory.domains().into_iter().any(|known| {
+        let is_own_domain = context.directory.domains().into_iter().any(|known| {
             known.id == own
                 && domain
                     .as_ref()
                     .is_some_and(|name| known.name == *name || known.aliases.contains(name))
         });
-        if !ours {
+        if !is_own_domain {
             return Err(Problem::forbidden("you may check addresses of your own domain only"));
         }
     }
     let found = context.directory.resolve(&address);
     let targets: Vec<_> = found.targets.iter().map(|target| view(&context, target)).collect();
-    let former = Former::new(&context.directory);
-    let met: std::collections::BTreeSet<_> =
+    let former = FormerAddresses::new(&context.directory);
+    let visited: std::collections::BTreeSet<_> =
         found.steps.iter().map(|step| step.address.clone()).collect();
-    let dead = met.into_iter().filter_map(|address| DeadTarget::of(&former, &caller, address));
+    let dead = visited
+        .into_iter()
+        .filter_map(|address| DeadTarget::from_address(&former, &caller, address));
     Ok(Json(ResolutionView {
         removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
         address,
@@ -99,9 +101,9 @@ pub(crate) async fn resolve_address(
     }))
 }
 
-fn view(context: &Context, target: &Target) -> TargetView {
+fn view(context: &HttpContext, target: &DeliveryTarget) -> TargetView {
     match target {
-        Target::Mailbox(id) => TargetView {
+        DeliveryTarget::Mailbox(id) => TargetView {
             address: context
                 .directory
                 .account(*id)
@@ -109,6 +111,6 @@ fn view(context: &Context, target: &Target) -> TargetView {
                 .unwrap_or_default(),
             user: Some(id.0),
         },
-        Target::Remote(address) => TargetView { address: address.clone(), user: None },
+        DeliveryTarget::Remote(address) => TargetView { address: address.clone(), user: None },
     }
 }

@@ -4,16 +4,18 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Account, AccountId, Booking, Change, Kind, ResourceInfo, ResourceKind};
-use posthouse_groupware::booking::{MAX_WINDOW_DAYS, WINDOW_DAYS};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, BookingPolicy, Change, ResourceInfo, ResourceKind,
+};
+use posthouse_groupware::booking::{DEFAULT_WINDOW_DAYS, MAX_WINDOW_DAYS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::accounts::{self, AccountInput, AccountView, Page};
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
     validate,
 };
 
@@ -95,31 +97,31 @@ pub(crate) struct ResourceInput {
 impl ResourceInput {
     fn kind(
         &self,
-        context: &Context,
+        context: &HttpContext,
         caller: &Caller,
         before: &[AccountId],
-    ) -> Result<Kind, Problem> {
+    ) -> Result<AccountKind, Problem> {
         let managers = match &self.managers {
-            Some(wanted) => people(context, caller, "managers", before, wanted)?,
+            Some(wanted) => validate_principals(context, caller, "managers", before, wanted)?,
             None => before.to_vec(),
         };
         let kind = if self.room { ResourceKind::Room } else { ResourceKind::Equipment };
         let place = validate::line("place", &self.place)?;
-        Ok(Kind::Resource(ResourceInfo { kind, capacity: self.capacity, place, managers }))
+        Ok(AccountKind::Resource(ResourceInfo { kind, capacity: self.capacity, place, managers }))
     }
 
     /// Returns the changes that set the room's booking policy. The list is empty if the policy is
     /// unchanged.
-    fn terms(
+    fn booking_changes(
         &self,
-        context: &Context,
+        context: &HttpContext,
         caller: &Caller,
         room: AccountId,
     ) -> Result<Vec<Change>, Problem> {
-        let before = context.directory.booking(room);
+        let before = context.directory.booking_policy(room);
         let window_days = match self.window_days.map(i64::from) {
             None => before.window_days,
-            Some(WINDOW_DAYS) => None,
+            Some(DEFAULT_WINDOW_DAYS) => None,
             Some(1..=MAX_WINDOW_DAYS) => self.window_days,
             Some(_) => {
                 return Err(Problem::invalid(
@@ -131,11 +133,13 @@ impl ResourceInput {
         let known = before.bookers.as_deref().unwrap_or_default();
         let bookers = match (self.open_to_all.unwrap_or(before.bookers.is_none()), &self.bookers) {
             (true, _) => None,
-            (false, Some(wanted)) => Some(people(context, caller, "bookers", known, wanted)?),
+            (false, Some(wanted)) => {
+                Some(validate_principals(context, caller, "bookers", known, wanted)?)
+            }
             (false, None) => Some(known.to_vec()),
         };
         let ask_managers = self.ask_managers.unwrap_or(before.ask_managers);
-        let after = Booking { window_days, bookers, ask_managers };
+        let after = BookingPolicy { window_days, bookers, ask_managers };
         Ok((after != before).then(|| after.set(room)).into_iter().collect())
     }
 }
@@ -153,29 +157,29 @@ pub(crate) struct ManagersInput {
 }
 
 impl ResourceView {
-    fn of(context: &Context, caller: &Caller, account: &Account) -> Self {
+    fn new(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
         let none = ResourceInfo::default();
         let info = match &account.kind {
-            Kind::Resource(info) => info,
+            AccountKind::Resource(info) => info,
             _ => &none,
         };
         let seen = |ids: &[AccountId]| -> (Vec<Uuid>, Vec<String>) {
             let all = ids.iter().filter_map(|id| context.directory.account(*id));
-            all.filter(|one| caller.sees(one.domain))
+            all.filter(|one| caller.can_see(one.domain))
                 .map(|one| (one.id.0, one.name.clone()))
                 .unzip()
         };
-        let terms = context.directory.booking(account.id);
+        let terms = context.directory.booking_policy(account.id);
         let (managers, manager_names) = seen(&info.managers);
         let (bookers, booker_names) = seen(terms.bookers.as_deref().unwrap_or_default());
         Self {
-            account: AccountView::of(context, account),
+            account: AccountView::new(context, account),
             room: info.kind == ResourceKind::Room,
             capacity: info.capacity,
             place: info.place.clone(),
             managers,
             manager_names,
-            window_days: terms.window_days.unwrap_or(WINDOW_DAYS as u32),
+            window_days: terms.window_days.unwrap_or(DEFAULT_WINDOW_DAYS as u32),
             open_to_all: terms.bookers.is_none(),
             bookers,
             booker_names,
@@ -188,12 +192,12 @@ impl ResourceView {
 #[utoipa::path(get, path = "/resources", tag = "resources", params(Page),
     responses((status = 200, body = ResourcePage)))]
 pub(crate) async fn list_resources(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
 ) -> Json<ResourcePage> {
     let (found, total) = accounts::list(&context, &caller, "resource", &page);
-    let items = found.iter().map(|account| ResourceView::of(&context, &caller, account)).collect();
+    let items = found.iter().map(|account| ResourceView::new(&context, &caller, account)).collect();
     Json(ResourcePage { items, total })
 }
 
@@ -201,12 +205,12 @@ pub(crate) async fn list_resources(
 #[utoipa::path(get, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     responses((status = 200, body = ResourceView)))]
 pub(crate) async fn get_resource(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<ResourceView>, Problem> {
     let account = accounts::find(&context, &caller, "resource", id)?;
-    Ok(Json(ResourceView::of(&context, &caller, &account)))
+    Ok(Json(ResourceView::new(&context, &caller, &account)))
 }
 
 /// Creates a room or a piece of equipment. It receives mail only if it has an address and a
@@ -214,15 +218,15 @@ pub(crate) async fn get_resource(
 #[utoipa::path(post, path = "/resources", tag = "resources", request_body = ResourceInput,
     responses((status = 201, body = ResourceView)))]
 pub(crate) async fn create_resource(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ResourceInput>,
 ) -> Result<(StatusCode, Json<ResourceView>), Problem> {
     let kind = input.kind(&context, &caller, &[])?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
-    let terms = input.terms(&context, &caller, account.id)?;
+    let terms = input.booking_changes(&context, &caller, account.id)?;
     let account = accounts::put_with(&context, &caller, account, terms).await?;
-    Ok((StatusCode::CREATED, Json(ResourceView::of(&context, &caller, &account))))
+    Ok((StatusCode::CREATED, Json(ResourceView::new(&context, &caller, &account))))
 }
 
 /// Updates a resource. For one from an external directory, only the managers, bookers, addresses,
@@ -230,31 +234,33 @@ pub(crate) async fn create_resource(
 #[utoipa::path(put, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     request_body = ResourceInput, responses((status = 200, body = ResourceView)))]
 pub(crate) async fn update_resource(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<ResourceInput>,
 ) -> Result<Json<ResourceView>, Problem> {
-    let before = accounts::find_to_change(&context, &caller, "resource", id)?;
+    let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
     let kind = input.kind(&context, &caller, managers_of(&before))?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
-    let terms = input.terms(&context, &caller, account.id)?;
+    let terms = input.booking_changes(&context, &caller, account.id)?;
     let account = accounts::replace_with(&context, &caller, &before, account, terms).await?;
-    Ok(Json(ResourceView::of(&context, &caller, &account)))
+    Ok(Json(ResourceView::new(&context, &caller, &account)))
 }
 
 /// Removes a resource. One from an external directory is recreated by the next full sync.
 #[utoipa::path(delete, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_resource(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_to_change(&context, &caller, "resource", id)?;
+    let account = accounts::find_modifiable(&context, &caller, "resource", id)?;
     // Bookings are retained like a user's mail. A store that does not respond is queried later.
-    match posthouse_retention::kept::usage(&context.stores, account.id).await {
-        Ok(usage) if usage.items > 0 => super::removal::keep(&context, &caller, &account).await?,
+    match posthouse_retention::retained::usage(&context.stores, account.id).await {
+        Ok(usage) if usage.items > 0 => {
+            super::removal::remove_and_retain(&context, &caller, &account).await?
+        }
         _ => accounts::remove(&context, &caller, &account).await?,
     }
     Ok(StatusCode::NO_CONTENT)
@@ -264,34 +270,39 @@ pub(crate) async fn remove_resource(
 #[utoipa::path(put, path = "/resources/{id}/managers", tag = "resources", params(("id" = Uuid, Path)),
     request_body = ManagersInput, responses((status = 200, body = ResourceView)))]
 pub(crate) async fn set_managers(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<ManagersInput>,
 ) -> Result<Json<ResourceView>, Problem> {
-    let before = accounts::find_to_change(&context, &caller, "resource", id)?;
-    accounts::unchanged_since(&before, input.changed)?;
+    let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
+    accounts::check_unchanged_since(&before, input.changed)?;
     let mut account = before.as_ref().clone();
-    if let Kind::Resource(info) = &mut account.kind {
-        info.managers =
-            people(&context, &caller, "managers", managers_of(&before), &input.managers)?;
+    if let AccountKind::Resource(info) = &mut account.kind {
+        info.managers = validate_principals(
+            &context,
+            &caller,
+            "managers",
+            managers_of(&before),
+            &input.managers,
+        )?;
     }
     account.changed = context.env.clock.now();
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(ResourceView::of(&context, &caller, &account)))
+    Ok(Json(ResourceView::new(&context, &caller, &account)))
 }
 
 fn managers_of(account: &Account) -> &[AccountId] {
     match &account.kind {
-        Kind::Resource(info) => &info.managers,
+        AccountKind::Resource(info) => &info.managers,
         _ => &[],
     }
 }
 
 /// Validates a list of users and groups. Existing entries that are not visible to the caller are
 /// kept.
-fn people(
-    context: &Context,
+fn validate_principals(
+    context: &HttpContext,
     caller: &Caller,
     field: &str,
     before: &[AccountId],
@@ -302,17 +313,19 @@ fn people(
     }
     let mut found = Vec::new();
     for id in ids {
-        let fits = |one: &Arc<Account>| {
-            caller.sees(one.domain) && matches!(one.kind, Kind::User(_) | Kind::Group(_))
+        let is_eligible = |one: &Arc<Account>| {
+            caller.can_see(one.domain)
+                && matches!(one.kind, AccountKind::User(_) | AccountKind::Group(_))
         };
         let text = || Problem::invalid(field, format!("there is no user or group {id}"));
-        let manager = context.directory.account(AccountId(*id)).filter(fits).ok_or_else(text)?;
+        let manager =
+            context.directory.account(AccountId(*id)).filter(is_eligible).ok_or_else(text)?;
         if !found.contains(&manager.id) {
             found.push(manager.id);
         }
     }
     let hidden = |id: &AccountId| {
-        context.directory.account(*id).is_some_and(|manager| !caller.sees(manager.domain))
+        context.directory.account(*id).is_some_and(|manager| !caller.can_see(manager.domain))
     };
     found.extend(before.iter().copied().filter(hidden));
     Ok(found)

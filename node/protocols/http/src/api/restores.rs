@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_backup::restore::{
-    ChangeList, Order, RestoreView, Restores,
-    browse::{self, FolderView, ItemList, MailboxList},
+    RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
+    browse::{self, SavedFolderView, SavedItemPage, SavedMailboxPage},
 };
 use posthouse_directory::Change;
 use serde::{Deserialize, Serialize};
@@ -13,14 +13,14 @@ use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
 };
 
 /// The page to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct SavedPage {
+pub(crate) struct BrowseParams {
     /// Matches items that contain all of these words, ignoring case.
     #[serde(default)]
     search: String,
@@ -38,7 +38,7 @@ fn range(offset: usize, limit: Option<usize>) -> (usize, usize) {
 /// The folder to list.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct InFolder {
+pub(crate) struct FolderParams {
     /// The folder path. The default is all folders.
     folder: Option<String>,
 }
@@ -46,7 +46,7 @@ pub(crate) struct InFolder {
 /// A row of a restore preview, and the page of its items to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct OfLine {
+pub(crate) struct PreviewRowParams {
     /// The mailbox of the row.
     mailbox: Uuid,
     /// The folder path of the row.
@@ -62,7 +62,7 @@ pub(crate) struct OfLine {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SavedFolders {
     /// The folders, with mail folders first.
-    items: Vec<FolderView>,
+    items: Vec<SavedFolderView>,
 }
 
 /// A list of restores.
@@ -72,18 +72,18 @@ pub(crate) struct RestoreList {
     items: Vec<RestoreView>,
 }
 
-fn restores(context: &Context) -> Restores {
-    Restores::new(context.directory.clone(), context.stores.clone(), context.plans().clone())
+fn restores(context: &HttpContext) -> RestoreService {
+    RestoreService::new(context.directory.clone(), context.stores.clone(), context.plans().clone())
 }
 
 /// Lists the mailboxes in a restore point.
 #[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes", tag = "backups",
-    params(("id" = Uuid, Path), ("point" = u64, Path), SavedPage), responses((status = 200, body = MailboxList)))]
+    params(("id" = Uuid, Path), ("point" = u64, Path), BrowseParams), responses((status = 200, body = SavedMailboxPage)))]
 pub(crate) async fn saved_mailboxes(
-    State(context): State<Arc<Context>>,
-    At((plan, point)): At<(Uuid, u64)>,
-    Params(page): Params<SavedPage>,
-) -> Result<Json<MailboxList>, Problem> {
+    State(context): State<Arc<HttpContext>>,
+    PathParams((plan, point)): PathParams<(Uuid, u64)>,
+    Params(page): Params<BrowseParams>,
+) -> Result<Json<SavedMailboxPage>, Problem> {
     let point = context.plans().repository(plan)?.point(point).await?;
     let range = range(page.offset, page.limit);
     Ok(Json(browse::mailboxes(&context.directory, &point, &page.search, range)))
@@ -95,15 +95,17 @@ pub(crate) async fn saved_mailboxes(
     params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path)),
     responses((status = 200, body = SavedFolders)))]
 pub(crate) async fn saved_folders(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((plan, id, mailbox)): At<(Uuid, u64, Uuid)>,
+    PathParams((plan, id, mailbox)): PathParams<(Uuid, u64, Uuid)>,
 ) -> Result<Json<SavedFolders>, Problem> {
     let repository = context.plans().repository(plan)?;
     let point = repository.point(id).await?;
     let mailbox = browse::mailbox(&point, mailbox)?;
-    let text =
-        format!("looked at the folders of {} in restore point {id}", browse::called(mailbox));
+    let text = format!(
+        "looked at the folders of {} in restore point {id}",
+        browse::mailbox_label(mailbox)
+    );
     context.directory.change(caller.actor, Change::Audit(text)).await?;
     Ok(Json(SavedFolders { items: browse::folders(&repository, mailbox).await? }))
 }
@@ -111,39 +113,39 @@ pub(crate) async fn saved_folders(
 /// Lists the senders and subjects of a mailbox's items in a restore point. The access is recorded
 /// in the audit log.
 #[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", tag = "backups",
-    params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path), InFolder, SavedPage),
-    responses((status = 200, body = ItemList)))]
+    params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path), FolderParams, BrowseParams),
+    responses((status = 200, body = SavedItemPage)))]
 pub(crate) async fn saved_items(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((plan, id, mailbox)): At<(Uuid, u64, Uuid)>,
-    Params(InFolder { folder }): Params<InFolder>,
-    Params(page): Params<SavedPage>,
-) -> Result<Json<ItemList>, Problem> {
+    PathParams((plan, id, mailbox)): PathParams<(Uuid, u64, Uuid)>,
+    Params(FolderParams { folder }): Params<FolderParams>,
+    Params(page): Params<BrowseParams>,
+) -> Result<Json<SavedItemPage>, Problem> {
     let repository = context.plans().repository(plan)?;
     let point = repository.point(id).await?;
     let mailbox = browse::mailbox(&point, mailbox)?;
-    let whose = browse::called(mailbox);
-    let text = format!("looked at senders and subjects of {whose} in restore point {id}");
+    let owner_name = browse::mailbox_label(mailbox);
+    let text = format!("looked at senders and subjects of {owner_name} in restore point {id}");
     context.directory.change(caller.actor, Change::Audit(text)).await?;
-    let (wanted, range) =
+    let (filter, range) =
         ((folder.as_deref(), page.search.as_str()), range(page.offset, page.limit));
-    Ok(Json(browse::items(&repository, mailbox, wanted, range).await?))
+    Ok(Json(browse::items(&repository, mailbox, filter, range).await?))
 }
 
 /// Lists the restores of the last 30 days, without their preview rows.
 #[utoipa::path(get, path = "/restores", tag = "backups", responses((status = 200, body = RestoreList)))]
-pub(crate) async fn list_restores(State(context): State<Arc<Context>>) -> Json<RestoreList> {
+pub(crate) async fn list_restores(State(context): State<Arc<HttpContext>>) -> Json<RestoreList> {
     Json(RestoreList { items: restores(&context).list() })
 }
 
 /// Prepares the preview of a restore. No mailbox is changed until the restore is started.
-#[utoipa::path(post, path = "/restores", tag = "backups", request_body = Order,
+#[utoipa::path(post, path = "/restores", tag = "backups", request_body = RestoreRequest,
     responses((status = 201, body = RestoreView)))]
 pub(crate) async fn prepare_restore(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(order): Input<Order>,
+    Input(order): Input<RestoreRequest>,
 ) -> Result<(StatusCode, Json<RestoreView>), Problem> {
     Ok((StatusCode::CREATED, Json(restores(&context).prepare(caller.actor, order).await?)))
 }
@@ -152,23 +154,23 @@ pub(crate) async fn prepare_restore(
 #[utoipa::path(get, path = "/restores/{id}", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn get_restore(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RestoreView>, Problem> {
     Ok(Json(restores(&context).get(id)?))
 }
 
 /// Lists, item by item, what a restore would change in one folder of its preview. The access is
 /// recorded in the audit log.
-#[utoipa::path(get, path = "/restores/{id}/changes", tag = "backups", params(("id" = Uuid, Path), OfLine),
-    responses((status = 200, body = ChangeList)))]
+#[utoipa::path(get, path = "/restores/{id}/changes", tag = "backups", params(("id" = Uuid, Path), PreviewRowParams),
+    responses((status = 200, body = RestoreChangePage)))]
 pub(crate) async fn restore_changes(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
-    Params(line): Params<OfLine>,
-) -> Result<Json<ChangeList>, Problem> {
-    let (folder, range) = ((line.mailbox, line.path.as_str()), range(line.offset, line.limit));
+    PathParams(id): PathParams<Uuid>,
+    Params(row): Params<PreviewRowParams>,
+) -> Result<Json<RestoreChangePage>, Problem> {
+    let (folder, range) = ((row.mailbox, row.path.as_str()), range(row.offset, row.limit));
     Ok(Json(restores(&context).changes(caller.actor, id, folder, range).await?))
 }
 
@@ -177,9 +179,9 @@ pub(crate) async fn restore_changes(
 #[utoipa::path(post, path = "/restores/{id}/start", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn start_restore(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RestoreView>, Problem> {
     Ok(Json(restores(&context).start(caller.actor, id).await?))
 }
@@ -188,9 +190,9 @@ pub(crate) async fn start_restore(
 #[utoipa::path(post, path = "/restores/{id}/cancel", tag = "backups", params(("id" = Uuid, Path)),
     responses((status = 200, body = RestoreView)))]
 pub(crate) async fn cancel_restore(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RestoreView>, Problem> {
     Ok(Json(restores(&context).cancel(caller.actor, id).await?))
 }

@@ -8,21 +8,23 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Computer, Identity, Reason, Seat, Unchanged};
-use posthouse_directory::{Account, Change, ChangeError, Origin, Rights};
+use posthouse_auth::{AuthError, DeviceKind, Identity, PasswordChangeError, SessionClient};
+use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
     accounts::RightsName,
-    failures::{self, FailureView},
+    login_failures::{self, FailureView},
 };
-use crate::{Caller, Context, Input, Peer, Problem, access};
+use crate::{Caller, HttpContext, Input, Peer, Problem, access};
 
 /// A sign-in request.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
-pub(crate) struct SignOn {
+#[schema(as = SignOn)]
+pub(crate) struct LoginInput {
     /// Login name, address, or `DOMAIN\name`.
     name: String,
     /// Password.
@@ -75,10 +77,10 @@ pub(crate) struct WhoAmI {
     searches_archive: bool,
 }
 
-pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
+pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
     let account = caller.account.as_deref();
     let user = account.and_then(|account| account.user());
-    let terms = account.map(|one| context.auth.session_terms(one.domain, caller.computer));
+    let limits = account.map(|one| context.auth.session_timeouts(one.domain, caller.computer));
     WhoAmI {
         id: account.map(|account| account.id.0),
         name: account.map_or("command line", |account| &account.name).to_owned(),
@@ -91,10 +93,11 @@ pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
         can_change_password: account.is_some_and(|one| context.auth.can_change_password(one)),
         version: context.version.clone(),
         host: context.host.clone(),
-        idle_seconds: terms.and_then(|terms| terms.idle).map(|idle| idle.as_secs()),
-        public: caller.computer == Computer::Public,
-        searches_archive: account
-            .is_some_and(|one| posthouse_archive::Right::of(&context.directory, one.id).is_some()),
+        idle_seconds: limits.and_then(|limits| limits.idle).map(|idle| idle.as_secs()),
+        public: caller.computer == DeviceKind::Public,
+        searches_archive: account.is_some_and(|one| {
+            posthouse_archive::SearchRight::for_account(&context.directory, one.id).is_some()
+        }),
     }
 }
 
@@ -102,50 +105,55 @@ pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
 /// error code can be `second_factor` (also send the code), `password_expired` (also send a new
 /// password; the remedy states the password policy) or `password_expired_elsewhere` (the password
 /// can be changed only in the external directory).
-#[utoipa::path(post, path = "/session", tag = "session", request_body = SignOn,
+#[utoipa::path(post, path = "/session", operation_id = "sign_on", tag = "session", request_body = LoginInput,
     responses((status = 200, body = WhoAmI)))]
-pub(crate) async fn sign_on(
-    State(context): State<Arc<Context>>,
+pub(crate) async fn login(
+    State(context): State<Arc<HttpContext>>,
     peer: Peer,
     headers: HeaderMap,
-    Input(form): Input<SignOn>,
+    Input(form): Input<LoginInput>,
 ) -> Result<Response, Problem> {
-    let SignOn { name, password, code, new_password, public } = &form;
+    let LoginInput { name, password, code, new_password, public } = &form;
     let (auth, origin) = (&context.auth, peer.origin());
     let identity = if new_password.is_empty() {
-        let proven = auth.web_password(name, password, Some(code), &origin).await;
-        proven.map_err(|reason| {
-            expired(&context, &auth.full_name(name, &origin), &reason)
-                .unwrap_or_else(|| refused(&reason))
+        let verified = auth.verify_web_login(name, password, Some(code), &origin).await;
+        verified.map_err(|reason| {
+            password_expired_error(&context, &auth.qualify_name(name, &origin), &reason)
+                .unwrap_or_else(|| login_error(&reason))
         })
     } else {
-        let renewed = auth.renew_password(name, password, new_password, Some(code), &origin).await;
-        renewed.map_err(|unchanged| not_changed(unchanged, ("password", "new_password")))
+        let renewed = auth.change_password(name, password, new_password, Some(code), &origin).await;
+        renewed.map_err(|failure| password_change_error(failure, ("password", "new_password")))
     };
     let identity = identity?;
     let computer = match public {
-        Some(true) => Computer::Public,
-        Some(false) => Computer::Own,
-        None => Computer::Unknown,
+        Some(true) => DeviceKind::Public,
+        Some(false) => DeviceKind::Own,
+        None => DeviceKind::Unknown,
     };
-    start_session(&context, Seat { address: peer.address(), computer }, &headers, identity).await
+    start_session(&context, SessionClient { address: peer.address(), computer }, &headers, identity)
+        .await
 }
 
 /// Returns the error for a password that is correct but can only be used to set a new one.
-fn expired(context: &Context, name: &str, reason: &Reason) -> Option<Problem> {
-    if *reason != Reason::PasswordExpired {
+fn password_expired_error(
+    context: &HttpContext,
+    name: &str,
+    reason: &AuthError,
+) -> Option<Problem> {
+    if *reason != AuthError::PasswordExpired {
         return None;
     }
     let problem = |code| {
         let text = "the password has expired or must be changed";
         Problem::new(StatusCode::UNAUTHORIZED, code, text)
     };
-    let account = context.directory.login(name)?;
+    let account = context.directory.user_by_login(name)?;
     Some(if !context.auth.can_change_password(&account) {
         problem("password_expired_elsewhere")
             .remedy("Change it at a computer of the domain, or ask your administrator.")
-    } else if account.origin == Origin::Local {
-        let rules = context.auth.password_rules().phrases().join(", ");
+    } else if account.origin == AccountOrigin::Local {
+        let rules = context.auth.password_rules().requirements().join(", ");
         problem("password_expired").remedy(format!("Choose a new one: {rules}."))
     } else {
         problem("password_expired").remedy("Choose a new one.")
@@ -153,31 +161,35 @@ fn expired(context: &Context, name: &str, reason: &Reason) -> Option<Problem> {
 }
 
 /// Converts a failed password change to an error. `old` and `new` name the two password fields.
-fn not_changed(unchanged: Unchanged, (old, new): (&str, &str)) -> Problem {
-    match unchanged {
-        Unchanged::Refused(Reason::NewPassword(text)) => Problem::invalid(new, text),
-        Unchanged::Refused(reason) => refused(&reason).field(old),
-        Unchanged::Failed(error) => error.into(),
+fn password_change_error(failure: PasswordChangeError, (old, new): (&str, &str)) -> Problem {
+    match failure {
+        PasswordChangeError::Refused(AuthError::NewPassword(text)) => Problem::invalid(new, text),
+        PasswordChangeError::Refused(reason) => login_error(&reason).field(old),
+        PasswordChangeError::Failed(error) => error.into(),
     }
 }
 
 /// Converts a failed login to an error. The client learns no more than
 /// [`AuthError::client_message`]; the authenticator records the full reason.
-pub(crate) fn refused(reason: &Reason) -> Problem {
+pub(crate) fn login_error(reason: &AuthError) -> Problem {
     if reason.is_temporary() {
-        return Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", reason.public())
-            .remedy("Try again in a moment, or ask your administrator.");
+        return Problem::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "unavailable",
+            reason.client_message(),
+        )
+        .remedy("Try again in a moment, or ask your administrator.");
     }
-    if *reason == Reason::SecondFactorWanted {
+    if *reason == AuthError::SecondFactorWanted {
         let text = "the code of the second factor is wanted";
         return Problem::new(StatusCode::UNAUTHORIZED, "second_factor", text)
             .remedy("Type the code that your telephone shows, or a recovery code.");
     }
     let code = match reason {
-        Reason::NotAvailable(_) => "not_available",
+        AuthError::NotAvailable(_) => "not_available",
         _ => "sign_on_failed",
     };
-    Problem::new(StatusCode::UNAUTHORIZED, code, reason.public()).remedy(
+    Problem::new(StatusCode::UNAUTHORIZED, code, reason.client_message()).remedy(
         "Check name and password. After several failures the account is locked for some minutes.",
     )
 }
@@ -185,26 +197,27 @@ pub(crate) fn refused(reason: &Reason) -> Problem {
 /// Starts a session with a fresh token. Any session that the browser presented is ended, to prevent
 /// session fixation.
 pub(crate) async fn start_session(
-    context: &Context,
-    seat: Seat,
+    context: &HttpContext,
+    seat: SessionClient,
     headers: &HeaderMap,
     identity: Identity,
 ) -> Result<Response, Problem> {
     if let Some(old) = access::session_token(headers) {
         context.auth.end_session(old).await;
     }
-    let cookie = new_cookie(context, &identity, seat).await.map_err(|reason| refused(&reason))?;
+    let cookie =
+        new_cookie(context, &identity, seat).await.map_err(|reason| login_error(&reason))?;
     let caller = Caller { computer: seat.computer, ..Caller::from_identity(identity) };
     if caller.rights > Rights::None {
         let text = format!("signed on as administrator from {}", seat.address);
-        note(context, &caller, text).await?;
+        audit(context, &caller, text).await?;
     }
     Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())
 }
 
 /// Writes a login to the audit log. Without a quorum, or on a full disk, the login succeeds and
 /// only the node's log records it.
-async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Problem> {
+async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
     tracing::info!(target: "security", who = ?caller.actor, what = ?text, "administration");
     if !context.directory.has_quorum() {
         return Ok(());
@@ -220,27 +233,34 @@ async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Pr
 }
 
 /// Creates a session and returns its cookie.
-async fn new_cookie(context: &Context, identity: &Identity, seat: Seat) -> Result<String, Reason> {
+async fn new_cookie(
+    context: &HttpContext,
+    identity: &Identity,
+    seat: SessionClient,
+) -> Result<String, AuthError> {
     let token = context.auth.create_session(identity, seat).await?;
-    let length = context.auth.session_terms(identity.account.domain, seat.computer).length;
-    Ok(cookie(&token, (seat.computer == Computer::Own).then_some(length.as_secs())))
+    let length = context.auth.session_timeouts(identity.account.domain, seat.computer).length;
+    Ok(cookie(&token, (seat.computer == DeviceKind::Own).then_some(length.as_secs())))
 }
 
 /// Returns the client address and computer type of the request's session, for the session that
 /// replaces it.
-pub(crate) fn seat(context: &Context, peer: &Peer, headers: &HeaderMap) -> Seat {
-    let computer = access::session_token(headers).map(|one| context.auth.session_computer(one));
-    Seat { address: peer.address(), computer: computer.unwrap_or_default() }
+pub(crate) fn seat(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> SessionClient {
+    let computer = access::session_token(headers).map(|one| context.auth.session_device(one));
+    SessionClient { address: peer.address(), computer: computer.unwrap_or_default() }
 }
 
 fn cookie(token: &str, max_age: Option<u64>) -> String {
     let age = max_age.map(|age| format!("; Max-Age={age}")).unwrap_or_default();
-    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", access::COOKIE)
+    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", access::SESSION_COOKIE)
 }
 
 /// Returns the signed-in caller.
 #[utoipa::path(get, path = "/session", tag = "session", responses((status = 200, body = WhoAmI)))]
-pub(crate) async fn who_am_i(State(context): State<Arc<Context>>, caller: Caller) -> Json<WhoAmI> {
+pub(crate) async fn who_am_i(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Json<WhoAmI> {
     Json(view(&context, &caller))
 }
 
@@ -253,8 +273,11 @@ pub(crate) async fn activity() -> StatusCode {
 }
 
 /// Signs out.
-#[utoipa::path(delete, path = "/session", tag = "session", responses((status = 204, description = "Signed off")))]
-pub(crate) async fn sign_off(State(context): State<Arc<Context>>, headers: HeaderMap) -> Response {
+#[utoipa::path(delete, path = "/session", operation_id = "sign_off", tag = "session", responses((status = 204, description = "Signed off")))]
+pub(crate) async fn logout(
+    State(context): State<Arc<HttpContext>>,
+    headers: HeaderMap,
+) -> Response {
     if let Some(token) = access::session_token(&headers) {
         context.auth.end_session(token).await;
     }
@@ -266,26 +289,27 @@ pub(crate) async fn sign_off(State(context): State<Arc<Context>>, headers: Heade
 #[utoipa::path(get, path = "/session/failures", tag = "session",
     responses((status = 200, body = Vec<FailureView>)))]
 pub(crate) async fn own_failures(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Json<Vec<FailureView>> {
-    const SHOWN: usize = 50;
+    const MAX_LISTED: usize = 50;
     let Some(account) = caller.account.as_deref() else { return Json(Vec::new()) };
     // Use a name that no other account shares. The authenticator also finds attempts under the
     // account's other names.
     let Some(name) = unique_name(&context, account) else { return Json(Vec::new()) };
-    Json(failures::everywhere(&context, Some(&name), SHOWN).await.items)
+    Json(login_failures::from_all_nodes(&context, Some(&name), MAX_LISTED).await.items)
 }
 
-fn unique_name(context: &Context, account: &Account) -> Option<String> {
+fn unique_name(context: &HttpContext, account: &Account) -> Option<String> {
     let known = account.user().map(|user| user.login_names.clone()).unwrap_or_default();
     let names = context.directory.address_of(account).into_iter().chain([account.name.clone()]);
-    names
-        .chain(known)
-        .find(|name| context.directory.login(name).is_some_and(|owner| owner.id == account.id))
+    names.chain(known).find(|name| {
+        context.directory.user_by_login(name).is_some_and(|owner| owner.id == account.id)
+    })
 }
 
 /// A request to change the caller's password.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct OwnPassword {
     /// The current password.
@@ -320,18 +344,19 @@ pub(crate) struct OwnPasswordView {
 #[utoipa::path(get, path = "/session/password", tag = "session",
     responses((status = 200, body = OwnPasswordView)))]
 pub(crate) async fn own_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<OwnPasswordView>, Problem> {
     let account = caller.account.as_deref().ok_or_else(|| Problem::not_found("account"))?;
-    let in_directory = account.origin != Origin::Local;
+    let in_directory = account.origin != AccountOrigin::Local;
     let state = context.auth.password_state(account);
-    let rules = if in_directory { Vec::new() } else { context.auth.password_rules().phrases() };
+    let rules =
+        if in_directory { Vec::new() } else { context.auth.password_rules().requirements() };
     Ok(Json(OwnPasswordView {
         can_change: context.auth.can_change_password(account),
         in_directory,
         rules,
-        changed: state.set.map(|at| at.0),
+        changed: state.set_at.map(|at| at.0),
         expires: state.expires.map(|at| at.0),
     }))
 }
@@ -342,7 +367,7 @@ pub(crate) async fn own_password(
 #[utoipa::path(put, path = "/session/password", tag = "session", request_body = OwnPassword,
     responses((status = 204, description = "Changed")))]
 pub(crate) async fn change_own_password(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
     headers: HeaderMap,
@@ -350,17 +375,17 @@ pub(crate) async fn change_own_password(
 ) -> Result<Response, Problem> {
     let account = caller.account.as_deref().ok_or_else(|| Problem::not_found("account"))?;
     if !context.auth.can_change_password(account) {
-        return Err(super::people::password_elsewhere());
+        return Err(super::user_state::external_password_error());
     }
     let name = context.directory.address_of(account).unwrap_or_else(|| account.name.clone());
     // Check this before changing anything, because several users can share an address.
-    if context.directory.login(&name).is_none_or(|found| found.id != account.id) {
-        return Err(refused(&Reason::WrongPassword).field("old"));
+    if context.directory.user_by_login(&name).is_none_or(|found| found.id != account.id) {
+        return Err(login_error(&AuthError::WrongPassword).field("old"));
     }
     let OwnPassword { old, new, code } = &form;
-    let renewed = context.auth.renew_password(&name, old, new, Some(code), &peer.origin()).await;
-    let identity = renewed.map_err(|unchanged| not_changed(unchanged, ("old", "new")))?;
-    let cookie = next_session(
+    let renewed = context.auth.change_password(&name, old, new, Some(code), &peer.origin()).await;
+    let identity = renewed.map_err(|failure| password_change_error(failure, ("old", "new")))?;
+    let cookie = replace_session(
         &context,
         &identity,
         seat(&context, &peer, &headers),
@@ -372,10 +397,10 @@ pub(crate) async fn change_own_password(
 
 /// Returns the cookie of a new session to replace one that was ended by the action described in
 /// `done`. The error makes clear that the action itself succeeded.
-pub(super) async fn next_session(
-    context: &Context,
+pub(super) async fn replace_session(
+    context: &HttpContext,
     identity: &Identity,
-    seat: Seat,
+    seat: SessionClient,
     done: &str,
 ) -> Result<String, Problem> {
     match new_cookie(context, identity, seat).await {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::tls;
-use crate::{Caller, Context, Input, Problem, problem::At};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// A setting.
 #[derive(Serialize, ToSchema)]
@@ -40,7 +40,7 @@ pub(crate) struct SettingInput {
     value: Value,
 }
 
-fn view(context: &Context, spec: &SettingSpec) -> SettingView {
+fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let (kind, min, max) = match spec.kind {
         SettingType::Bool => ("bool", None, None),
         SettingType::Integer { min, max } => ("integer", Some(min), Some(max)),
@@ -70,7 +70,9 @@ fn view(context: &Context, spec: &SettingSpec) -> SettingView {
 
 /// Lists all settings.
 #[utoipa::path(get, path = "/settings", tag = "settings", responses((status = 200, body = Vec<SettingView>)))]
-pub(crate) async fn list_settings(State(context): State<Arc<Context>>) -> Json<Vec<SettingView>> {
+pub(crate) async fn list_settings(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<SettingView>> {
     Json(SETTINGS.iter().map(|spec| view(&context, spec)).collect())
 }
 
@@ -78,9 +80,9 @@ pub(crate) async fn list_settings(State(context): State<Arc<Context>>) -> Json<V
 #[utoipa::path(put, path = "/settings/{name}", tag = "settings", params(("name" = String, Path)),
     request_body = SettingInput, responses((status = 200, body = SettingView)))]
 pub(crate) async fn set_setting(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(name): At<String>,
+    PathParams(name): PathParams<String>,
     Input(input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
     let spec = SETTINGS
@@ -89,12 +91,12 @@ pub(crate) async fn set_setting(
         .ok_or_else(|| Problem::not_found("setting"))?;
     let value = (!input.value.is_null()).then(|| input.value.to_string());
     if let Some(value) = &value {
-        spec.check(value).map_err(|problem| Problem::invalid("value", problem))?;
+        spec.validate(value).map_err(|problem| Problem::invalid("value", problem))?;
     }
     let change = Change::Set(SettingChange { name, value });
     context.directory.change(caller.actor.clone(), change).await?;
     if spec.name == key::ACME && context.directory.flag(key::ACME) {
-        tls::agreed(&context, &caller).await?;
+        tls::record_acme_consent(&context, &caller).await?;
     }
     Ok(Json(view(&context, spec)))
 }

@@ -11,7 +11,7 @@ use axum::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::Context;
+use crate::HttpContext;
 
 /// The set-up status. This API runs only after the set-up is complete.
 #[derive(Serialize, ToSchema)]
@@ -24,7 +24,7 @@ pub(crate) struct SetupDone {
 
 /// Reports that the set-up is complete.
 #[utoipa::path(get, path = "/setup", tag = "setup", responses((status = 200, body = SetupDone)))]
-pub(crate) async fn setup_state(State(context): State<Arc<Context>>) -> Json<SetupDone> {
+pub(crate) async fn setup_state(State(context): State<Arc<HttpContext>>) -> Json<SetupDone> {
     Json(SetupDone { stage: "done", address: format!("https://{}/", context.host) })
 }
 

@@ -1,13 +1,13 @@
 //! Sharing: folders of any kind, delegates, shared mailboxes and public folders.
 
-mod deputies;
+mod delegates;
 mod folders;
-pub(super) mod home;
+pub(super) mod mailbox_access;
 mod mailboxes;
 mod shares;
 mod subscriptions;
 
-pub(crate) use deputies::*;
+pub(crate) use delegates::*;
 pub(crate) use folders::*;
 pub(crate) use mailboxes::*;
 pub(crate) use shares::*;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_directory::{
-    Change, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, Space, fresh_id,
+    Change, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
 use posthouse_sources::{SourceOptions, Watermark};
 use serde::{Deserialize, Serialize};
@@ -12,10 +12,12 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::mapping::MappingInput;
-use crate::{Caller, Context, Input, Problem, SourcePreview, SourceReport, problem::At, validate};
+use crate::{
+    Caller, HttpContext, Input, Problem, SourcePreview, SourceReport, problem::PathParams, validate,
+};
 
 /// The maximum size of a list of PEM certificates.
-const CA: usize = 64 * 1024;
+const MAX_CA_BYTES: usize = 64 * 1024;
 
 /// The TLS mode of the connection to a source.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -106,6 +108,7 @@ pub(crate) struct SourceView {
 }
 
 /// A source to create, update or preview.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Clone, Deserialize, ToSchema)]
 pub(crate) struct SourceInput {
     /// Name for administrators.
@@ -166,16 +169,16 @@ pub(crate) struct PreviewInput {
 
 impl PreviewInput {
     /// Returns the source to read, its mapping and the bind password.
-    pub(super) fn wanted(
+    pub(super) fn resolve(
         &self,
-        context: &Context,
+        context: &HttpContext,
     ) -> Result<(SourceSpec, SourceOptions, String), Problem> {
         let before = self.id.map(|id| find(context, id)).transpose()?;
         let spec = self.source.spec(context, before.as_deref())?;
         let password = self.source.password(context, before.as_deref(), &spec)?;
         let options = match (&self.mapping, &before) {
             (Some(mapping), _) => mapping.options(spec.kind)?,
-            (None, Some(before)) => SourceOptions::of(&context.directory, before.id)
+            (None, Some(before)) => SourceOptions::load(&context.directory, before.id)
                 .map_err(|bad| Problem::invalid("mapping", bad.to_string()))?,
             (None, None) => SourceOptions::default(),
         };
@@ -184,7 +187,7 @@ impl PreviewInput {
 }
 
 impl SourceView {
-    fn of(context: &Context, spec: &SourceSpec) -> Self {
+    fn new(context: &HttpContext, spec: &SourceSpec) -> Self {
         Self {
             id: spec.id.0,
             name: spec.name.clone(),
@@ -204,7 +207,7 @@ impl SourceView {
             removal_threshold_percent: spec.removal_threshold_percent,
             enabled: spec.enabled,
             read: spec.watermark.is_some(),
-            follows: follows(spec),
+            follows: change_tracking(spec),
             problem: spec.problem.clone(),
             accounts: context.directory.accounts_of(spec.id).len(),
         }
@@ -212,7 +215,7 @@ impl SourceView {
 }
 
 /// Returns the value of [`SourceView::follows`].
-fn follows(spec: &SourceSpec) -> &'static str {
+fn change_tracking(spec: &SourceSpec) -> &'static str {
     let watermark = spec.watermark.as_deref().and_then(Watermark::decode);
     match (watermark, spec.kind) {
         (None, _) => "",
@@ -224,14 +227,18 @@ fn follows(spec: &SourceSpec) -> &'static str {
 
 impl SourceInput {
     const fn default_threshold() -> u8 {
-        SourceSpec::REMOVAL_THRESHOLD
+        SourceSpec::DEFAULT_REMOVAL_THRESHOLD
     }
 
     const fn default_enabled() -> bool {
         true
     }
 
-    fn spec(&self, context: &Context, before: Option<&SourceSpec>) -> Result<SourceSpec, Problem> {
+    fn spec(
+        &self,
+        context: &HttpContext,
+        before: Option<&SourceSpec>,
+    ) -> Result<SourceSpec, Problem> {
         let directory_domain = validate::line("directory_domain", &self.directory_domain)?;
         if directory_domain.is_empty() {
             return Err(Problem::invalid("directory_domain", "the directory's domain is missing"));
@@ -246,7 +253,7 @@ impl SourceInput {
             return Err(Problem::invalid("kind", text));
         }
         Ok(SourceSpec {
-            id: before.map_or_else(|| SourceId(fresh_id()), |before| before.id),
+            id: before.map_or_else(|| SourceId(new_id()), |before| before.id),
             name: if name.is_empty() { directory_domain.clone() } else { name },
             kind,
             domain: self.mail_domain(context)?,
@@ -256,7 +263,7 @@ impl SourceInput {
                 TlsName::Ldaps => SourceTls::Ldaps,
                 TlsName::StartTls => SourceTls::StartTls,
             },
-            ca: validate::bounded("ca", &self.ca, CA, true)?,
+            ca: validate::bounded("ca", &self.ca, MAX_CA_BYTES, true)?,
             bind_name: validate::line("bind_name", &self.bind_name)?,
             bind_secret: Vec::new(),
             base: validate::text("base", &self.base)?,
@@ -268,7 +275,7 @@ impl SourceInput {
         })
     }
 
-    fn mail_domain(&self, context: &Context) -> Result<DomainId, Problem> {
+    fn mail_domain(&self, context: &HttpContext) -> Result<DomainId, Problem> {
         let wanted = self.domain.map(DomainId);
         let domains = context.directory.domains();
         domains
@@ -283,7 +290,7 @@ impl SourceInput {
     /// they control.
     fn password(
         &self,
-        context: &Context,
+        context: &HttpContext,
         before: Option<&SourceSpec>,
         spec: &SourceSpec,
     ) -> Result<String, Problem> {
@@ -292,11 +299,11 @@ impl SourceInput {
         }
         let missing = |text: &str| Problem::invalid("bind_password", text.to_owned());
         let before = before.ok_or_else(|| missing("the password of the account is missing"))?;
-        let same_place = before.directory_domain == spec.directory_domain
+        let same_server = before.directory_domain == spec.directory_domain
             && before.controllers == spec.controllers
             && before.ca == spec.ca
             && before.bind_name == spec.bind_name;
-        if !same_place {
+        if !same_server {
             return Err(missing("type the password again, because it would go to another place"));
         }
         context
@@ -307,13 +314,13 @@ impl SourceInput {
     }
 }
 
-pub(super) fn find(context: &Context, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
+pub(super) fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
     let mut sources = context.directory.sources().into_iter();
     sources.find(|source| source.id.0 == id).ok_or_else(|| Problem::not_found("source"))
 }
 
 async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     before: Option<&SourceSpec>,
     input: &SourceInput,
@@ -324,30 +331,30 @@ async fn put(
     let id = spec.id.0;
     let change = Change::PutSource(Box::new(spec));
     context.directory.change(caller.actor.clone(), change).await?;
-    Ok(Json(SourceView::of(context, &*find(context, id)?)))
+    Ok(Json(SourceView::new(context, &*find(context, id)?)))
 }
 
 /// Lists sources with their state.
 #[utoipa::path(get, path = "/sources", tag = "sources", responses((status = 200, body = Vec<SourceView>)))]
-pub(crate) async fn list_sources(State(context): State<Arc<Context>>) -> Json<Vec<SourceView>> {
-    Json(context.directory.sources().iter().map(|spec| SourceView::of(&context, spec)).collect())
+pub(crate) async fn list_sources(State(context): State<Arc<HttpContext>>) -> Json<Vec<SourceView>> {
+    Json(context.directory.sources().iter().map(|spec| SourceView::new(&context, spec)).collect())
 }
 
 /// Returns a source.
 #[utoipa::path(get, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceView)))]
 pub(crate) async fn get_source(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceView>, Problem> {
-    Ok(Json(SourceView::of(&context, &*find(&context, id)?)))
+    Ok(Json(SourceView::new(&context, &*find(&context, id)?)))
 }
 
 /// Creates a source. It is synchronised immediately and kept up to date afterwards.
 #[utoipa::path(post, path = "/sources", tag = "sources", request_body = SourceInput,
     responses((status = 201, body = SourceView)))]
 pub(crate) async fn create_source(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SourceInput>,
 ) -> Result<(StatusCode, Json<SourceView>), Problem> {
@@ -358,9 +365,9 @@ pub(crate) async fn create_source(
 #[utoipa::path(put, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     request_body = SourceInput, responses((status = 200, body = SourceView)))]
 pub(crate) async fn update_source(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<SourceInput>,
 ) -> Result<Json<SourceView>, Problem> {
     let before = find(&context, id)?;
@@ -371,12 +378,12 @@ pub(crate) async fn update_source(
 #[utoipa::path(delete, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_source(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let source = find(&context, id)?;
-    if context.directory.document(Space::Machine, source.id.0.as_bytes()).is_some() {
+    if context.directory.document(DocumentSpace::MachineAccount, source.id.0.as_bytes()).is_some() {
         let text = "this cluster reads the source with its own account in the directory";
         return Err(Problem::new(StatusCode::CONFLICT, "joined", text.to_owned())
             .remedy("Leave the directory first: posthouse directory leave."));
@@ -389,22 +396,22 @@ pub(crate) async fn remove_source(
 #[utoipa::path(post, path = "/sources/preview", tag = "sources", request_body = PreviewInput,
     responses((status = 200, body = SourcePreview)))]
 pub(crate) async fn preview_source(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     Input(input): Input<PreviewInput>,
 ) -> Result<Json<SourcePreview>, Problem> {
-    let (spec, options, password) = input.wanted(&context)?;
-    context.sources.preview(spec, options, password).await.map(Json).map_err(not_read)
+    let (spec, options, password) = input.resolve(&context)?;
+    context.sources.preview(spec, options, password).await.map(Json).map_err(sync_error)
 }
 
 /// Synchronises a source now.
 #[utoipa::path(post, path = "/sources/{id}/sync", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceReport)))]
 pub(crate) async fn sync_source(
-    State(context): State<Arc<Context>>,
-    At(id): At<Uuid>,
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
     let source = find(&context, id)?;
-    context.sources.sync(source.id).await.map(Json).map_err(not_read)
+    context.sources.sync(source.id).await.map(Json).map_err(sync_error)
 }
 
 /// Confirms the removal of the accounts that have disappeared from a source, and synchronises it.
@@ -412,17 +419,17 @@ pub(crate) async fn sync_source(
 #[utoipa::path(post, path = "/sources/{id}/confirm", tag = "sources", params(("id" = Uuid, Path)),
     responses((status = 200, body = SourceReport)))]
 pub(crate) async fn confirm_source(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
     let source = find(&context, id)?;
     let text = format!("confirmed that accounts have left the source {}", source.name);
     context.directory.change(caller.actor, Change::Audit(text)).await?;
-    context.sources.confirm_removals(source.id).await.map(Json).map_err(not_read)
+    context.sources.confirm_removals(source.id).await.map(Json).map_err(sync_error)
 }
 
-pub(super) fn not_read(why: String) -> Problem {
-    Problem::new(StatusCode::BAD_GATEWAY, "source_failed", why)
+pub(super) fn sync_error(reason: String) -> Problem {
+    Problem::new(StatusCode::BAD_GATEWAY, "source_failed", reason)
         .remedy("Check name, controllers, certificate, account and password of the source.")
 }

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_auth::membership::Trouble;
+use posthouse_auth::membership::HealthProblem;
 use posthouse_cluster::GroupStatus;
-use posthouse_directory::Listing;
+use posthouse_directory::AccountFilter;
 use posthouse_store::SpoolId;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{credentials, join, queue, tls};
-use crate::{Context, PeerHealth, health};
+use super::{credentials, domain_join, queue, tls};
+use crate::{HttpContext, PeerHealth, health};
 
 /// Free space below which the administrator is warned, in bytes.
-const LOW_DISK: u64 = 2 << 30;
+const LOW_DISK_BYTES: u64 = 2 << 30;
 /// The remedy for a full disk.
-const FREE_SPACE: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
+const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
     The node then accepts mail again by itself, and sending servers retry.";
 
 /// The status of the node.
@@ -113,25 +113,25 @@ impl From<GroupStatus> for RaftGroup {
 
 /// Returns the status of the node.
 #[utoipa::path(get, path = "/status", tag = "status", responses((status = 200, body = Status)))]
-pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> {
+pub(crate) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     let groups: Vec<RaftGroup> = (context.groups)().into_iter().map(RaftGroup::from).collect();
     let disk_free = free_space(&context).await;
     let ready = (context.ready)();
     let disk_full = health::disk_full(&context);
     // A full disk is not also reported as nearly full.
     let mut problems = problems(&context, &groups, disk_free.filter(|_| disk_full.is_none()));
-    if let Err(why) = &ready {
+    if let Err(reason) = &ready {
         let remedy = "The error log of the node says more.".to_owned();
-        problems.insert(0, StatusProblem { grave: true, message: why.clone(), remedy });
+        problems.insert(0, StatusProblem { grave: true, message: reason.clone(), remedy });
     }
     if let Some(message) = disk_full {
-        let (message, remedy) = (message.to_owned(), FREE_SPACE.to_owned());
+        let (message, remedy) = (message.to_owned(), DISK_FULL_REMEDY.to_owned());
         problems.insert(0, StatusProblem { grave: true, message, remedy });
     }
-    let silent = (context.silent)();
+    let unbound = (context.unbound_ports)();
     problems.splice(
         0..0,
-        silent.iter().map(|port| StatusProblem {
+        unbound.iter().map(|port| StatusProblem {
             grave: true,
             message: port.to_string(),
             remedy: sentence(&port.remedy),
@@ -142,7 +142,7 @@ pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> 
         host: context.host.clone(),
         now: context.env.clock.now().0,
         started: context.started.0,
-        ready: ready.is_ok() && silent.is_empty() && disk_full.is_none(),
+        ready: ready.is_ok() && unbound.is_empty() && disk_full.is_none(),
         disk_free,
         counts: counts(&context).await,
         groups,
@@ -157,17 +157,21 @@ fn sentence(text: &str) -> String {
     first.chain(letters).chain(['.']).collect()
 }
 
-async fn free_space(context: &Context) -> Option<u64> {
-    let (disk, folder) = (context.env.disk.clone(), context.data_folder.clone());
+async fn free_space(context: &HttpContext) -> Option<u64> {
+    let (disk, folder) = (context.env.disk.clone(), context.data_dir.clone());
     tokio::task::spawn_blocking(move || disk.free_space(&folder)).await.ok()?.ok()
 }
 
-async fn counts(context: &Context) -> Counts {
-    const QUEUE: u32 = 1000;
+async fn counts(context: &HttpContext) -> Counts {
+    const MAX_COUNTED_QUEUE: u32 = 1000;
     let count = |kind| {
-        context.directory.list(&Listing { kind: Some(kind), limit: 1, ..Listing::default() }).1
+        context
+            .directory
+            .list(&AccountFilter { kind: Some(kind), limit: 1, ..AccountFilter::default() })
+            .1
     };
-    let queue = queue::entries(context, SpoolId(0), QUEUE).await.map_or(0, |found| found.len());
+    let queue =
+        queue::entries(context, SpoolId(0), MAX_COUNTED_QUEUE).await.map_or(0, |found| found.len());
     Counts {
         domains: context.directory.domains().len(),
         users: count("user"),
@@ -179,16 +183,20 @@ async fn counts(context: &Context) -> Counts {
     }
 }
 
-fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> Vec<StatusProblem> {
+fn problems(
+    context: &HttpContext,
+    groups: &[RaftGroup],
+    disk_free: Option<u64>,
+) -> Vec<StatusProblem> {
     let mut problems = Vec::new();
-    let mut add = |grave, message: String, remedy: &str| {
-        problems.push(StatusProblem { grave, message, remedy: remedy.to_owned() });
+    let mut add = |critical, message: String, remedy: &str| {
+        problems.push(StatusProblem { grave: critical, message, remedy: remedy.to_owned() });
     };
     for group in groups {
-        if let Some(why) = &group.failed {
+        if let Some(reason) = &group.failed {
             add(
                 true,
-                format!("the group {} takes no changes: {why}", group.name),
+                format!("the group {} takes no changes: {reason}", group.name),
                 "Free space or replace the disk, then start the node again.",
             );
         } else if group.leader.is_none() {
@@ -208,17 +216,19 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
                  Cluster page. Until then, the failure of another node can interrupt service.",
             );
         } else if disk_full == Some(true) {
-            add(true, format!("the disk of node {id} ({host}) is full"), FREE_SPACE);
+            add(true, format!("the disk of node {id} ({host}) is full"), DISK_FULL_REMEDY);
         }
     }
-    for store in context.stores.all().into_iter().filter(|store| !context.stores.answers(*store)) {
+    for store in
+        context.stores.all().into_iter().filter(|store| !context.stores.is_reachable(*store))
+    {
         add(
             true,
             format!("store {} is out of reach of this node", store.0),
             "Look at the line to its nodes, and whether a majority of them runs. Mail for it waits in the queue.",
         );
     }
-    if disk_free.is_some_and(|free| free < LOW_DISK) {
+    if disk_free.is_some_and(|free| free < LOW_DISK_BYTES) {
         add(
             true,
             "the disk is nearly full".to_owned(),
@@ -235,10 +245,12 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
             "Look at the source and try its test.",
         );
     }
-    for Trouble { grave, message, remedy } in join::of(context).troubles() {
-        add(grave, message, &remedy);
+    for HealthProblem { critical, message, remedy } in
+        domain_join::open_membership(context).problems()
+    {
+        add(critical, message, &remedy);
     }
-    for (rule, group) in credentials::rules_of_groups(context) {
+    for (rule, group) in credentials::group_access_rules(context) {
         if !rule.disabled && context.directory.account(group).is_none() {
             add(
                 false,
@@ -267,8 +279,8 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
             "Open \"DNS records\" and enter them where your domain is administered.",
         );
     }
-    for trouble in context.plans().troubles() {
-        add(trouble.grave, trouble.message, &trouble.remedy);
+    for problem in context.plans().alerts() {
+        add(problem.grave, problem.message, &problem.remedy);
     }
     problems.extend(tls::problems(context));
     problems.sort_by_key(|problem| !problem.grave);

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{AccountId, Change, Space, fresh_id, name};
+use posthouse_directory::{AccountId, Change, DocumentSpace, name, new_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::accounts::RightsName;
-use crate::{Caller, Context, Input, Problem, problem::At, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum number of address patterns, and of groups, in a template.
-const MAX_LIST: usize = 50;
+const MAX_LIST_LEN: usize = 50;
 
 /// The initial settings of new users.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -54,7 +54,7 @@ pub(crate) struct TemplateView {
 }
 
 impl TemplateView {
-    fn of(context: &Context, id: Uuid, template: Template) -> Self {
+    fn new(context: &HttpContext, id: Uuid, template: Template) -> Self {
         let name = |id: &Uuid| {
             let group = context.directory.account(AccountId(*id));
             group.map(|group| group.name.clone()).unwrap_or_default()
@@ -65,17 +65,17 @@ impl TemplateView {
 }
 
 impl Template {
-    fn checked(mut self) -> Result<Self, Problem> {
+    fn validate(mut self) -> Result<Self, Problem> {
         self.name = validate::line("name", &self.name)?;
         self.description = validate::line("description", &self.description)?;
         if self.name.is_empty() {
             return Err(Problem::invalid("name", "a template needs a name"));
         }
-        if self.groups.len() > MAX_LIST || self.addresses.len() > MAX_LIST {
-            return Err(Problem::invalid("groups", format!("at most {MAX_LIST} of each")));
+        if self.groups.len() > MAX_LIST_LEN || self.addresses.len() > MAX_LIST_LEN {
+            return Err(Problem::invalid("groups", format!("at most {MAX_LIST_LEN} of each")));
         }
         for pattern in &self.addresses {
-            if fill(pattern, "a", "b", "c").is_none() {
+            if expand_pattern(pattern, "a", "b", "c").is_none() {
                 let text = format!("{pattern:?} is no pattern such as {{given}}.{{surname}}");
                 return Err(Problem::invalid("addresses", text));
             }
@@ -84,16 +84,18 @@ impl Template {
     }
 
     /// Loads a stored template.
-    pub(crate) fn find(context: &Context, id: Uuid) -> Result<Self, Problem> {
-        let text = context.directory.document(Space::Template, id.as_bytes());
+    pub(crate) fn find(context: &HttpContext, id: Uuid) -> Result<Self, Problem> {
+        let text = context.directory.document(DocumentSpace::Template, id.as_bytes());
         text.and_then(|text| serde_json::from_str(&text).ok())
             .ok_or_else(|| Problem::not_found("template").field("template"))
     }
 
     /// Expands the address patterns for a user.
     pub(crate) fn addresses_of(&self, name: &str, given: &str, surname: &str) -> Vec<String> {
-        let filled =
-            self.addresses.iter().filter_map(|pattern| fill(pattern, name, given, surname));
+        let filled = self
+            .addresses
+            .iter()
+            .filter_map(|pattern| expand_pattern(pattern, name, given, surname));
         let mut addresses: Vec<String> = filled.filter(|address| address != name).collect();
         addresses.dedup();
         addresses
@@ -102,39 +104,42 @@ impl Template {
 
 /// Expands an address pattern. Returns `None` if a part is missing or contains characters that are
 /// not valid in an address.
-fn fill(pattern: &str, name: &str, given: &str, surname: &str) -> Option<String> {
+fn expand_pattern(pattern: &str, name: &str, given: &str, surname: &str) -> Option<String> {
     let mut address = pattern.to_owned();
-    for (mark, part) in [("{name}", name), ("{given}", given), ("{surname}", surname)] {
-        if address.contains(mark) && part.trim().is_empty() {
+    for (placeholder, part) in [("{name}", name), ("{given}", given), ("{surname}", surname)] {
+        if address.contains(placeholder) && part.trim().is_empty() {
             return None;
         }
-        address = address.replace(mark, part.trim());
+        address = address.replace(placeholder, part.trim());
     }
     let address = address.to_lowercase().replace(' ', "-");
     let (local, host) = address.rsplit_once('@').unwrap_or((&address, "a.test"));
-    let fits = name::local(local).is_some() && name::domain(host).is_some();
-    fits.then_some(address)
+    let is_valid = name::local(local).is_some() && name::domain(host).is_some();
+    is_valid.then_some(address)
 }
 
 async fn put(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     id: Uuid,
     template: Option<&Template>,
 ) -> Result<(), Problem> {
     let value = template.map(|template| serde_json::to_string(template).unwrap_or_default());
-    let change = Change::PutDocument { space: Space::Template, key: id.as_bytes().to_vec(), value };
+    let change =
+        Change::PutDocument { space: DocumentSpace::Template, key: id.as_bytes().to_vec(), value };
     context.directory.change(caller.actor.clone(), change).await?;
     Ok(())
 }
 
 /// Lists templates.
 #[utoipa::path(get, path = "/templates", tag = "users", responses((status = 200, body = Vec<TemplateView>)))]
-pub(crate) async fn list_templates(State(context): State<Arc<Context>>) -> Json<Vec<TemplateView>> {
-    let documents = context.directory.documents(Space::Template, &[]);
+pub(crate) async fn list_templates(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<TemplateView>> {
+    let documents = context.directory.documents(DocumentSpace::Template, &[]);
     let view = |(key, text): (Vec<u8>, Arc<str>)| {
         let id = Uuid::from_slice(&key).ok()?;
-        Some(TemplateView::of(&context, id, serde_json::from_str(&text).ok()?))
+        Some(TemplateView::new(&context, id, serde_json::from_str(&text).ok()?))
     };
     let mut found: Vec<_> = documents.into_iter().filter_map(view).collect();
     found.sort_by(|a, b| a.template.name.cmp(&b.template.name));
@@ -145,37 +150,37 @@ pub(crate) async fn list_templates(State(context): State<Arc<Context>>) -> Json<
 #[utoipa::path(post, path = "/templates", tag = "users", request_body = Template,
     responses((status = 201, body = TemplateView)))]
 pub(crate) async fn create_template(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<Template>,
 ) -> Result<(StatusCode, Json<TemplateView>), Problem> {
-    let (id, template) = (fresh_id(), input.checked()?);
+    let (id, template) = (new_id(), input.validate()?);
     put(&context, &caller, id, Some(&template)).await?;
-    Ok((StatusCode::CREATED, Json(TemplateView::of(&context, id, template))))
+    Ok((StatusCode::CREATED, Json(TemplateView::new(&context, id, template))))
 }
 
 /// Updates a template. Users that were created from it are not changed.
 #[utoipa::path(put, path = "/templates/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = Template,
     responses((status = 200, body = TemplateView)))]
 pub(crate) async fn update_template(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<Template>,
 ) -> Result<Json<TemplateView>, Problem> {
     Template::find(&context, id)?;
-    let template = input.checked()?;
+    let template = input.validate()?;
     put(&context, &caller, id, Some(&template)).await?;
-    Ok(Json(TemplateView::of(&context, id, template)))
+    Ok(Json(TemplateView::new(&context, id, template)))
 }
 
 /// Removes a template.
 #[utoipa::path(delete, path = "/templates/{id}", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_template(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     Template::find(&context, id)?;
     put(&context, &caller, id, None).await?;
@@ -187,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_make_addresses_or_are_left_out() {
+    fn patterns_expand_to_valid_addresses_or_are_skipped() {
         for (pattern, given, surname, want) in [
             ("{given}.{surname}", "Anna", "Berg", Some("anna.berg")),
             ("{given}.{surname}", "Anna Maria", "Berg", Some("anna-maria.berg")),
@@ -198,7 +203,11 @@ mod tests {
             ("{name}{", "", "", None),
             ("", "", "", None),
         ] {
-            assert_eq!(fill(pattern, "ab", given, surname).as_deref(), want, "{pattern} {given}");
+            assert_eq!(
+                expand_pattern(pattern, "ab", given, surname).as_deref(),
+                want,
+                "{pattern} {given}"
+            );
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The TLS certificate that all nodes present to clients.
 
-mod ending;
-mod kept;
+mod expiry;
 mod names;
+mod stored;
 
 use std::sync::Arc;
 
@@ -12,19 +12,21 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
-use posthouse_auth::{Misfit, Presented, ServerTls, key_kind};
-use posthouse_directory::{NodeInfo, hosts, key};
+use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
+use posthouse_directory::{NodeInfo, key, parse_hosts};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
-pub use ending::Ending;
-pub use kept::{CERTIFICATE_ORDERS, CLIENT_AUTHORITY, CLIENT_CERTIFICATE, KeyPair, Ordering};
-pub use names::OrderedNames;
+pub use expiry::ExpiryWarning;
+pub use names::AcmeNames;
+pub use stored::{
+    ACME_STATE_SECRET, AcmeState, INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET,
+};
 
 use super::status::StatusProblem;
-use crate::{Caller, Context, Input, Problem};
+use crate::{Caller, HttpContext, Input, Problem};
 
 /// The certificate that is presented to clients.
 #[derive(Serialize, ToSchema)]
@@ -53,14 +55,16 @@ pub(crate) struct TlsView {
     /// client is offered the first that it supports.
     kinds: Vec<String>,
     /// The TLS handshake failures of the last few days on the responding node, newest first.
-    misfits: Vec<MisfitView>,
+    #[serde(rename = "misfits")]
+    handshake_failures: Vec<HandshakeFailureView>,
     /// The ACME status.
     orders: OrdersView,
 }
 
 /// A failed TLS handshake.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct MisfitView {
+#[schema(as = MisfitView)]
+pub(crate) struct HandshakeFailureView {
     /// The client's IP address.
     address: String,
     /// The time of the last attempt, in milliseconds since the Unix epoch.
@@ -69,13 +73,13 @@ pub(crate) struct MisfitView {
     reason: String,
 }
 
-impl MisfitView {
-    fn of(misfit: Misfit, now: u64) -> Self {
-        let age = u64::try_from(misfit.age.as_millis()).unwrap_or(u64::MAX);
+impl HandshakeFailureView {
+    fn new(failure: HandshakeFailure, now: u64) -> Self {
+        let age = u64::try_from(failure.age.as_millis()).unwrap_or(u64::MAX);
         Self {
-            address: misfit.address.to_string(),
+            address: failure.address.to_string(),
             at: now.saturating_sub(age),
-            reason: misfit.obstacle.words().to_owned(),
+            reason: failure.cause.description().to_owned(),
         }
     }
 }
@@ -117,7 +121,9 @@ pub(crate) struct TlsInput {
 
 /// Returns the certificate that is presented to clients.
 #[utoipa::path(get, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
-pub(crate) async fn get_tls(State(context): State<Arc<Context>>) -> Result<Json<TlsView>, Problem> {
+pub(crate) async fn get_tls(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<TlsView>, Problem> {
     view(&context).map(Json)
 }
 
@@ -125,20 +131,24 @@ pub(crate) async fn get_tls(State(context): State<Arc<Context>>) -> Result<Json<
 #[utoipa::path(put, path = "/tls", tag = "settings", request_body = TlsInput,
     responses((status = 200, body = TlsView)))]
 pub(crate) async fn put_tls(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<TlsInput>,
 ) -> Result<Json<TlsView>, Problem> {
-    not_ordered(&context)?;
+    check_acme_disabled(&context)?;
     let now = (context.env.clock.now().0 / 1000) as i64;
-    let mut given = pair(input.certificate, input.key, ["certificate", "key"], now)?;
+    let mut given = validate_key_pair(input.certificate, input.key, ["certificate", "key"], now)?;
     given.second = match (input.second_certificate, input.second_key) {
         (None, None) => None,
         (certificate, key) => {
             let fields = ["second_certificate", "second_key"];
-            let second =
-                pair(certificate.unwrap_or_default(), key.unwrap_or_default(), fields, now)?;
-            let kinds = [&given, &second].map(|pair| key_kind(pair.key.as_bytes()).ok());
+            let second = validate_key_pair(
+                certificate.unwrap_or_default(),
+                key.unwrap_or_default(),
+                fields,
+                now,
+            )?;
+            let kinds = [&given, &second].map(|pair| key_type(pair.key.as_bytes()).ok());
             if kinds[0] == kinds[1] {
                 return Err(Problem::invalid(
                     "second_key",
@@ -149,41 +159,41 @@ pub(crate) async fn put_tls(
         }
     };
     let auth = &context.auth;
-    auth.put_secret(caller.actor, CLIENT_CERTIFICATE, &given.to_bytes()).await?;
+    auth.put_secret(caller.actor, SERVER_CERTIFICATE_SECRET, &given.to_bytes()).await?;
     view(&context).map(Json)
 }
 
 /// Reverts to certificates from the internal CA.
 #[utoipa::path(delete, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
 pub(crate) async fn remove_tls(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<TlsView>, Problem> {
-    not_ordered(&context)?;
+    check_acme_disabled(&context)?;
     // Secrets cannot be removed, so store an empty value.
-    context.auth.put_secret(caller.actor, CLIENT_CERTIFICATE, b"").await?;
+    context.auth.put_secret(caller.actor, SERVER_CERTIFICATE_SECRET, b"").await?;
     view(&context).map(Json)
 }
 
 /// Checks that a certificate has not expired and matches its key.
-fn pair(
+fn validate_key_pair(
     certificate: String,
     key: Zeroizing<String>,
-    [of_certificate, of_key]: [&str; 2],
+    [certificate_field, key_field]: [&str; 2],
     now: i64,
 ) -> Result<KeyPair, Problem> {
-    let found = Presented::read(certificate.as_bytes())
-        .map_err(|error| Problem::invalid(of_certificate, error.to_string()))?;
-    if found.valid.1 < now {
-        return Err(Problem::invalid(of_certificate, "this certificate has ended"));
+    let found = CertificateInfo::from_pem(certificate.as_bytes())
+        .map_err(|error| Problem::invalid(certificate_field, error.to_string()))?;
+    if found.validity.1 < now {
+        return Err(Problem::invalid(certificate_field, "this certificate has ended"));
     }
     ServerTls::new(certificate.as_bytes(), key.as_bytes())
-        .map_err(|error| Problem::invalid(of_key, error.to_string()))?;
+        .map_err(|error| Problem::invalid(key_field, error.to_string()))?;
     Ok(KeyPair { certificate, key, ..KeyPair::default() })
 }
 
 /// Fails while ACME is enabled, because an ordered certificate would soon replace an installed one.
-fn not_ordered(context: &Context) -> Result<(), Problem> {
+fn check_acme_disabled(context: &HttpContext) -> Result<(), Problem> {
     if !context.directory.flag(key::ACME) {
         return Ok(());
     }
@@ -196,82 +206,84 @@ fn not_ordered(context: &Context) -> Result<(), Problem> {
 #[utoipa::path(get, path = "/tls/authority", tag = "settings",
     responses((status = 200, content_type = "application/x-pem-file", body = String)))]
 pub(crate) async fn get_tls_authority(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<impl IntoResponse, Problem> {
-    let authority = secret(&context, CLIENT_AUTHORITY);
-    let authority = authority.ok_or_else(|| Problem::not_found("authority"))?;
+    let ca = secret(&context, INTERNAL_CA_SECRET);
+    let ca = ca.ok_or_else(|| Problem::not_found("authority"))?;
     let disposition = "attachment; filename=\"posthouse-ca.pem\"";
     let headers = [
         (header::CONTENT_TYPE, "application/x-pem-file"),
         (header::CONTENT_DISPOSITION, disposition),
     ];
-    Ok((headers, authority.certificate))
+    Ok((headers, ca.certificate))
 }
 
 /// Returns the certificate of the internal CA if clients have to trust it.
-pub(super) fn authority(context: &Context) -> Option<CertificateDer<'static>> {
-    if secret(context, CLIENT_CERTIFICATE).is_some() {
+pub(super) fn internal_ca(context: &HttpContext) -> Option<CertificateDer<'static>> {
+    if secret(context, SERVER_CERTIFICATE_SECRET).is_some() {
         return None;
     }
-    let authority = secret(context, CLIENT_AUTHORITY)?;
-    CertificateDer::from_pem_slice(authority.certificate.as_bytes()).ok()
+    let ca = secret(context, INTERNAL_CA_SECRET)?;
+    CertificateDer::from_pem_slice(ca.certificate.as_bytes()).ok()
 }
 
-fn secret(context: &Context, name: &str) -> Option<KeyPair> {
+fn secret(context: &HttpContext, name: &str) -> Option<KeyPair> {
     context.auth.secret(name).and_then(|bytes| KeyPair::from_bytes(&bytes).ok())
 }
 
-fn view(context: &Context) -> Result<TlsView, Problem> {
-    let further = hosts(&context.directory.text(key::TLS_NAMES)).unwrap_or_default();
+fn view(context: &HttpContext) -> Result<TlsView, Problem> {
+    let extra_names = parse_hosts(&context.directory.text(key::TLS_NAMES)).unwrap_or_default();
     let now = context.env.clock.now().0;
-    let kinds = context.tls.kinds().into_iter().map(str::to_owned).collect();
-    let misfits = context.tls.misfits().into_iter();
-    let misfits = misfits.map(|misfit| MisfitView::of(misfit, now)).collect();
+    let kinds = context.tls.key_types().into_iter().map(str::to_owned).collect();
+    let handshake_failures = context.tls.handshake_failures().into_iter();
+    let handshake_failures =
+        handshake_failures.map(|failure| HandshakeFailureView::new(failure, now)).collect();
     let orders = orders_view(context);
-    let warning = ending(context).map(|ending| ending.message);
+    let warning = expiry_warning(context).map(|expiry| expiry.message);
     let read = |pair: &KeyPair| {
-        Presented::read(pair.certificate.as_bytes())
+        CertificateInfo::from_pem(pair.certificate.as_bytes())
             .map_err(|error| Problem::internal(&error.to_string()))
     };
-    if let Some(given) = secret(context, CLIENT_CERTIFICATE) {
+    if let Some(given) = secret(context, SERVER_CERTIFICATE_SECRET) {
         let found = read(&given)?;
         let nodes = context.directory.nodes().into_iter().filter(NodeInfo::is_member);
-        let wanted = nodes.map(|node| node.host).chain(further);
+        let wanted = nodes.map(|node| node.host).chain(extra_names);
         return Ok(TlsView {
             given: true,
             ordered: given.ordered.is_some(),
             warning,
-            missing: wanted.filter(|name| !found.is_for(name)).collect(),
+            missing: wanted.filter(|name| !found.matches_host(name)).collect(),
             names: found.names,
             issuer: found.issuer,
-            ends: u64::try_from(found.valid.1).ok().map(|seconds| seconds * 1000),
+            ends: u64::try_from(found.validity.1).ok().map(|seconds| seconds * 1000),
             fingerprint: found.fingerprint,
             kinds,
-            misfits,
+            handshake_failures,
             orders,
         });
     }
-    let authority = secret(context, CLIENT_AUTHORITY).as_ref().map(read).transpose()?;
+    let ca = secret(context, INTERNAL_CA_SECRET).as_ref().map(read).transpose()?;
     Ok(TlsView {
         given: false,
         ordered: false,
         warning,
-        names: further,
+        names: extra_names,
         missing: Vec::new(),
-        issuer: authority.as_ref().map(|found| found.issuer.clone()).unwrap_or_default(),
+        issuer: ca.as_ref().map(|found| found.issuer.clone()).unwrap_or_default(),
         ends: None,
-        fingerprint: authority.map(|found| found.fingerprint).unwrap_or_default(),
+        fingerprint: ca.map(|found| found.fingerprint).unwrap_or_default(),
         kinds,
-        misfits,
+        handshake_failures,
         orders,
     })
 }
 
-fn orders_view(context: &Context) -> OrdersView {
+fn orders_view(context: &HttpContext) -> OrdersView {
     let found = orders(context);
     let agreed = found.is_some();
     let found = found.unwrap_or_default();
-    let left_out = if agreed { OrderedNames::of(&context.directory).left_out } else { Vec::new() };
+    let left_out =
+        if agreed { AcmeNames::from_settings(&context.directory).omitted } else { Vec::new() };
     OrdersView {
         agreed,
         left_out,
@@ -283,44 +295,55 @@ fn orders_view(context: &Context) -> OrdersView {
 }
 
 /// Returns the ACME state, or `None` if ACME is disabled.
-fn orders(context: &Context) -> Option<Ordering> {
+fn orders(context: &HttpContext) -> Option<AcmeState> {
     if !context.directory.flag(key::ACME) {
         return None;
     }
-    let kept = context.auth.secret(CERTIFICATE_ORDERS);
-    let kept = kept.map(|bytes| Ordering::from_bytes(&bytes)).unwrap_or_default();
-    if OrderedNames::of(&context.directory).names.is_empty() {
+    let stored = context.auth.secret(ACME_STATE_SECRET);
+    let stored = stored.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
+    if AcmeNames::from_settings(&context.directory).names.is_empty() {
         let problem = format!(
             "no node has a name that a public authority certifies: put one that is in the public DNS into {} or {}",
             key::TLS_NAMES,
             key::ACME_NAMES
         );
-        return Some(Ordering { problem, failures: 0, ..kept });
+        return Some(AcmeState { problem, failures: 0, ..stored });
     }
-    Some(kept)
+    Some(stored)
 }
 
 /// Returns a warning if the certificate that this node presents expires soon.
-fn ending(context: &Context) -> Option<Ending> {
+fn expiry_warning(context: &HttpContext) -> Option<ExpiryWarning> {
     let now = (context.env.clock.now().0 / 1000) as i64;
-    Ending::of(&context.tls.presented()?, &context.directory, &context.auth, now)
+    ExpiryWarning::for_certificate(
+        &context.tls.certificate_info()?,
+        &context.directory,
+        &context.auth,
+        now,
+    )
 }
 
 /// Records that an administrator has accepted the terms of service, possibly again, so that a
 /// blocked order is retried immediately.
-pub(super) async fn agreed(context: &Context, caller: &Caller) -> Result<(), Problem> {
-    let Some(kept) = context.auth.secret(CERTIFICATE_ORDERS) else { return Ok(()) };
-    let again =
-        Ordering { wish: String::new(), asks_consent: false, ..Ordering::from_bytes(&kept) };
+pub(super) async fn record_acme_consent(
+    context: &HttpContext,
+    caller: &Caller,
+) -> Result<(), Problem> {
+    let Some(stored) = context.auth.secret(ACME_STATE_SECRET) else { return Ok(()) };
+    let reset = AcmeState {
+        last_request: String::new(),
+        asks_consent: false,
+        ..AcmeState::from_bytes(&stored)
+    };
     let actor = caller.actor.clone();
-    Ok(context.auth.put_secret(actor, CERTIFICATE_ORDERS, &again.to_bytes()).await?)
+    Ok(context.auth.put_secret(actor, ACME_STATE_SECRET, &reset.to_bytes()).await?)
 }
 
 /// Returns the certificate problems that administrators should see before clients are affected.
-pub(super) fn problems(context: &Context) -> Vec<StatusProblem> {
+pub(super) fn problems(context: &HttpContext) -> Vec<StatusProblem> {
     let mut problems = Vec::new();
-    if let Some(Ending { grave, message, remedy, .. }) = ending(context) {
-        problems.push(StatusProblem { grave, message, remedy });
+    if let Some(ExpiryWarning { critical, message, remedy, .. }) = expiry_warning(context) {
+        problems.push(StatusProblem { grave: critical, message, remedy });
     }
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
         problems.push(StatusProblem {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::{
-    Caller, Context, Input, OfferedUpdate, Problem, UpdateRound, UpdateStatus, problem::Params,
+    Caller, HttpContext, Input, OfferedUpdate, Problem, UpdateRound, UpdateStatus, problem::Params,
     validate,
 };
 
@@ -17,7 +17,7 @@ use crate::{
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PartPlace {
+pub(crate) struct ChunkParams {
     /// The offset of the chunk in bytes; 0 starts a new upload.
     offset: u64,
     /// The total size of the update in bytes.
@@ -49,7 +49,7 @@ pub(crate) struct Reverted {
 }
 
 /// Records a request in the audit log.
-async fn note(context: &Context, caller: &Caller, text: String) {
+async fn audit(context: &HttpContext, caller: &Caller, text: String) {
     tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "update");
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
         tracing::warn!(target: "warning", %error, "not in the audit log");
@@ -59,37 +59,37 @@ async fn note(context: &Context, caller: &Caller, text: String) {
 /// Returns the releases of all nodes, the staged update and the status of the last rolling update.
 #[utoipa::path(get, path = "/updates", tag = "updates", responses((status = 200, body = UpdateStatus)))]
 pub(crate) async fn update_status(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<UpdateStatus>, Problem> {
     Ok(Json(context.updates.status().await?))
 }
 
 /// Uploads a chunk of an update, of at most 1 MiB. The signature is verified after the last chunk.
-#[utoipa::path(put, path = "/updates/file", tag = "updates", params(PartPlace),
+#[utoipa::path(put, path = "/updates/file", tag = "updates", params(ChunkParams),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = OfferedUpdate)))]
 pub(crate) async fn put_update_part(
-    State(context): State<Arc<Context>>,
-    Params(place): Params<PartPlace>,
-    part: Bytes,
+    State(context): State<Arc<HttpContext>>,
+    Params(params): Params<ChunkParams>,
+    chunk: Bytes,
 ) -> Result<Json<OfferedUpdate>, Problem> {
-    Ok(Json(context.updates.put_part(place.offset, place.size, part).await?))
+    Ok(Json(context.updates.put_chunk(params.offset, params.size, chunk).await?))
 }
 
 /// Starts downloading an update from a web server. The update status shows the progress.
 #[utoipa::path(post, path = "/updates/fetch", tag = "updates", request_body = FetchInput,
     responses((status = 202, description = "Begun")))]
 pub(crate) async fn fetch_update(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<FetchInput>,
 ) -> Result<StatusCode, Problem> {
-    let url = validate::bounded("url", &input.url, validate::TEXT, false)?;
+    let url = validate::bounded("url", &input.url, validate::MAX_TEXT_BYTES, false)?;
     if !(url.starts_with("http://") || url.starts_with("https://")) {
         return Err(Problem::invalid("url", "a URL begins with https:// or http://"));
     }
     context.updates.fetch(url).await?;
-    note(&context, &caller, "fetches an update".to_owned()).await;
+    audit(&context, &caller, "fetches an update".to_owned()).await;
     Ok(StatusCode::ACCEPTED)
 }
 
@@ -98,13 +98,13 @@ pub(crate) async fn fetch_update(
 #[utoipa::path(post, path = "/updates/round", tag = "updates", request_body = RoundInput,
     responses((status = 202, body = UpdateRound)))]
 pub(crate) async fn begin_round(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RoundInput>,
 ) -> Result<(StatusCode, Json<UpdateRound>), Problem> {
     let round = context.updates.begin(caller.actor.clone(), input.nodes).await?;
     let text = format!("updates the nodes {:?} to {}", round.waiting, round.version);
-    note(&context, &caller, text).await;
+    audit(&context, &caller, text).await;
     Ok((StatusCode::ACCEPTED, Json(round)))
 }
 
@@ -113,21 +113,21 @@ pub(crate) async fn begin_round(
 #[utoipa::path(delete, path = "/updates/round", tag = "updates",
     responses((status = 204, description = "Stopped")))]
 pub(crate) async fn stop_round(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
     context.updates.stop().await?;
-    note(&context, &caller, "stops the update of the nodes".to_owned()).await;
+    audit(&context, &caller, "stops the update of the nodes".to_owned()).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Reverts this node's machine to its previous working release immediately.
 #[utoipa::path(post, path = "/updates/revert", tag = "updates", responses((status = 202, body = Reverted)))]
 pub(crate) async fn revert_update(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<(StatusCode, Json<Reverted>), Problem> {
-    note(&context, &caller, "lets this node go back to its other release".to_owned()).await;
+    audit(&context, &caller, "lets this node go back to its other release".to_owned()).await;
     let version = context.updates.revert().await?;
     Ok((StatusCode::ACCEPTED, Json(Reverted { version })))
 }

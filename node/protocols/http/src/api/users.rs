@@ -9,7 +9,8 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_auth::Service;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Change, DomainId, Kind, Listing, MailLimits, Origin, Rights, StoreId, User,
+    Account, AccountFilter, AccountId, AccountKind, AccountOrigin, Change, DomainId, MailLimits,
+    Rights, StoreId, User,
 };
 use posthouse_store::{MailboxId, Quota, Request, Response};
 use serde::{Deserialize, Serialize};
@@ -18,12 +19,12 @@ use uuid::Uuid;
 
 use super::{
     accounts::{self, AccountInput, AccountView, Page, PersonView, RightsName},
-    removal::{self, SuccessorView},
+    removal::{self, MailboxTransferView},
     templates::Template,
 };
 use crate::{
-    Caller, Context, Input, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
 };
 
 /// The purpose of a user's mailbox.
@@ -61,7 +62,8 @@ pub(crate) struct UserView {
     expires: Option<u64>,
     /// The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
     /// an hour, and is null if none is known.
-    last_sign_on: Option<u64>,
+    #[serde(rename = "last_sign_on")]
+    last_login: Option<u64>,
     /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
     last_service: Option<&'static str>,
     /// The rights assigned directly to the user.
@@ -95,7 +97,7 @@ pub(crate) struct UserView {
     /// be disabled.
     removable: bool,
     /// The mailbox transfer, while the user is being removed.
-    successor: Option<SuccessorView>,
+    successor: Option<MailboxTransferView>,
 }
 
 /// A page of users.
@@ -108,6 +110,7 @@ pub(crate) struct UserPage {
 }
 
 /// A user to create or update.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Deserialize, ToSchema)]
 pub(crate) struct UserInput {
     #[serde(flatten)]
@@ -148,35 +151,35 @@ pub(crate) struct UserInput {
 /// Selects inactive users.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Idle {
+pub(crate) struct IdleParams {
     /// Matches users who have existed, and have not signed in, for at least this many days.
     idle_days: Option<u32>,
 }
 
 impl UserView {
-    pub(super) fn of(context: &Context, account: &Account) -> Self {
+    pub(super) fn new(context: &HttpContext, account: &Account) -> Self {
         let none = User::default();
         let user = account.user().unwrap_or(&none);
         let password = context.auth.password_state(account);
-        let last = context.auth.last_sign_on(account.id);
+        let last = context.auth.last_login(account.id);
         let limits = context.directory.own_mail_limits(account.id);
         let effective = context.directory.mail_limits(account.id);
         Self {
-            account: AccountView::of(context, account),
+            account: AccountView::new(context, account),
             purpose: match account {
                 one if one.is_shared_mailbox() => MailboxPurpose::Shared,
                 one if one.is_public() => MailboxPurpose::Public,
                 _ => MailboxPurpose::Person,
             },
-            person: PersonView::of(&user.person),
+            person: PersonView::from_person(&user.person),
             principals: user.principals.clone(),
             login_names: user.login_names.clone(),
             has_password: user.password.is_some(),
             must_change_password: password.must_change,
-            password_changed: password.set.map(|at| at.0),
+            password_changed: password.set_at.map(|at| at.0),
             expires: user.expires.map(|time| time.0),
-            last_sign_on: last.map(|last| last.at.0),
-            last_service: last.and_then(|last| last.service).map(Service::word),
+            last_login: last.map(|last| last.at.0),
+            last_service: last.and_then(|last| last.service).map(Service::keyword),
             rights: user.rights.into(),
             effective_rights: context.directory.rights(account.id).into(),
             quota_bytes: user
@@ -190,13 +193,13 @@ impl UserView {
             used_bytes: None,
             used_items: None,
             has_photo: None,
-            removable: !removal::is_in_its_directory(context, account),
-            successor: SuccessorView::of(context, account.id),
+            removable: !removal::exists_in_source(context, account),
+            successor: MailboxTransferView::for_account(context, account.id),
         }
     }
 
-    async fn with_usage(context: &Context, account: &Account) -> Self {
-        let mut view = Self::of(context, account);
+    async fn with_usage(context: &HttpContext, account: &Account) -> Self {
+        let mut view = Self::new(context, account);
         let request = Request::Quota { mailbox: MailboxId(account.id.0) };
         if let Ok(Response::Quota { usage, .. }) = context.stores.request(request).await {
             view.used_bytes = Some(usage.bytes);
@@ -218,22 +221,22 @@ impl UserInput {
 }
 
 /// Lists users.
-#[utoipa::path(get, path = "/users", tag = "users", params(Page, Idle), responses((status = 200, body = UserPage)))]
+#[utoipa::path(get, path = "/users", tag = "users", params(Page, IdleParams), responses((status = 200, body = UserPage)))]
 pub(crate) async fn list_users(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
-    Params(Idle { idle_days }): Params<Idle>,
+    Params(IdleParams { idle_days }): Params<IdleParams>,
 ) -> Json<UserPage> {
-    let which = idle_days.map(|days| {
+    let filter = idle_days.map(|days| {
         let ago = u64::from(days) * 86_400_000;
         let since = Timestamp(context.env.clock.now().0.saturating_sub(ago));
-        let without = context.auth.signed_on_since(since);
-        Listing { made_before: Some(since), without, ..Listing::default() }
+        let excluded = context.auth.logged_in_since(since);
+        AccountFilter { created_before: Some(since), excluded, ..AccountFilter::default() }
     });
-    let which = which.unwrap_or_default();
-    let (found, total) = accounts::list_some(&context, &caller, "user", &page, which);
-    let items = found.iter().map(|account| UserView::of(&context, account)).collect();
+    let filter = filter.unwrap_or_default();
+    let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
+    let items = found.iter().map(|account| UserView::new(&context, account)).collect();
     Json(UserPage { items, total })
 }
 
@@ -241,9 +244,9 @@ pub(crate) async fn list_users(
 #[utoipa::path(get, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = UserView)))]
 pub(crate) async fn get_user(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     Ok(Json(UserView::with_usage(&context, &account).await))
@@ -253,47 +256,56 @@ pub(crate) async fn get_user(
 #[utoipa::path(post, path = "/users", tag = "users", request_body = UserInput,
     responses((status = 201, body = UserView)))]
 pub(crate) async fn create_user(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<UserInput>,
 ) -> Result<(StatusCode, Json<UserView>), Problem> {
-    let account = make(&context, &caller, input, &[]).await?;
-    Ok((StatusCode::CREATED, Json(UserView::of(&context, &account))))
+    let account = create(&context, &caller, input, &[]).await?;
+    Ok((StatusCode::CREATED, Json(UserView::new(&context, &account))))
 }
 
 /// Returns the domain in which an account is created.
 pub(super) fn domain_of(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     wanted: Option<Uuid>,
 ) -> Result<DomainId, Problem> {
     let domains = context.directory.domains();
-    let id = match wanted.map(DomainId).or_else(|| caller.only_domain()) {
+    let id = match wanted.map(DomainId).or_else(|| caller.domain_scope()) {
         Some(id) => Some(id),
         None => domains.iter().find(|domain| domain.primary).map(|domain| domain.id),
     };
-    id.filter(|id| caller.sees(*id) && domains.iter().any(|domain| domain.id == *id))
+    id.filter(|id| caller.can_see(*id) && domains.iter().any(|domain| domain.id == *id))
         .ok_or_else(|| Problem::not_found("domain").field("domain"))
 }
 
 /// Looks up a local group by name.
-pub(super) fn group_named(context: &Context, domain: DomainId, name: &str) -> Option<Arc<Account>> {
-    let found = context.directory.named(domain, &name.to_lowercase()).into_iter();
+pub(super) fn group_named(
+    context: &HttpContext,
+    domain: DomainId,
+    name: &str,
+) -> Option<Arc<Account>> {
+    let found = context.directory.entries_by_name(domain, &name.to_lowercase()).into_iter();
     let mut groups = found.filter_map(|entry| entry.account());
-    let is_ours = |a: &Account| a.origin == Origin::Local && matches!(a.kind, Kind::Group(_));
+    let is_ours =
+        |a: &Account| a.origin == AccountOrigin::Local && matches!(a.kind, AccountKind::Group(_));
     groups.find(is_ours).map(Arc::new)
 }
 
 /// Returns the changes that add a new user to groups. They are stored together with the user.
-fn joined(context: &Context, groups: &[Arc<Account>], member: AccountId) -> Vec<Change> {
+fn membership_changes(
+    context: &HttpContext,
+    groups: &[Arc<Account>],
+    member: AccountId,
+) -> Vec<Change> {
     let mut seen = HashSet::new();
     let groups = groups.iter().filter(|group| seen.insert(group.id));
     groups.map(|group| accounts::edit_members(context, group, &[member], &[])).collect()
 }
 
 /// Fills omitted values from the template and returns the template's groups.
-fn with_template(
-    context: &Context,
+fn apply_template(
+    context: &HttpContext,
     domain: DomainId,
     input: &mut UserInput,
 ) -> Result<Vec<Uuid>, Problem> {
@@ -312,7 +324,7 @@ fn with_template(
     if input.account.description.is_empty() {
         input.account.description.clone_from(&template.description);
     }
-    let person = input.person.person()?;
+    let person = input.person.to_person()?;
     let name = input.account.name.to_lowercase();
     for address in template.addresses_of(&name, &person.given_name, &person.surname) {
         if !input.account.addresses.contains(&address) {
@@ -325,17 +337,17 @@ fn with_template(
 /// Caches the lookups and rights checks of the groups that new users join, so that an import checks
 /// each group only once.
 #[derive(Default)]
-pub(super) struct Joins {
+pub(super) struct GroupCache {
     named: HashMap<(DomainId, String), Option<Arc<Account>>>,
     of_templates: HashMap<Uuid, Option<Arc<Account>>>,
     allowed: HashMap<AccountId, Result<(), Problem>>,
 }
 
-impl Joins {
+impl GroupCache {
     /// Caches the result of [`group_named`].
     pub(super) fn named(
         &mut self,
-        context: &Context,
+        context: &HttpContext,
         domain: DomainId,
         name: &str,
     ) -> Option<Arc<Account>> {
@@ -346,29 +358,30 @@ impl Joins {
     /// Returns a local group of a template, or `None` if it has been removed.
     fn of_template(
         &mut self,
-        context: &Context,
+        context: &HttpContext,
         caller: &Caller,
         id: Uuid,
     ) -> Option<Arc<Account>> {
         let find = || accounts::find(context, caller, "group", id).ok();
         let known = self.of_templates.entry(id).or_insert_with(find);
-        known.clone().filter(|group| group.origin == Origin::Local)
+        known.clone().filter(|group| group.origin == AccountOrigin::Local)
     }
 
     fn allowed(
         &mut self,
-        context: &Context,
+        context: &HttpContext,
         caller: &Caller,
         group: &Account,
     ) -> Result<(), Problem> {
         let known = self.allowed.entry(group.id);
-        known.or_insert_with(|| accounts::may_join(context, caller, group)).clone()
+        known.or_insert_with(|| accounts::check_can_add_member(context, caller, group)).clone()
     }
 }
 
 /// A validated user that has not been stored yet. It does not implement `Debug`, because it holds a
 /// password.
-pub(super) struct Planned {
+// This type holds a secret, so it must not implement `Debug`.
+pub(super) struct PlannedUser {
     pub(super) account: Account,
     join: Vec<Arc<Account>>,
     limits: MailLimits,
@@ -379,20 +392,22 @@ pub(super) struct Planned {
 /// Validates a new user as far as is possible without writing, including the directory's own
 /// checks. Also returns the addresses at which the user will receive mail.
 pub(super) async fn plan(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     mut input: UserInput,
     groups: &[String],
-    joins: &mut Joins,
-) -> Result<(Planned, Vec<String>), Problem> {
+    group_cache: &mut GroupCache,
+) -> Result<(PlannedUser, Vec<String>), Problem> {
     let domain = domain_of(context, caller, input.account.domain)?;
-    let of_template = with_template(context, domain, &mut input)?;
+    let of_template = apply_template(context, domain, &mut input)?;
     let mut join: Vec<Arc<Account>> =
-        groups.iter().filter_map(|name| joins.named(context, domain, name)).collect();
-    join.extend(of_template.into_iter().filter_map(|id| joins.of_template(context, caller, id)));
-    caller.may_grant(input.rights.into())?;
+        groups.iter().filter_map(|name| group_cache.named(context, domain, name)).collect();
+    join.extend(
+        of_template.into_iter().filter_map(|id| group_cache.of_template(context, caller, id)),
+    );
+    caller.check_can_grant(input.rights.into())?;
     for group in &join {
-        joins.allowed(context, caller, group)?;
+        group_cache.allowed(context, caller, group)?;
     }
     if let Some(password) = &input.password {
         let names = [input.account.name.as_str()];
@@ -402,7 +417,7 @@ pub(super) async fn plan(
         }
     }
     let user = User {
-        person: input.person.person()?,
+        person: input.person.to_person()?,
         rights: input.rights.into(),
         quota_bytes: match input.quota_bytes {
             Some(bytes) => accounts::quota_bytes(context, bytes),
@@ -412,67 +427,67 @@ pub(super) async fn plan(
         store: Some(new_store(context)),
         ..User::default()
     };
-    let account = accounts::build(context, caller, None, &input.account, Kind::User(user))?;
-    let addresses = context.directory.check_new(&account)?;
+    let account = accounts::build(context, caller, None, &input.account, AccountKind::User(user))?;
+    let addresses = context.directory.validate_new_account(&account)?;
     let limits = input.mail_limits();
     let UserInput { password, must_change_password, .. } = input;
-    Ok((Planned { account, join, limits, password, must_change_password }, addresses))
+    Ok((PlannedUser { account, join, limits, password, must_change_password }, addresses))
 }
 
 /// Creates a local user with a mailbox, and adds the user to the named local groups and those of
 /// the template.
-pub(super) async fn make(
-    context: &Context,
+pub(super) async fn create(
+    context: &HttpContext,
     caller: &Caller,
     input: UserInput,
     groups: &[String],
 ) -> Result<Arc<Account>, Problem> {
-    let planned = plan(context, caller, input, groups, &mut Joins::default()).await?.0;
-    let (account, kept) = settle(context, planned).await;
-    put_new(context, caller, account, kept).await
+    let planned = plan(context, caller, input, groups, &mut GroupCache::default()).await?.0;
+    let (account, changes) = finalise(context, planned).await;
+    put_new(context, caller, account, changes).await
 }
 
 /// Creates a local user with the id, and therefore the mailbox, of a removed user. `extra_changes`
 /// are applied atomically with it.
-pub(super) async fn make_again(
-    context: &Context,
+pub(super) async fn recreate(
+    context: &HttpContext,
     caller: &Caller,
     input: UserInput,
     id: AccountId,
-    more: Vec<Change>,
+    extra_changes: Vec<Change>,
 ) -> Result<Arc<Account>, Problem> {
-    let mut planned = plan(context, caller, input, &[], &mut Joins::default()).await?.0;
+    let mut planned = plan(context, caller, input, &[], &mut GroupCache::default()).await?.0;
     planned.account.id = id;
     // Any remaining sessions of the removed user must not become valid again.
     context.auth.sign_out(caller.actor.clone(), id).await?;
-    let (account, kept) = settle(context, planned).await;
-    accounts::put_with(context, caller, account, [kept, more].concat()).await
+    let (account, changes) = finalise(context, planned).await;
+    accounts::put_with(context, caller, account, [changes, extra_changes].concat()).await
 }
 
 /// Hashes the password and returns the account with the changes that are stored together with it.
-async fn settle(context: &Context, planned: Planned) -> (Account, Vec<Change>) {
-    let Planned { mut account, join, limits, password, must_change_password } = planned;
-    let mut kept = Vec::new();
+async fn finalise(context: &HttpContext, planned: PlannedUser) -> (Account, Vec<Change>) {
+    let PlannedUser { mut account, join, limits, password, must_change_password } = planned;
+    let mut changes = Vec::new();
     if let Some(password) = password {
         let password = context.auth.new_password(&password).await;
-        kept = password.must_change(must_change_password).give(&mut account);
+        changes = password.must_change(must_change_password).apply_to(&mut account);
     }
-    kept.extend(joined(context, &join, account.id));
-    kept.extend(accounts::limit_mail(context, &account, limits));
-    (account, kept)
+    changes.extend(membership_changes(context, &join, account.id));
+    changes.extend(accounts::mail_limit_changes(context, &account, limits));
+    (account, changes)
 }
 
 /// Creates the mailbox of a new user, then stores the account together with `changes`.
 pub(super) async fn put_new(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     account: Account,
-    kept: Vec<Change>,
+    changes: Vec<Change>,
 ) -> Result<Arc<Account>, Problem> {
     create_mailbox(context, &account).await?;
     let mailbox = MailboxId(account.id.0);
     let store = account.user().and_then(|user| user.store).unwrap_or(StoreId(1));
-    match accounts::put_with(context, caller, account, kept).await {
+    match accounts::put_with(context, caller, account, changes).await {
         Ok(account) => Ok(account),
         Err(problem) => {
             // The id is not used anywhere, so an empty mailbox that is left behind after a failure
@@ -489,49 +504,52 @@ pub(super) async fn put_new(
 #[utoipa::path(put, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserInput,
     responses((status = 200, body = UserView)))]
 pub(crate) async fn update_user(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<UserInput>,
 ) -> Result<Json<UserView>, Problem> {
-    caller.may_grant(input.rights.into())?;
+    caller.check_can_grant(input.rights.into())?;
     if input.password.is_some() {
         return Err(Problem::invalid("password", "the password is set by an operation of its own"));
     }
-    let before = accounts::find_to_change(&context, &caller, "user", id)?;
+    let before = accounts::find_modifiable(&context, &caller, "user", id)?;
     let known = before.user().cloned().unwrap_or_default();
     let user = User {
-        person: input.person.person()?,
+        person: input.person.to_person()?,
         rights: input.rights.into(),
         quota_bytes: input.quota_bytes.and_then(|bytes| accounts::quota_bytes(&context, bytes)),
         quota_items: input.quota_items.filter(|items| *items > 0),
         ..known
     };
     let account =
-        accounts::build(&context, &caller, Some(&before), &input.account, Kind::User(user))?;
-    let limits = accounts::limit_mail(&context, &account, input.mail_limits());
+        accounts::build(&context, &caller, Some(&before), &input.account, AccountKind::User(user))?;
+    let limits = accounts::mail_limit_changes(&context, &account, input.mail_limits());
     let account = accounts::replace_with(&context, &caller, &before, account, limits).await?;
     create_mailbox(&context, &account).await?;
-    Ok(Json(UserView::of(&context, &account)))
+    Ok(Json(UserView::new(&context, &account)))
 }
 
-fn default_quota(context: &Context) -> Option<u64> {
+fn default_quota(context: &HttpContext) -> Option<u64> {
     let bytes = context.directory.integer(posthouse_directory::key::QUOTA_BYTES);
     (bytes > 0).then_some(bytes)
 }
 
 /// Returns the store for new mailboxes. A store that this node leads is preferred, because it is
 /// close to whoever creates them.
-pub(crate) fn new_store(context: &Context) -> StoreId {
+pub(crate) fn new_store(context: &HttpContext) -> StoreId {
     let mut stores = context.directory.stores();
     stores.retain(|store| !store.retired);
-    let led = context.stores.led_here();
+    let led = context.stores.led_stores();
     let near = stores.iter().find(|store| led.contains(&GroupId(store.id.0)));
     near.or(stores.first()).map_or(StoreId(1), |store| store.id)
 }
 
 /// Creates a user's mailbox, or updates the quota of an existing one.
-pub(crate) async fn create_mailbox(context: &Context, account: &Account) -> Result<(), Problem> {
+pub(crate) async fn create_mailbox(
+    context: &HttpContext,
+    account: &Account,
+) -> Result<(), Problem> {
     let mailbox = MailboxId(account.id.0);
     let (bytes, items) = context.directory.quota(account);
     let request = Request::CreateMailbox { mailbox, quota: Quota { bytes, items } };

@@ -7,7 +7,7 @@ use std::{
 
 use axum::body::Bytes;
 use parking_lot::Mutex;
-use posthouse_backup::{Plans, PointInfo, Repository};
+use posthouse_backup::{BackupPlans, Repository, RestorePointInfo};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Actor;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 /// How long a requested backup waits for its download.
-const WAITS: Duration = Duration::from_secs(60);
+const TICKET_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The bytes of a backup as they are generated. An error ends the stream and gives the reason.
 pub type BackupBytes = mpsc::Receiver<Result<Bytes, String>>;
@@ -37,21 +37,21 @@ pub struct LastBackup {
 }
 
 /// A request for a single-file backup.
-pub struct WantedBackup {
+pub struct BackupRequest {
     /// The passphrase that encrypts the backup.
     pub passphrase: Zeroizing<String>,
     /// The restore point to export, or `None` for the current data.
-    pub point: Option<(Repository, PointInfo)>,
+    pub point: Option<(Repository, RestorePointInfo)>,
 }
 
 /// Creates single-file backups.
 pub trait BackupControl: Send + Sync {
     /// Starts a backup of the whole domain. It proceeds as fast as its bytes are read, and stops
     /// when they are not read any more. The error message is meant for the administrator.
-    fn begin(&self, actor: Actor, wanted: WantedBackup) -> Result<BackupBytes, String>;
+    fn start(&self, actor: Actor, request: BackupRequest) -> Result<BackupBytes, String>;
 
     /// Returns the reason why a passphrase is not acceptable, if any.
-    fn problem(&self, passphrase: &str) -> Option<String>;
+    fn passphrase_problem(&self, passphrase: &str) -> Option<String>;
 
     /// Returns the last backup made on any node.
     fn last(&self) -> Option<LastBackup>;
@@ -59,44 +59,44 @@ pub trait BackupControl: Send + Sync {
 
 /// A requested backup that awaits its download. The request takes two steps because a browser can
 /// download a large file only from a plain URL.
-struct Ticket {
+struct DownloadTicket {
     id: Uuid,
-    wanted: WantedBackup,
-    until: Instant,
+    request: BackupRequest,
+    expires: Instant,
 }
 
 /// A [`BackupControl`] and the backup that awaits its download, if any.
 pub struct Backups {
     pub control: Arc<dyn BackupControl>,
-    waiting: Mutex<Option<Ticket>>,
-    plans: OnceLock<Plans>,
+    pending: Mutex<Option<DownloadTicket>>,
+    plans: OnceLock<BackupPlans>,
 }
 
-impl super::Context {
+impl super::HttpContext {
     /// Returns the backup plans.
-    pub fn plans(&self) -> &Plans {
-        let new = || Plans::new(self.directory.clone(), self.auth.clone(), self.env.clone());
+    pub fn plans(&self) -> &BackupPlans {
+        let new = || BackupPlans::new(self.directory.clone(), self.auth.clone(), self.env.clone());
         self.backups.plans.get_or_init(new)
     }
 }
 
 impl Backups {
     pub fn new(control: Arc<dyn BackupControl>) -> Self {
-        Self { control, waiting: Mutex::default(), plans: OnceLock::new() }
+        Self { control, pending: Mutex::default(), plans: OnceLock::new() }
     }
 
     /// Returns an id with which the backup can be downloaded once, within a minute. It replaces any
     /// pending request.
-    pub(crate) fn prepare(&self, wanted: WantedBackup) -> Uuid {
-        let (id, until) = (Uuid::new_v4(), Instant::now() + WAITS);
-        *self.waiting.lock() = Some(Ticket { id, wanted, until });
+    pub(crate) fn prepare(&self, request: BackupRequest) -> Uuid {
+        let (id, expires) = (Uuid::new_v4(), Instant::now() + TICKET_LIFETIME);
+        *self.pending.lock() = Some(DownloadTicket { id, request, expires });
         id
     }
 
     /// Takes the pending request with this id, unless it has expired.
-    pub(crate) fn take(&self, id: Uuid) -> Option<WantedBackup> {
-        let ticket = self.waiting.lock().take_if(|ticket| ticket.id == id)?;
-        (ticket.until > Instant::now()).then_some(ticket.wanted)
+    pub(crate) fn take(&self, id: Uuid) -> Option<BackupRequest> {
+        let ticket = self.pending.lock().take_if(|ticket| ticket.id == id)?;
+        (ticket.expires > Instant::now()).then_some(ticket.request)
     }
 }
 
@@ -105,11 +105,11 @@ impl Backups {
 pub struct NoBackups;
 
 impl BackupControl for NoBackups {
-    fn begin(&self, _: Actor, _: WantedBackup) -> Result<BackupBytes, String> {
+    fn start(&self, _: Actor, _: BackupRequest) -> Result<BackupBytes, String> {
         Err("there are no backups here".to_owned())
     }
 
-    fn problem(&self, _: &str) -> Option<String> {
+    fn passphrase_problem(&self, _: &str) -> Option<String> {
         None
     }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use posthouse_cluster::{Timestamp, env::BoxFuture};
-use posthouse_directory::{Actor, fresh_id};
+use posthouse_directory::{Actor, new_id};
 use uuid::Uuid;
 
 use crate::api::FailureList;
@@ -86,7 +86,7 @@ pub trait ClusterControl: Send + Sync {
 
     /// Admits the node that is waiting with an invite, if it has the fingerprint that the
     /// administrator has confirmed.
-    fn let_in(&self, actor: Actor, invite: Uuid, fingerprint: String) -> ClusterResult<()>;
+    fn admit(&self, actor: Actor, invite: Uuid, fingerprint: String) -> ClusterResult<()>;
 
     /// Returns the mailbox moves: first the running and waiting ones, then those that ended most
     /// recently.
@@ -134,7 +134,7 @@ impl ClusterControl for NoCluster {
 
     fn invite(&self, _: Actor, _: Option<String>, lifetime: Duration) -> ClusterResult<NewInvite> {
         ready(Ok(NewInvite {
-            id: fresh_id(),
+            id: new_id(),
             code: "TEST".to_owned(),
             expires: Timestamp(0).after(lifetime).0,
             addresses: vec!["127.0.0.1:4041".to_owned()],
@@ -149,7 +149,7 @@ impl ClusterControl for NoCluster {
         ready(Err(ClusterError::NotFound("invite".to_owned())))
     }
 
-    fn let_in(&self, _: Actor, _: Uuid, _: String) -> ClusterResult<()> {
+    fn admit(&self, _: Actor, _: Uuid, _: String) -> ClusterResult<()> {
         ready(Err(ClusterError::NotFound("invite".to_owned())))
     }
 

@@ -222,7 +222,7 @@ pub struct NewInvite {
 
 impl NewInvite {
     /// The maximum lifetime of an invite.
-    pub const LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+    pub const MAX_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 }
 
 // `Debug` is not derived, because the code is a secret.

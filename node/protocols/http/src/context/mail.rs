@@ -3,7 +3,7 @@
 use std::future::ready;
 
 use posthouse_cluster::env::BoxFuture;
-use posthouse_directory::{DomainId, Pickup, Relay};
+use posthouse_directory::{DomainId, EtrnServer, Relay};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -216,7 +216,7 @@ pub trait MailControl: Send + Sync {
     /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest>;
     /// Polls a server with ETRN.
-    fn pick_up(&self, pickup: Pickup) -> BoxFuture<RelayTest>;
+    fn poll_etrn(&self, server: EtrnServer) -> BoxFuture<RelayTest>;
     /// Searches the message tracking log.
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList>;
     /// Returns the daily counts from the day `since` onwards.
@@ -250,7 +250,7 @@ impl MailControl for NoMail {
         Box::pin(ready(RelayTest::default()))
     }
 
-    fn pick_up(&self, _: Pickup) -> BoxFuture<RelayTest> {
+    fn poll_etrn(&self, _: EtrnServer) -> BoxFuture<RelayTest> {
         Box::pin(ready(RelayTest::default()))
     }
 

@@ -105,7 +105,7 @@ pub trait UpdateControl: Send + Sync {
 
     /// Stores a chunk of an update whose total size is `size` bytes. Chunks must arrive in order,
     /// and offset 0 restarts the upload.
-    fn put_part(&self, offset: u64, size: u64, part: Bytes) -> ClusterResult<OfferedUpdate>;
+    fn put_chunk(&self, offset: u64, size: u64, chunk: Bytes) -> ClusterResult<OfferedUpdate>;
 
     /// Starts downloading an update from a web server.
     fn fetch(&self, url: String) -> ClusterResult<()>;
@@ -127,11 +127,13 @@ pub struct NoUpdates;
 
 impl NoUpdates {
     /// The instructions for updating a node that is not an appliance.
-    pub const BY_HAND: &str = "this node runs on a system of its own: install the new program there as the old one was, and restart the service `posthouse`";
+    pub const MANUAL_UPDATE_NOTE: &str = "this node runs on a system of its own: install the new program there as the old one was, and restart the service `posthouse`";
 }
 
 fn refused<T: Send + 'static>() -> ClusterResult<T> {
-    Box::pin(std::future::ready(Err(ClusterError::Refused(NoUpdates::BY_HAND.to_owned()))))
+    Box::pin(std::future::ready(Err(ClusterError::Refused(
+        NoUpdates::MANUAL_UPDATE_NOTE.to_owned(),
+    ))))
 }
 
 impl UpdateControl for NoUpdates {
@@ -139,7 +141,7 @@ impl UpdateControl for NoUpdates {
         Box::pin(std::future::ready(Ok(UpdateStatus::default())))
     }
 
-    fn put_part(&self, _: u64, _: u64, _: Bytes) -> ClusterResult<OfferedUpdate> {
+    fn put_chunk(&self, _: u64, _: u64, _: Bytes) -> ClusterResult<OfferedUpdate> {
         refused()
     }
 

@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
-const BEGIN: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+const PROLOGUE: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <!DOCTYPE plist PUBLIC \"-//Apple//DTD PLIST 1.0//EN\" \"http://www.apple.com/DTDs/PropertyList-1.0.dtd\">\n\
     <plist version=\"1.0\">\n";
 
@@ -13,7 +13,7 @@ pub(crate) struct Dict(String);
 
 impl Dict {
     pub(crate) fn text(self, key: &str, text: &str) -> Self {
-        self.entry(key, &format!("<string>{}</string>", escaped(text)))
+        self.entry(key, &format!("<string>{}</string>", escape_xml(text)))
     }
 
     pub(crate) fn number(self, key: &str, number: u16) -> Self {
@@ -35,7 +35,7 @@ impl Dict {
 
     /// Returns a complete document with this dictionary as its root.
     pub(crate) fn document(self) -> String {
-        format!("{BEGIN}{}</plist>\n", self.element())
+        format!("{PROLOGUE}{}</plist>\n", self.element())
     }
 
     fn entry(mut self, key: &str, value: &str) -> Self {
@@ -50,8 +50,8 @@ impl Dict {
 
 /// Escapes text and drops the characters that XML cannot represent, because one of them would
 /// invalidate the whole document.
-fn escaped(text: &str) -> String {
-    let sayable = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
-    let text: String = text.chars().filter(sayable).collect();
+fn escape_xml(text: &str) -> String {
+    let is_representable = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
+    let text: String = text.chars().filter(is_representable).collect();
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -16,38 +16,38 @@ pub(crate) enum SignError {
     Unusable(String),
     /// The key type is one that devices may not support, such as Ed25519.
     #[error("only RSA and ECDSA keys sign profiles")]
-    Kind,
+    UnsupportedKeyType,
 }
 
 /// The algorithms that are used with one key type.
-struct Method {
+struct SigningMethod {
     scheme: SignatureScheme,
     hash: &'static Algorithm,
     /// The DER-encoded identifier of the digest algorithm.
-    hash_name: &'static [u8],
+    digest_algorithm: &'static [u8],
     /// The DER-encoded identifier of the signature algorithm.
-    name: &'static [u8],
+    signature_algorithm: &'static [u8],
 }
 
 // ring signs with P-384 only over SHA-384, and a message uses a single digest algorithm.
-const METHODS: [Method; 3] = [
-    Method {
+const METHODS: [SigningMethod; 3] = [
+    SigningMethod {
         scheme: SignatureScheme::RSA_PKCS1_SHA256,
         hash: &SHA256,
-        hash_name: SHA_256,
-        name: RSA_ENCRYPTION,
+        digest_algorithm: SHA_256,
+        signature_algorithm: RSA_ENCRYPTION,
     },
-    Method {
+    SigningMethod {
         scheme: SignatureScheme::ECDSA_NISTP256_SHA256,
         hash: &SHA256,
-        hash_name: SHA_256,
-        name: ECDSA_WITH_SHA_256,
+        digest_algorithm: SHA_256,
+        signature_algorithm: ECDSA_WITH_SHA_256,
     },
-    Method {
+    SigningMethod {
         scheme: SignatureScheme::ECDSA_NISTP384_SHA384,
         hash: &SHA384,
-        hash_name: SHA_384,
-        name: ECDSA_WITH_SHA_384,
+        digest_algorithm: SHA_384,
+        signature_algorithm: ECDSA_WITH_SHA_384,
     },
 ];
 
@@ -84,12 +84,13 @@ pub(crate) fn sign(
 ) -> Result<Vec<u8>, SignError> {
     let unusable = |error: rustls::Error| SignError::Unusable(error.to_string());
     // Parse every certificate, because a malformed one would invalidate the whole message.
-    let names = key.cert.iter().map(|one| named(one)).collect::<Result<Vec<_>, _>>()?;
+    let names =
+        key.cert.iter().map(|one| issuer_and_serial_number(one)).collect::<Result<Vec<_>, _>>()?;
     let name = names.first().ok_or_else(|| SignError::Unusable("there is none".to_owned()))?;
     let (method, signer) = METHODS
         .iter()
         .find_map(|method| Some((method, key.key.choose_scheme(&[method.scheme])?)))
-        .ok_or(SignError::Kind)?;
+        .ok_or(SignError::UnsupportedKeyType)?;
 
     let attributes = set([
         attribute(CONTENT_TYPE, DATA),
@@ -99,13 +100,13 @@ pub(crate) fn sign(
     // The attributes are signed with the SET tag, although the message encodes them with an
     // implicit tag (§5.4).
     let signature = signer.sign(&element(SET, &attributes)).map_err(unusable)?;
-    let hash = element(SEQUENCE, method.hash_name);
+    let hash = element(SEQUENCE, method.digest_algorithm);
     let signer = [
         VERSION_1,
         name,
         &hash,
         &element(CONTEXT_0, &attributes),
-        &element(SEQUENCE, method.name),
+        &element(SEQUENCE, method.signature_algorithm),
         &element(OCTET_STRING, &signature),
     ];
     let content = element(CONTEXT_0, &element(OCTET_STRING, content));
@@ -121,7 +122,7 @@ pub(crate) fn sign(
 }
 
 /// Encodes the `IssuerAndSerialNumber` that identifies a certificate in the message.
-fn named(certificate: &[u8]) -> Result<Vec<u8>, SignError> {
+fn issuer_and_serial_number(certificate: &[u8]) -> Result<Vec<u8>, SignError> {
     match parse_x509_certificate(certificate) {
         Ok(([], read)) => {
             let number = element(INTEGER, read.raw_serial());
@@ -179,11 +180,11 @@ mod tests {
         CertifiedKey::new(chain, provider.key_provider.load_private_key(key).unwrap())
     }
 
-    fn openssl(folder: &Path, words: &str) -> Output {
-        Command::new("openssl").args(words.split(' ')).current_dir(folder).output().unwrap()
+    fn openssl(folder: &Path, args: &str) -> Output {
+        Command::new("openssl").args(args.split(' ')).current_dir(folder).output().unwrap()
     }
 
-    fn authority(name: &str) -> CertificateParams {
+    fn ca_params(name: &str) -> CertificateParams {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -191,12 +192,12 @@ mod tests {
     }
 
     /// Returns a server certificate followed by its intermediate certificate, and the root CA.
-    fn certified(key: &KeyPair) -> (String, String) {
+    fn issue_chain(key: &KeyPair) -> (String, String) {
         let (top, between) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
-        let root = authority("Root").self_signed(&top).unwrap().pem();
-        let top = Issuer::new(authority("Root"), top);
-        let above = authority("Between").signed_by(&between, &top).unwrap().pem();
-        let between = Issuer::new(authority("Between"), between);
+        let root = ca_params("Root").self_signed(&top).unwrap().pem();
+        let top = Issuer::new(ca_params("Root"), top);
+        let above = ca_params("Between").signed_by(&between, &top).unwrap().pem();
+        let between = Issuer::new(ca_params("Between"), between);
         let mut params = CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         (params.signed_by(key, &between).unwrap().pem() + &above, root)
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn openssl_accepts_each_kind_of_key_and_gives_the_content_back() {
+    fn openssl_verifies_signatures_of_each_key_type() {
         let folder = tempdir().unwrap();
         let folder = folder.path();
         let long = "<string>Müller</string>\r\n\n".repeat(5_000);
@@ -218,34 +219,34 @@ mod tests {
             KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap(),
             KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap(),
         ] {
-            let (chain, root) = certified(&key);
+            let (chain, root) = issue_chain(&key);
             let key = read(&chain, &key.serialize_pem());
             std::fs::write(folder.join("root"), root).unwrap();
             for content in [&long, ""] {
                 let signed = sign(content.as_bytes(), &key, UtcDateTime::now());
                 std::fs::write(folder.join("signed"), signed.unwrap()).unwrap();
-                for words in [
+                for args in [
                     "smime -verify -inform DER -noverify -in signed",
                     "cms -verify -inform DER -purpose any -CAfile root -in signed",
                 ] {
-                    let output = openssl(folder, words);
-                    let said = String::from_utf8_lossy(&output.stderr);
-                    assert!(output.status.success(), "{key:?}, {words}: {said}");
-                    assert!(output.stdout == content.as_bytes(), "{key:?}, {words}");
+                    let output = openssl(folder, args);
+                    let stderr = String::from_utf8_lossy(&output.stderr);
+                    assert!(output.status.success(), "{key:?}, {args}: {stderr}");
+                    assert!(output.stdout == content.as_bytes(), "{key:?}, {args}");
                 }
             }
         }
     }
 
     #[test]
-    fn what_cannot_sign_is_an_error() {
+    fn unsupported_key_or_invalid_chain_is_an_error() {
         let modern = KeyPair::generate_for(&PKCS_ED25519).unwrap();
-        let key = read(&certified(&modern).0, &modern.serialize_pem());
+        let key = read(&issue_chain(&modern).0, &modern.serialize_pem());
         let found = sign(b"content", &key, UtcDateTime::now()).unwrap_err();
-        assert!(matches!(found, SignError::Kind), "{found}");
+        assert!(matches!(found, SignError::UnsupportedKeyType), "{found}");
 
         let key = KeyPair::generate().unwrap();
-        let (chain, key) = (certified(&key).0, key.serialize_pem());
+        let (chain, key) = (issue_chain(&key).0, key.serialize_pem());
         let stray = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
         for chain in [format!("{chain}{stray}"), format!("{stray}{chain}"), String::new()] {
             let found = sign(b"content", &read(&chain, &key), UtcDateTime::now()).unwrap_err();

@@ -2,30 +2,30 @@
 
 use axum::http::StatusCode;
 use posthouse_directory::Rights;
-use posthouse_http::{API_PREFIX, Need, OPERATIONS, Operation};
+use posthouse_http::{API_PREFIX, OPERATIONS, Operation, Permission};
 use serde_json::Value;
 
 use crate::support::{Client, PASSWORD, TestNode};
 
-const NOBODY: &str = "00000000-0000-7000-8000-000000000000";
+const UNKNOWN_ID: &str = "00000000-0000-7000-8000-000000000000";
 
 fn path(operation: &Operation) -> String {
     let path = operation.path.replace("/queue/{id}", "/queue/77");
-    format!("{API_PREFIX}{}", path.replace("{id}", NOBODY).replace("{name}", "no.such.setting"))
+    format!("{API_PREFIX}{}", path.replace("{id}", UNKNOWN_ID).replace("{name}", "no.such.setting"))
 }
 
 /// Returns a client with a new session for `name`.
 async fn session(node: &TestNode, name: &str) -> Client {
     let address = "192.0.2.7".parse().unwrap();
-    let origin = posthouse_auth::Origin::new(posthouse_auth::Service::Http, address)
-        .under_tls(posthouse_auth::TlsFacts::default());
-    let identity = node.context.auth.password(name, PASSWORD, &origin).await.unwrap();
+    let origin = posthouse_auth::LoginOrigin::new(posthouse_auth::Service::Http, address)
+        .with_tls(posthouse_auth::TlsSessionInfo::default());
+    let identity = node.context.auth.verify_password(name, PASSWORD, &origin).await.unwrap();
     let token = node.context.auth.create_session(&identity, address.into()).await.unwrap();
     Client { cookie: Some(format!("__Host-posthouse={token}")), ..node.client() }
 }
 
 #[test]
-fn the_openapi_document_describes_the_table_and_nothing_else() {
+fn openapi_document_matches_the_operation_table() {
     let document: Value = serde_json::from_str(&posthouse_http::openapi()).unwrap();
     let mut described: Vec<String> = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -42,7 +42,7 @@ fn the_openapi_document_describes_the_table_and_nothing_else() {
 }
 
 #[test]
-fn the_document_that_the_pages_are_typed_by_is_current() {
+fn checked_in_openapi_document_is_current() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/openapi.json");
     let stored = std::fs::read_to_string(path).unwrap();
     assert!(
@@ -52,7 +52,7 @@ fn the_document_that_the_pages_are_typed_by_is_current() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_are_refused_every_operation_but_signing_on() {
+async fn unauthenticated_clients_reach_only_anonymous_operations() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     for operation in OPERATIONS {
@@ -62,21 +62,27 @@ async fn strangers_are_refused_every_operation_but_signing_on() {
         let token_from_elsewhere = Client { bearer: Some(node.token.clone()), ..node.client() };
         for mut client in [node.client(), wrong_cookie, wrong_token.clone(), token_from_elsewhere] {
             let with_token = client.bearer.is_some();
-            let answer = client.send(operation.method, &path(operation), None).await;
-            let refused = answer.status == StatusCode::UNAUTHORIZED;
-            if operation.need != Need::Nobody || with_token {
-                assert!(refused, "{operation:?}: {}", answer.status);
-                assert!(!answer.text().contains(NOBODY), "{operation:?} repeats what was asked");
+            let response = client.send(operation.method, &path(operation), None).await;
+            let refused = response.status == StatusCode::UNAUTHORIZED;
+            if operation.need != Permission::Anonymous || with_token {
+                assert!(refused, "{operation:?}: {}", response.status);
+                assert!(
+                    !response.text().contains(UNKNOWN_ID),
+                    "{operation:?} repeats what was asked"
+                );
             }
         }
     }
-    let strangers: Vec<&str> =
-        OPERATIONS.iter().filter(|one| one.need == Need::Nobody).map(|one| one.path).collect();
-    assert_eq!(strangers, ["/setup", "/session", "/session/negotiate", "/start", "/logos/{name}"]);
+    let anonymous: Vec<&str> = OPERATIONS
+        .iter()
+        .filter(|one| one.need == Permission::Anonymous)
+        .map(|one| one.path)
+        .collect();
+    assert_eq!(anonymous, ["/setup", "/session", "/session/negotiate", "/start", "/logos/{name}"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_operation_asks_for_the_right_that_the_table_names() {
+async fn every_operation_enforces_its_permission() {
     let node = TestNode::start().await;
     for (name, rights) in [
         ("nobody", Rights::None),
@@ -87,28 +93,32 @@ async fn every_operation_asks_for_the_right_that_the_table_names() {
         node.user(name, rights, node.domain).await;
         let mut client = session(&node, name).await;
         for operation in OPERATIONS {
-            let mut answer = client.send(operation.method, &path(operation), None).await;
+            let mut response = client.send(operation.method, &path(operation), None).await;
             // The previous operation logged out.
-            if answer.status == StatusCode::UNAUTHORIZED {
+            if response.status == StatusCode::UNAUTHORIZED {
                 client = session(&node, name).await;
-                answer = client.send(operation.method, &path(operation), None).await;
+                response = client.send(operation.method, &path(operation), None).await;
             }
-            let refused = answer.status == StatusCode::FORBIDDEN;
+            let refused = response.status == StatusCode::FORBIDDEN;
             assert_eq!(
                 !refused,
-                operation.need.is_met_by(rights),
+                operation.need.is_granted_by(rights),
                 "{name} {operation:?}: {} {}",
-                answer.status,
-                answer.text()
+                response.status,
+                response.text()
             );
-            assert_ne!(answer.status, StatusCode::METHOD_NOT_ALLOWED, "{operation:?} has no route");
-            assert!(answer.status.as_u16() != 500, "{operation:?}: {}", answer.text());
+            assert_ne!(
+                response.status,
+                StatusCode::METHOD_NOT_ALLOWED,
+                "{operation:?} has no route"
+            );
+            assert!(response.status.as_u16() != 500, "{operation:?}: {}", response.text());
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_that_another_origin_asks_for_are_refused() {
+async fn cross_origin_writes_are_rejected() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     let mut client = session(&node, "admin").await;
@@ -119,20 +129,21 @@ async fn changes_that_another_origin_asks_for_are_refused() {
             &[("x-posthouse-request", "1"), ("origin", "https://evil.example")],
             &[("x-posthouse-request", "1"), ("sec-fetch-site", "cross-site")],
         ] {
-            let answer = client.send_with(operation.method, &path(operation), None, headers).await;
-            assert_eq!(answer.status, StatusCode::FORBIDDEN, "{operation:?} {headers:?}");
+            let response =
+                client.send_with(operation.method, &path(operation), None, headers).await;
+            assert_eq!(response.status, StatusCode::FORBIDDEN, "{operation:?} {headers:?}");
         }
     }
     let mut command_line = node.command_line();
-    let answer = command_line.send_with("POST", "/api/v1/queue/retry", None, &[]).await;
-    assert_eq!(answer.status, StatusCode::NO_CONTENT, "the token proves enough");
+    let response = command_line.send_with("POST", "/api/v1/queue/retry", None, &[]).await;
+    assert_eq!(response.status, StatusCode::NO_CONTENT, "the token proves enough");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unknown_operations_and_strange_paths_reach_nothing() {
+async fn unknown_operations_and_path_traversal_are_rejected() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut client = node.signed_on("admin").await;
+    let mut client = node.login("admin").await;
     for (method, path, status) in [
         ("GET", "/api/v1/no-such-thing", 404),
         ("GET", "/api/v2/users", 200), // This path is served by the web UI, not the API.
@@ -146,9 +157,9 @@ async fn unknown_operations_and_strange_paths_reach_nothing() {
         ("GET", "/assets/%2e%2e/index.html", 404),
         ("POST", "/index.html", 405),
     ] {
-        let answer = client.send(method, path, None).await;
-        assert_eq!(answer.status.as_u16(), status, "{method} {path}: {}", answer.text());
-        assert!(!answer.text().contains("[package]"));
+        let response = client.send(method, path, None).await;
+        assert_eq!(response.status.as_u16(), status, "{method} {path}: {}", response.text());
+        assert!(!response.text().contains("[package]"));
     }
 }
 
@@ -156,7 +167,7 @@ async fn unknown_operations_and_strange_paths_reach_nothing() {
 async fn every_error_is_a_problem_document() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut client = node.signed_on("admin").await;
+    let mut client = node.login("admin").await;
     let (far, last) = (u64::from(u32::MAX) << 16, u64::MAX);
     for (method, path, status) in [
         ("GET", "no-such-thing".to_owned(), 404),
@@ -173,11 +184,11 @@ async fn every_error_is_a_problem_document() {
         ("DELETE", format!("queue/{last}"), 404),
         ("DELETE", format!("queue/{last}0"), 400),
     ] {
-        let answer = client.send(method, &format!("/api/v1/{path}"), None).await;
-        let text = format!("{method} {path}: {}", answer.text());
-        assert_eq!(answer.status.as_u16(), status, "{text}");
-        assert_eq!(answer.header("content-type"), "application/problem+json", "{text}");
-        let problem = answer.json();
+        let response = client.send(method, &format!("/api/v1/{path}"), None).await;
+        let text = format!("{method} {path}: {}", response.text());
+        assert_eq!(response.status.as_u16(), status, "{text}");
+        assert_eq!(response.header("content-type"), "application/problem+json", "{text}");
+        let problem = response.json();
         assert_eq!(problem["status"], status, "{text}");
         assert_ne!(problem["message"], "", "{text}");
     }

@@ -5,18 +5,18 @@ use posthouse_directory::{AccountId, Change, Person, Rights};
 use posthouse_store::{MailboxId, Request, Response};
 use serde_json::{Value, json};
 
-use crate::support::{Answer, Client, TestNode};
+use crate::support::{Client, TestNode, TestResponse};
 
 async fn started() -> (TestNode, Client) {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let client = node.signed_on("admin").await;
+    let client = node.login("admin").await;
     (node, client)
 }
 
-fn expect(answer: Answer, status: u16) -> Value {
-    assert_eq!(answer.status.as_u16(), status, "{}", answer.text());
-    if answer.body.is_empty() { Value::Null } else { answer.json() }
+fn expect(response: TestResponse, status: u16) -> Value {
+    assert_eq!(response.status.as_u16(), status, "{}", response.text());
+    if response.body.is_empty() { Value::Null } else { response.json() }
 }
 
 async fn mailbox(node: &TestNode, id: &Value) -> Response {
@@ -25,7 +25,7 @@ async fn mailbox(node: &TestNode, id: &Value) -> Response {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_user_has_a_mailbox_a_sign_on_and_can_be_renamed() {
+async fn new_user_has_a_mailbox_can_log_in_and_can_be_renamed() {
     let (node, mut admin) = started().await;
     let body = json!({
         "name": "Anna", "display_name": "Anna Adler", "addresses": ["anna.adler"],
@@ -61,7 +61,7 @@ async fn a_user_has_a_mailbox_a_sign_on_and_can_be_renamed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_wrong_is_named_with_the_field() {
+async fn validation_errors_name_the_field() {
     let (node, mut admin) = started().await;
     let long = "x".repeat(300);
     for (path, body, status, field) in [
@@ -97,8 +97,8 @@ async fn what_is_wrong_is_named_with_the_field() {
             "bind_password",
         ),
     ] {
-        let answer = admin.send("POST", &format!("/api/v1/{path}"), Some(body.clone())).await;
-        let problem = expect(answer, status);
+        let response = admin.send("POST", &format!("/api/v1/{path}"), Some(body.clone())).await;
+        let problem = expect(response, status);
         assert_eq!(problem["field"], field, "{body}: {problem}");
     }
     let twice =
@@ -112,7 +112,7 @@ async fn what_is_wrong_is_named_with_the_field() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_room_is_made_changed_and_removed_and_its_mail_goes_to_who_looks_after_it() {
+async fn room_can_be_managed_and_its_mail_goes_to_its_managers() {
     let (_node, mut admin) = started().await;
     let anna =
         expect(admin.send("POST", "/api/v1/users", Some(json!({"name": "anna"}))).await, 201);
@@ -138,7 +138,7 @@ async fn a_room_is_made_changed_and_removed_and_its_mail_goes_to_who_looks_after
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_change_of_a_user_does_not_name_stays_and_a_refused_one_changes_nothing() {
+async fn user_patch_is_atomic_and_keeps_omitted_fields() {
     let (node, mut admin) = started().await;
     let body = json!({
         "name": "anna", "password": "a good password 1", "quota_items": 7, "description": "first",
@@ -182,12 +182,12 @@ async fn what_a_change_of_a_user_does_not_name_stays_and_a_refused_one_changes_n
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_come_and_go_without_touching_the_others() {
+async fn member_edits_leave_other_members_unchanged() {
     let (_node, mut admin) = started().await;
     let mut ids = Vec::new();
     for name in ["anna", "otto", "eva"] {
-        let made = admin.send("POST", "/api/v1/users", Some(json!({ "name": name }))).await;
-        ids.push(expect(made, 201)["id"].clone());
+        let created = admin.send("POST", "/api/v1/users", Some(json!({ "name": name }))).await;
+        ids.push(expect(created, 201)["id"].clone());
     }
     let group = json!({"name": "team", "members": [ids[0]]});
     let group = expect(admin.send("POST", "/api/v1/groups", Some(group)).await, 201);
@@ -210,7 +210,7 @@ async fn members_come_and_go_without_touching_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_full_administrator_stays_f8_1_6() {
+async fn last_full_administrator_cannot_be_removed_f8_1_6() {
     let (_node, mut admin) = started().await;
     let me = expect(admin.get("/api/v1/session").await, 200);
     let path = format!("/api/v1/users/{}", me["id"].as_str().unwrap());
@@ -225,7 +225,7 @@ async fn the_last_full_administrator_stays_f8_1_6() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn secrets_are_in_no_answer() {
+async fn responses_contain_no_secrets() {
     let (node, mut admin) = started().await;
     const CANARY: &str = "canary-7Qx-secret";
     let user = json!({"name": "anna", "password": CANARY});
@@ -249,7 +249,7 @@ async fn secrets_are_in_no_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stored_password_goes_to_no_other_place() {
+async fn stored_bind_password_is_not_sent_to_another_server() {
     let (node, mut admin) = started().await;
     let body = json!({"directory_domain": "ad.example.test", "bind_name": "reader",
         "bind_password": "first-secret", "controllers": ["dc1.ad.example.test"]});
@@ -290,7 +290,7 @@ async fn a_stored_password_goes_to_no_other_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn settings_are_checked_stored_and_go_back_to_their_default() {
+async fn settings_are_validated_stored_and_reset() {
     let (node, mut admin) = started().await;
     let path = "/api/v1/settings/ldap.time_limit_seconds";
     expect(admin.send("PUT", path, Some(json!({"value": 44}))).await, 200);
@@ -308,7 +308,7 @@ async fn settings_are_checked_stored_and_go_back_to_their_default() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn domains_are_made_renamed_and_removed_when_empty() {
+async fn domains_are_created_renamed_and_removed_when_empty() {
     let (_node, mut admin) = started().await;
     let branch = json!({"name": "Branch.test", "aliases": ["zweig.test"]});
     let branch = expect(admin.send("POST", "/api/v1/domains", Some(branch)).await, 201);
@@ -328,11 +328,11 @@ async fn domains_are_made_renamed_and_removed_when_empty() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn demo_users_have_mail_and_can_sign_on() {
+async fn demo_users_have_mail_and_can_log_in() {
     let (node, mut admin) = started().await;
-    let answer = admin.send("POST", "/api/v1/demo/users", Some(json!({"count": 120}))).await;
-    assert_eq!(answer.status, StatusCode::OK);
-    let text = answer.text();
+    let response = admin.send("POST", "/api/v1/demo/users", Some(json!({"count": 120}))).await;
+    assert_eq!(response.status, StatusCode::OK);
+    let text = response.text();
     let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!(
         lines.iter().map(|line| line["done"].as_u64().unwrap()).collect::<Vec<_>>(),
@@ -405,7 +405,7 @@ async fn the_queue_is_listed_retried_and_emptied() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_command_line_of_this_machine_needs_no_session() {
+async fn local_command_line_needs_no_session() {
     // Nobody signs in here, because a first sign-in adds an audit entry in the background.
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
@@ -420,7 +420,7 @@ async fn the_command_line_of_this_machine_needs_no_session() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_stays_while_an_access_rule_names_it() {
+async fn group_used_by_an_access_rule_cannot_be_removed() {
     let (node, mut client) = started().await;
     let group = json!({"name": "interns"});
     let group = expect(client.send("POST", "/api/v1/groups", Some(group)).await, 201);
@@ -453,8 +453,8 @@ async fn a_local_user_has_a_photo_until_it_is_removed() {
         ("as large as it may be", jpeg(Person::MAX_PHOTO), 204),
         ("another one", jpeg(1_000), 204),
     ] {
-        let answer = admin.send_file("PUT", &path, &file).await;
-        assert_eq!(answer.status.as_u16(), status, "{what}: {}", answer.text());
+        let response = admin.send_file("PUT", &path, &file).await;
+        assert_eq!(response.status.as_u16(), status, "{what}: {}", response.text());
     }
     let mut changed = expect(admin.get(&user).await, 200);
     assert_eq!(changed["has_photo"], true);
@@ -468,12 +468,12 @@ async fn a_local_user_has_a_photo_until_it_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_sign_on_is_shown_and_who_is_new_is_not_idle() {
+async fn last_login_is_shown_and_new_users_are_not_idle() {
     let (node, mut admin) = started().await;
     for name in ["anna", "ben"] {
         node.user(name, Rights::None, node.domain).await;
     }
-    node.signed_on("anna").await;
+    node.login("anna").await;
     // The last login is recorded asynchronously.
     let anna = loop {
         let found = expect(admin.get("/api/v1/users?search=anna").await, 200)["items"][0].clone();
@@ -491,7 +491,7 @@ async fn the_last_sign_on_is_shown_and_who_is_new_is_not_idle() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mail_limits_of_users_come_from_themselves_their_template_and_their_groups() {
+async fn mail_limits_come_from_user_template_and_groups() {
     let (node, mut admin) = started().await;
     let template = json!({"name": "shift", "own_domain_only": true, "max_message_bytes": 5000});
     let template = expect(admin.send("POST", "/api/v1/templates", Some(template)).await, 201);
@@ -524,13 +524,13 @@ async fn mail_limits_of_users_come_from_themselves_their_template_and_their_grou
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_removed_users_mailbox_goes_only_to_somebody_who_can_take_it() {
+async fn mailbox_transfer_requires_a_valid_target() {
     let (node, mut admin) = started().await;
     let mut paths = Vec::new();
     for (name, quota) in [("anna", None), ("ben", None), ("full", Some(1))] {
         let body = json!({"name": name, "quota_bytes": quota});
-        let made = expect(admin.send("POST", "/api/v1/users", Some(body)).await, 201);
-        paths.push((made["id"].as_str().unwrap().to_owned(), made["successor"].is_null()));
+        let created = expect(admin.send("POST", "/api/v1/users", Some(body)).await, 201);
+        paths.push((created["id"].as_str().unwrap().to_owned(), created["successor"].is_null()));
     }
     let [(anna, _), (ben, _), (full, _)] = &paths[..] else { panic!("{paths:?}") };
     let mailbox = MailboxId(anna.parse().unwrap());
@@ -578,8 +578,10 @@ async fn a_removed_users_mailbox_goes_only_to_somebody_who_can_take_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_user_whom_a_directory_still_has_is_only_disabled() {
-    use posthouse_directory::{Origin, SourceId, SourceKind, SourceSpec, SourceTls, State};
+async fn removing_a_mapped_user_only_disables_the_account() {
+    use posthouse_directory::{
+        AccountOrigin, AccountState, SourceId, SourceKind, SourceSpec, SourceTls,
+    };
     let (node, mut admin) = started().await;
     let source = SourceId(uuid::Uuid::from_u128(7));
     let spec = SourceSpec {
@@ -595,7 +597,7 @@ async fn a_user_whom_a_directory_still_has_is_only_disabled() {
         bind_secret: Vec::new(),
         base: String::new(),
         user_filter: String::new(),
-        removal_threshold_percent: SourceSpec::REMOVAL_THRESHOLD,
+        removal_threshold_percent: SourceSpec::DEFAULT_REMOVAL_THRESHOLD,
         enabled: false,
         watermark: None,
         problem: String::new(),
@@ -603,7 +605,7 @@ async fn a_user_whom_a_directory_still_has_is_only_disabled() {
     node.change(Change::PutSource(Box::new(spec))).await;
     let id = node.user("carla", Rights::None, node.domain).await;
     let mut carla = node.context.directory.account(id).unwrap().as_ref().clone();
-    carla.origin = Origin::Mapped { source, key: vec![1], dn: "CN=Carla".into() };
+    carla.origin = AccountOrigin::Mapped { source, key: vec![1], dn: "CN=Carla".into() };
     node.change(Change::PutAccount(Box::new(carla))).await;
     let path = format!("/api/v1/users/{}", id.0);
 
@@ -613,7 +615,7 @@ async fn a_user_whom_a_directory_still_has_is_only_disabled() {
     let shown = expect(admin.get(&path).await, 200);
     assert_eq!((&shown["enabled"], &shown["removable"]), (&json!(false), &json!(false)));
 
-    let state = State::Disabled(State::GONE_THERE.into());
+    let state = AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.into());
     node.change(Change::SetState { account: id, state }).await;
     expect(admin.send("DELETE", &path, None).await, 204);
     expect(admin.get(&path).await, 404);
@@ -668,7 +670,7 @@ async fn a_quota_of_0_is_unlimited_however_it_is_given() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_may_send_as_a_group_until_somebody_says_otherwise() {
+async fn group_send_as_is_kept_when_the_field_is_omitted() {
     let (node, mut admin) = started().await;
     let team = json!({"name": "team", "addresses": ["team", "team+x"]});
     let mut team = expect(admin.send("POST", "/api/v1/groups", Some(team)).await, 201);
@@ -694,7 +696,7 @@ async fn members_may_send_as_a_group_until_somebody_says_otherwise() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_says_who_may_write_to_it() {
+async fn group_sender_restrictions_can_be_set_and_reset() {
     let (node, mut admin) = started().await;
     let team = json!({"name": "team", "addresses": ["team"]});
     let mut team = expect(admin.send("POST", "/api/v1/groups", Some(team)).await, 201);
@@ -718,7 +720,7 @@ async fn a_group_says_who_may_write_to_it() {
         team = expect(admin.send("PUT", &path, Some(team)).await, 200);
         let got = (&team["senders"], &team["senders_decided_here"]);
         assert_eq!(got, (&json!(shown), &json!(decided)), "{given}");
-        assert_eq!(node.context.directory.own_writers(id).is_some(), decided);
+        assert_eq!(node.context.directory.local_sender_restrictions(id).is_some(), decided);
     }
     team["senders"] = json!("some");
     let refused = admin.send("PUT", &path, Some(team)).await;
@@ -728,7 +730,7 @@ async fn a_group_says_who_may_write_to_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn aliases_may_have_the_sign_and_a_check_says_why_an_address_works() {
+async fn aliases_allow_subaddresses_and_resolution_lists_steps() {
     let (_node, mut admin) = started().await;
     expect(admin.send("POST", "/api/v1/users", Some(json!({"name": "anna"}))).await, 201);
     let alias = json!({"name": "anna+shop", "targets": ["anna+orders"]});
@@ -747,14 +749,15 @@ async fn aliases_may_have_the_sign_and_a_check_says_why_an_address_works() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_pages_overwrite_no_script_that_was_written_by_hand() {
-    use posthouse_filter::rules::{MAX_SCRIPTS, PAGES, Stored, scripts};
+async fn saving_rules_preserves_hand_written_scripts() {
+    use posthouse_filter::rules::{MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, scripts};
     let node = TestNode::start().await;
     let anna = node.user("anna", Rights::None, node.domain).await.0;
-    let mut client = node.signed_on("anna").await;
+    let mut client = node.login("anna").await;
     let write = async |name: &str, text: &str| {
         node.change(
-            Stored { name: name.into(), text: text.into(), active: name == PAGES }.put(anna),
+            StoredScript { name: name.into(), text: text.into(), active: name == WEB_UI_SCRIPT }
+                .put(anna),
         )
         .await;
     };
@@ -762,14 +765,14 @@ async fn the_pages_overwrite_no_script_that_was_written_by_hand() {
     let mut save =
         async || client.send("PUT", "/api/v1/session/rules", Some(rules.clone())).await.status;
     for text in ["keep; # 1", "keep; # 2"] {
-        write(PAGES, text).await;
+        write(WEB_UI_SCRIPT, text).await;
         assert_eq!(save().await, StatusCode::OK);
     }
     for number in 3..MAX_SCRIPTS {
         write(&number.to_string(), "stop;").await;
     }
     assert_eq!(save().await, StatusCode::OK, "what the pages wrote needs no copy");
-    write(PAGES, "keep; # 3").await;
+    write(WEB_UI_SCRIPT, "keep; # 3").await;
     assert!(save().await.is_client_error());
     let all = scripts(&node.context.directory, anna);
     let mut kept: Vec<_> = all.iter().filter_map(|one| one.text.strip_prefix("keep; # ")).collect();
@@ -778,7 +781,7 @@ async fn the_pages_overwrite_no_script_that_was_written_by_hand() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn groups_of_networks_stand_in_lists_and_rules_of_mail_and_stay_while_they_do() {
+async fn network_group_used_by_mail_rules_cannot_be_removed() {
     let node = TestNode::start().await;
     let mut client = node.command_line();
     let mut put =
@@ -799,7 +802,7 @@ async fn groups_of_networks_stand_in_lists_and_rules_of_mail_and_stay_while_they
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn others_read_how_mail_must_reach_our_domains() {
+async fn mta_sts_policy_is_served_for_local_domains() {
     let node = TestNode::start().await;
     let read = async |host| {
         node.client().send_with("GET", "/.well-known/mta-sts.txt", None, &[("host", host)]).await
@@ -811,14 +814,14 @@ async fn others_read_how_mail_must_reach_our_domains() {
             value,
         }))
         .await;
-        let answer = read("MTA-STS.example.test:443").await;
-        assert_eq!(answer.status.as_u16(), status, "{mode}");
+        let response = read("MTA-STS.example.test:443").await;
+        assert_eq!(response.status.as_u16(), status, "{mode}");
         if status == 200 {
             let policy = format!(
                 "version: STSv1\r\nmode: {mode}\r\nmx: mail.example.test\r\nmax_age: 604800\r\n"
             );
             assert_eq!(
-                (answer.text(), answer.header("content-type")),
+                (response.text(), response.header("content-type")),
                 (policy, "text/plain; charset=utf-8")
             );
         }

@@ -3,16 +3,16 @@
 use posthouse_directory::{Change, Rights};
 use serde_json::{Value, json};
 
-use crate::support::{Answer, Client, TestNode};
+use crate::support::{Client, TestNode, TestResponse};
 
 async fn send(client: &mut Client, method: &str, path: &str, body: Value, status: u16) -> Value {
     let body = (!body.is_null()).then_some(body);
-    let answer = client.send(method, &format!("/api/v1/{path}"), body).await;
-    assert_eq!(answer.status.as_u16(), status, "{method} {path}: {}", answer.text());
-    if answer.body.is_empty() { Value::Null } else { answer.json() }
+    let response = client.send(method, &format!("/api/v1/{path}"), body).await;
+    assert_eq!(response.status.as_u16(), status, "{method} {path}: {}", response.text());
+    if response.body.is_empty() { Value::Null } else { response.json() }
 }
 
-async fn get(client: &mut Client, path: &str) -> Answer {
+async fn get(client: &mut Client, path: &str) -> TestResponse {
     client.send("GET", &format!("/api/v1/{path}"), None).await
 }
 
@@ -24,9 +24,10 @@ async fn own(client: &mut Client, kind: &str) -> String {
 }
 
 async fn import(client: &mut Client, path: &str, file: &str) -> Value {
-    let answer = client.send_file("POST", &format!("/api/v1/{path}/import"), file.as_bytes()).await;
-    assert_eq!(answer.status.as_u16(), 200, "{}", answer.text());
-    answer.json()
+    let response =
+        client.send_file("POST", &format!("/api/v1/{path}/import"), file.as_bytes()).await;
+    assert_eq!(response.status.as_u16(), 200, "{}", response.text());
+    response.json()
 }
 
 fn counts(found: &Value) -> [u64; 5] {
@@ -38,12 +39,12 @@ async fn started() -> (TestNode, Client, Client) {
     for name in ["anna", "berta"] {
         node.user(name, Rights::None, node.domain).await;
     }
-    let (anna, berta) = (node.signed_on("anna").await, node.signed_on("berta").await);
+    let (anna, berta) = (node.login("anna").await, node.login("berta").await);
     (node, anna, berta)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_calendar_is_made_named_shared_and_removed() {
+async fn calendar_is_created_renamed_shared_and_removed() {
     let (node, mut anna, mut berta) = started().await;
     let all = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
     let kinds: Vec<&str> =
@@ -52,20 +53,20 @@ async fn a_calendar_is_made_named_shared_and_removed() {
         assert!(kinds.contains(&usual), "{kinds:?}");
     }
     let wanted = json!({"name": "Work", "kind": "calendar"});
-    let made = send(&mut anna, "POST", "session/calendars", wanted, 201).await;
-    assert!(made["address"].as_str().unwrap().starts_with("https://mail.example.test/dav/cal/"));
-    let path = format!("session/calendars/{}", made["id"].as_str().unwrap());
+    let created = send(&mut anna, "POST", "session/calendars", wanted, 201).await;
+    assert!(created["address"].as_str().unwrap().starts_with("https://mail.example.test/dav/cal/"));
+    let path = format!("session/calendars/{}", created["id"].as_str().unwrap());
     send(&mut anna, "PUT", &path, json!({"name": " "}), 422).await;
     let named = send(&mut anna, "PUT", &path, json!({"name": "Trips"}), 200).await;
-    assert_eq!((&named["name"], &named["address"]), (&json!("Trips"), &made["address"]));
+    assert_eq!((&named["name"], &named["address"]), (&json!("Trips"), &created["address"]));
 
     let shares = format!("{path}/shares").replace("/calendars/", "/folders/");
-    for (who, why) in
+    for (who, reason) in
         [("anna@example.test", "own"), ("anna", "own"), ("nobody@example.test", "nobody called")]
     {
         let body = json!({"who": who, "access": "read"});
         let refused = send(&mut anna, "POST", &shares, body, 422).await;
-        assert!(refused["message"].as_str().unwrap().contains(why), "{who}: {refused}");
+        assert!(refused["message"].as_str().unwrap().contains(reason), "{who}: {refused}");
     }
     for (who, access) in [("berta@example.test", "read"), ("berta Example", "write")] {
         let body = json!({"who": who, "access": access});
@@ -79,7 +80,7 @@ async fn a_calendar_is_made_named_shared_and_removed() {
         (&other["name"], &other["access"], &other["owner"]["mail"]),
         (&json!("Trips"), &json!("write"), &json!("anna@example.test"))
     );
-    let end = format!("/shared-{}/", made["id"].as_str().unwrap());
+    let end = format!("/shared-{}/", created["id"].as_str().unwrap());
     assert!(other["address"].as_str().unwrap().ends_with(&end), "{other}");
     // The folder is only shared with Berta, so she cannot rename it or share it on through these
     // operations.
@@ -87,7 +88,7 @@ async fn a_calendar_is_made_named_shared_and_removed() {
 
     let who = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
     let items = who["items"].as_array().unwrap();
-    let one = items.iter().find(|one| one["id"] == made["id"]).unwrap();
+    let one = items.iter().find(|one| one["id"] == created["id"]).unwrap();
     let share = format!("{shares}/{}", one["shares"][0]["who"]["id"].as_str().unwrap());
     send(&mut anna, "DELETE", &share, Value::Null, 204).await;
     send(&mut anna, "DELETE", &share, Value::Null, 404).await;
@@ -95,12 +96,12 @@ async fn a_calendar_is_made_named_shared_and_removed() {
     send(&mut anna, "DELETE", &path, Value::Null, 204).await;
     let seen = send(&mut berta, "GET", "session/calendars", Value::Null, 200).await;
     assert_eq!(seen["others"], json!([]));
-    let owner = node.context.directory.login("anna").unwrap().id;
+    let owner = node.context.directory.user_by_login("anna").unwrap().id;
     assert_eq!(node.context.directory.shares_of(owner), []);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whom_the_address_book_hides_is_not_found_by_sharing() {
+async fn sharing_does_not_reveal_hidden_users() {
     let (node, mut anna, _) = started().await;
     let hidden = node.user("carla", Rights::None, node.domain).await;
     let mut account = node.context.directory.account(hidden).unwrap().as_ref().clone();
@@ -127,7 +128,7 @@ fn calendar(parts: &[String]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_calendar_file_comes_in_again_and_again_and_invites_nobody() {
+async fn calendar_import_is_idempotent_and_sends_no_invitations() {
     let (node, mut anna, _) = started().await;
     let path = own(&mut anna, "calendar").await;
     let task = "BEGIN:VTODO\r\nUID:t\r\nSUMMARY:Buy milk\r\nEND:VTODO\r\n".to_owned();
@@ -145,24 +146,28 @@ async fn a_calendar_file_comes_in_again_and_again_and_invites_nobody() {
     let file = get(&mut anna, &format!("{path}/export")).await;
     assert!(file.header("content-type").starts_with("text/calendar"));
     let text = file.text();
-    for (subject, is_there) in
+    for (subject, is_present) in
         [("One", true), ("Older", false), ("Two", false), ("Newer", true), ("Three", true)]
     {
-        assert_eq!(text.contains(&format!("SUMMARY:{subject}\r\n")), is_there, "{subject}: {text}");
+        assert_eq!(
+            text.contains(&format!("SUMMARY:{subject}\r\n")),
+            is_present,
+            "{subject}: {text}"
+        );
     }
     assert_eq!(counts(&import(&mut anna, &path, &text).await), [0, 0, 3, 0, 0]);
 
     let contacts = own(&mut anna, "contacts").await;
     for (path, file) in [(&path, "BEGIN:VCARD\nFN:A\nEND:VCARD\n"), (&contacts, text.as_str())] {
         let path = format!("/api/v1/{path}/import");
-        let answer = anna.send_file("POST", &path, file.as_bytes()).await;
-        assert_eq!(answer.status.as_u16(), 422, "{}", answer.text());
-        assert!(answer.text().contains(".vcf"), "{}", answer.text());
+        let response = anna.send_file("POST", &path, file.as_bytes()).await;
+        assert_eq!(response.status.as_u16(), 422, "{}", response.text());
+        assert!(response.text().contains(".vcf"), "{}", response.text());
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_is_the_same_however_its_letters_were_saved() {
+async fn import_result_is_independent_of_the_charset() {
     let (_node, mut anna, _) = started().await;
     let card = "BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Jörg Müller\r\nEND:VCARD\r\n".to_owned();
     for (kind, file) in
@@ -172,8 +177,8 @@ async fn a_file_is_the_same_however_its_letters_were_saved() {
         let windows: Vec<u8> = file.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
         let wide = format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         for (bytes, wanted) in [(windows, [1, 0, 0, 0, 0]), (wide, [0, 0, 1, 0, 0])] {
-            let answer = anna.send_file("POST", &format!("/api/v1/{path}/import"), &bytes).await;
-            assert_eq!(counts(&answer.json()), wanted, "{}", answer.text());
+            let response = anna.send_file("POST", &format!("/api/v1/{path}/import"), &bytes).await;
+            assert_eq!(counts(&response.json()), wanted, "{}", response.text());
         }
         assert!(
             get(&mut anna, &format!("{path}/export")).await.text().contains(":Jörg Müller\r\n")
@@ -182,7 +187,7 @@ async fn a_file_is_the_same_however_its_letters_were_saved() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn contacts_without_a_uid_do_not_double() {
+async fn contacts_without_a_uid_are_not_duplicated() {
     let (_node, mut anna, _) = started().await;
     let path = own(&mut anna, "contacts").await;
     let cards: String = (0..1500)
@@ -193,22 +198,22 @@ async fn contacts_without_a_uid_do_not_double() {
     let file = get(&mut anna, &format!("{path}/export")).await;
     assert_eq!(file.text().matches("BEGIN:VCARD\r\n").count(), 1500);
     let many = "BEGIN:VCARD\nEND:VCARD\n".repeat(20_001);
-    let answer = anna.send_file("POST", &format!("/api/v1/{path}/import"), many.as_bytes()).await;
-    assert_eq!(answer.status.as_u16(), 422, "{}", answer.text());
+    let response = anna.send_file("POST", &format!("/api/v1/{path}/import"), many.as_bytes()).await;
+    assert_eq!(response.status.as_u16(), 422, "{}", response.text());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_an_administrator_does_with_calendars_of_others_is_written_down() {
+async fn administrator_access_to_calendars_is_audited() {
     let (node, mut anna, _) = started().await;
     let other = node.domain("other.test").await;
     node.user("there", Rights::OwnDomain, other).await;
-    let mut stranger = node.signed_on("there@other.test").await;
+    let mut other_admin = node.login("there@other.test").await;
     let mut admin = node.command_line();
     let me = send(&mut anna, "GET", "session", Value::Null, 200).await;
     let home = format!("users/{}/calendars", me["id"].as_str().unwrap());
-    let made = json!({"name": "Plans", "kind": "notes"});
-    let made = send(&mut admin, "POST", &home, made, 201).await;
-    let path = format!("{home}/{}", made["id"].as_str().unwrap());
+    let created = json!({"name": "Plans", "kind": "notes"});
+    let created = send(&mut admin, "POST", &home, created, 201).await;
+    let path = format!("{home}/{}", created["id"].as_str().unwrap());
     let file = get(&mut admin, &format!("{path}/export")).await;
     assert_eq!(file.status.as_u16(), 200, "{}", file.text());
     let log = get(&mut admin, "audit").await.text();
@@ -216,7 +221,7 @@ async fn what_an_administrator_does_with_calendars_of_others_is_written_down() {
         assert!(log.contains(&format!("folders of anna@example.test: {line}")), "{line}: {log}");
     }
     for path in [home.clone(), format!("{path}/export")] {
-        assert_eq!(get(&mut stranger, &path).await.status.as_u16(), 404);
+        assert_eq!(get(&mut other_admin, &path).await.status.as_u16(), 404);
         assert_eq!(get(&mut anna, &path).await.status.as_u16(), 403);
     }
     assert_eq!(get(&mut admin, "session/calendars").await.status.as_u16(), 403);

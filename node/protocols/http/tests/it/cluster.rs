@@ -5,21 +5,21 @@ use posthouse_http::{ClusterOrder, ClusterPlan};
 use serde_json::{Value, json};
 
 use crate::support;
-use crate::support::{Answer, Client, TestNode};
+use crate::support::{Client, TestNode, TestResponse};
 
 async fn started() -> (TestNode, Client) {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let client = node.signed_on("admin").await;
+    let client = node.login("admin").await;
     (node, client)
 }
 
-fn expect(answer: Answer, status: u16) -> Value {
-    assert_eq!(answer.status.as_u16(), status, "{}", answer.text());
-    if answer.body.is_empty() { Value::Null } else { answer.json() }
+fn expect(response: TestResponse, status: u16) -> Value {
+    assert_eq!(response.status.as_u16(), status, "{}", response.text());
+    if response.body.is_empty() { Value::Null } else { response.json() }
 }
 
-async fn order(client: &mut Client, order: Value, dry_run: bool) -> Answer {
+async fn order(client: &mut Client, order: Value, dry_run: bool) -> TestResponse {
     let body = json!({"order": order, "dry_run": dry_run});
     client.send("POST", "/api/v1/cluster/orders", Some(body)).await
 }
@@ -42,13 +42,13 @@ async fn a_dry_run_shows_the_plan_and_changes_nothing() {
 
     let done = expect(order(&mut admin, remove, false).await, 200);
     assert_eq!(done["done"], true);
-    let asked = node.cluster.orders.lock().unwrap().clone();
-    assert_eq!(asked, [ClusterOrder::Remove { node: 3, force: false }]);
+    let received = node.cluster.orders.lock().unwrap().clone();
+    assert_eq!(received, [ClusterOrder::Remove { node: 3, force: false }]);
     assert!(audit(&mut admin).await.contains("asks to remove node 3"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_would_lose_data_is_refused_with_the_reason() {
+async fn command_that_would_lose_data_is_rejected_with_the_reason() {
     let (node, mut admin) = started().await;
     let refuses = vec!["Store 2 has no other complete replica.".to_owned()];
     node.cluster.plan(ClusterPlan { refuses, ..ClusterPlan::default() });
@@ -61,7 +61,7 @@ async fn what_would_lose_data_is_refused_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn orders_with_wrong_or_missing_parts_are_refused() {
+async fn commands_with_invalid_or_missing_fields_are_rejected() {
     let (node, mut admin) = started().await;
     let nobody = "00000000-0000-7000-8000-000000000000";
     for (body, status) in [
@@ -73,8 +73,8 @@ async fn orders_with_wrong_or_missing_parts_are_refused() {
         (json!({"kind": "set_site", "node": 2, "site": "a\nb"}), 422),
         (json!({"kind": "move_mailbox", "account": nobody, "store": 1}), 404),
     ] {
-        let answer = order(&mut admin, body.clone(), false).await;
-        assert_eq!(answer.status.as_u16(), status, "{body}: {}", answer.text());
+        let response = order(&mut admin, body.clone(), false).await;
+        assert_eq!(response.status.as_u16(), status, "{body}: {}", response.text());
     }
     assert!(node.cluster.orders.lock().unwrap().is_empty());
 }
@@ -89,7 +89,7 @@ async fn the_audit_log_names_whose_mailbox_is_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_invite_is_bounded_and_its_code_is_nowhere_else() {
+async fn invite_is_validated_and_its_code_is_not_logged() {
     let (_node, mut admin) = started().await;
     let path = "/api/v1/cluster/invites";
     for (body, status) in [
@@ -100,8 +100,8 @@ async fn an_invite_is_bounded_and_its_code_is_nowhere_else() {
         (json!({"host": "a\r\nb"}), 422),
         (json!({"days": 3}), 422),
     ] {
-        let answer = admin.send("POST", path, Some(body.clone())).await;
-        assert_eq!(answer.status.as_u16(), status, "{body}: {}", answer.text());
+        let response = admin.send("POST", path, Some(body.clone())).await;
+        assert_eq!(response.status.as_u16(), status, "{body}: {}", response.text());
     }
     let log = audit(&mut admin).await;
     assert!(log.contains("for n2.example.test"), "{log}");
@@ -111,10 +111,10 @@ async fn an_invite_is_bounded_and_its_code_is_nowhere_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn in_the_minority_settings_are_read_only_and_every_answer_says_so() {
+async fn settings_are_read_only_without_a_quorum() {
     let (node, mut admin) = started().await;
     let anna = node.user("anna", Rights::None, node.domain).await.0;
-    let mut user = node.signed_on("anna").await;
+    let mut user = node.login("anna").await;
     let reason = "this node reaches no majority of the cluster (node 2 cannot be reached)";
     let message = format!("settings are read-only at the moment: {reason}");
     node.cluster.read_only(Some(reason));

@@ -8,8 +8,10 @@ use axum::{
     http::HeaderMap,
     routing::{get, post},
 };
-use posthouse_auth::Gate;
-use posthouse_http::{ConnectionLimits, MAX_BODY, ServeOptions, pages, redirect_to_https, serve};
+use posthouse_auth::ConnectionLimiter;
+use posthouse_http::{
+    ConnectionLimits, MAX_BODY, ServeOptions, redirect_to_https, serve, with_web_ui,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -18,7 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-const SOON: Duration = Duration::from_secs(10);
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Server {
     port: u16,
@@ -32,7 +34,7 @@ async fn start(router: Router, per_address: u64) -> Server {
     let stop = CancellationToken::new();
     let options = ServeOptions {
         tls: None,
-        gate: Gate::new(),
+        limiter: ConnectionLimiter::new(),
         limits: Arc::new(move || ConnectionLimits { total: 100, per_address }),
     };
     let task = tokio::spawn(serve(listener, options, router, stop.clone()));
@@ -44,31 +46,33 @@ impl Server {
         TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.unwrap()
     }
 
-    async fn ask(&self, request: &[u8]) -> String {
+    async fn send(&self, request: &[u8]) -> String {
         let mut stream = self.connect().await;
         let _ = stream.write_all(request).await;
-        let mut answer = Vec::new();
-        let _ = timeout(SOON, stream.read_to_end(&mut answer)).await.unwrap();
-        String::from_utf8_lossy(&answer).into_owned()
+        let mut response = Vec::new();
+        let _ = timeout(TEST_TIMEOUT, stream.read_to_end(&mut response)).await.unwrap();
+        String::from_utf8_lossy(&response).into_owned()
     }
 }
 
 fn echo() -> Router {
-    pages(Router::new().route("/echo", post(|body: Bytes| async move { body.len().to_string() })))
+    with_web_ui(
+        Router::new().route("/echo", post(|body: Bytes| async move { body.len().to_string() })),
+    )
 }
 
 #[tokio::test]
-async fn the_redirect_never_goes_to_the_host_that_the_request_names() {
+async fn redirect_ignores_the_host_header() {
     let server = start(redirect_to_https("mail.example.test", 443), 10).await;
-    let answer = server
-        .ask(b"GET /users?x=1 HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n")
+    let response = server
+        .send(b"GET /users?x=1 HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n")
         .await;
-    assert!(answer.starts_with("HTTP/1.1 308"), "{answer}");
-    assert!(answer.contains("location: https://mail.example.test/users?x=1\r\n"), "{answer}");
+    assert!(response.starts_with("HTTP/1.1 308"), "{response}");
+    assert!(response.contains("location: https://mail.example.test/users?x=1\r\n"), "{response}");
 }
 
 #[tokio::test]
-async fn the_largest_ticket_of_windows_fits_where_tickets_are_taken() {
+async fn largest_windows_ticket_is_accepted_only_by_negotiate() {
     let length = async |headers: HeaderMap| headers["authorization"].len().to_string();
     let router = Router::new()
         .route("/api/v1/session/negotiate", get(length))
@@ -79,53 +83,54 @@ async fn the_largest_ticket_of_windows_fits_where_tickets_are_taken() {
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Negotiate {ticket}\r\n\r\n"
         );
-        let answer = server.ask(request.as_bytes()).await;
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {answer}");
+        let response = server.send(request.as_bytes()).await;
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {response}");
     }
 }
 
 #[tokio::test]
-async fn heads_and_bodies_are_bounded() {
+async fn header_and_body_sizes_are_limited() {
     let server = start(echo(), 10).await;
     let head = format!("GET / HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "a".repeat(64 * 1024));
-    let answer = server.ask(head.as_bytes()).await;
-    assert!(answer.starts_with("HTTP/1.1 431"), "{answer}");
+    let response = server.send(head.as_bytes()).await;
+    assert!(response.starts_with("HTTP/1.1 431"), "{response}");
     let fields = "X: y\r\n".repeat(200);
-    let answer = server.ask(format!("GET / HTTP/1.1\r\nHost: x\r\n{fields}\r\n").as_bytes()).await;
-    assert!(answer.starts_with("HTTP/1.1 431"), "{answer}");
+    let response =
+        server.send(format!("GET / HTTP/1.1\r\nHost: x\r\n{fields}\r\n").as_bytes()).await;
+    assert!(response.starts_with("HTTP/1.1 431"), "{response}");
     let mut request = format!(
         "POST /echo HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
         MAX_BODY + 1
     )
     .into_bytes();
     request.resize(request.len() + MAX_BODY + 1, b'a');
-    let answer = server.ask(&request).await;
-    assert!(answer.starts_with("HTTP/1.1 413"), "{answer}");
+    let response = server.send(&request).await;
+    assert!(response.starts_with("HTTP/1.1 413"), "{response}");
     let request =
         b"POST /echo HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 4\r\n\r\nabcd";
-    assert!(server.ask(request).await.ends_with("4"));
+    assert!(server.send(request).await.ends_with("4"));
 }
 
 #[tokio::test]
-async fn one_address_gets_only_so_many_connections() {
+async fn connections_per_address_are_limited() {
     let server = start(echo(), 2).await;
     let _held = [server.connect().await, server.connect().await];
     // Connections are accepted in order, so the first two have been counted when the third is
     // rejected.
-    let answer = server.ask(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await;
-    assert_eq!(answer, "");
+    let response = server.send(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await;
+    assert_eq!(response, "");
 }
 
 #[tokio::test]
-async fn a_stop_closes_idle_connections_and_ends() {
+async fn shutdown_closes_idle_connections_and_returns() {
     let server = start(echo(), 10).await;
     let mut idle = server.connect().await;
     idle.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
     let mut some = [0; 64];
     assert!(idle.read(&mut some).await.unwrap() > 0);
     server.stop.cancel();
-    timeout(SOON, server.task).await.unwrap().unwrap().unwrap();
+    timeout(TEST_TIMEOUT, server.task).await.unwrap().unwrap().unwrap();
     let mut rest = Vec::new();
-    timeout(SOON, idle.read_to_end(&mut rest)).await.unwrap().unwrap();
+    timeout(TEST_TIMEOUT, idle.read_to_end(&mut rest)).await.unwrap().unwrap();
     assert!(TcpStream::connect((Ipv4Addr::LOCALHOST, server.port)).await.is_err());
 }

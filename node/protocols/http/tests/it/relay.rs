@@ -9,7 +9,7 @@ use crate::support::TestNode;
 async fn the_dkim_setting_defaults_to_rsa_and_is_kept_when_omitted() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     let domain = format!("/api/v1/domains/{}", node.domain.0);
     for path in ["/api/v1/relay".into(), format!("{domain}/relay"), format!("{domain}/elsewhere")] {
         for (body, dkim) in [
@@ -19,8 +19,8 @@ async fn the_dkim_setting_defaults_to_rsa_and_is_kept_when_omitted() {
             (json!({"host": "a.test", "dkim": "both"}), "both"),
             (json!({"host": "b.test"}), "both"),
         ] {
-            let answer = admin.send("PUT", &path, Some(body.clone())).await;
-            assert!(answer.status.is_success(), "{}", answer.text());
+            let response = admin.send("PUT", &path, Some(body.clone())).await;
+            assert!(response.status.is_success(), "{}", response.text());
             assert_eq!(admin.get(&path).await.json()["dkim"], dkim, "{path} {body}");
         }
     }

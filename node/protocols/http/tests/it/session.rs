@@ -5,7 +5,7 @@ use axum::{
     http::{Request, StatusCode, Version},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::TlsFacts;
+use posthouse_auth::TlsSessionInfo;
 use posthouse_directory::Rights;
 use posthouse_http::Peer;
 use serde_json::json;
@@ -14,30 +14,30 @@ use tower::ServiceExt;
 use crate::support::{PASSWORD, TestNode};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unknown_user_and_wrong_password_get_the_same_answer() {
+async fn unknown_user_and_wrong_password_get_the_same_response() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for (name, password) in [("admin", "wrong"), ("nobody", "wrong"), ("admin", "x")] {
         let mut client = node.client();
         let body = json!({"name": name, "password": password});
-        let answer = client.send("POST", "/api/v1/session", Some(body)).await;
+        let response = client.send("POST", "/api/v1/session", Some(body)).await;
         assert!(client.cookie.is_none());
-        answers.push((answer.status, answer.text()));
+        responses.push((response.status, response.text()));
     }
-    assert_eq!(answers[0].0, StatusCode::UNAUTHORIZED);
-    assert!(answers.iter().all(|answer| *answer == answers[0]), "{answers:?}");
+    assert_eq!(responses[0].0, StatusCode::UNAUTHORIZED);
+    assert!(responses.iter().all(|response| *response == responses[0]), "{responses:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_sign_on_makes_a_new_session_and_ends_the_one_before() {
+async fn login_creates_a_new_session_and_ends_the_previous_one() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     let mut client = node.client();
     client.cookie = Some("__Host-posthouse=chosen-by-somebody-else".to_owned());
     let body = json!({"name": "admin", "password": PASSWORD});
-    let answer = client.send("POST", "/api/v1/session", Some(body.clone())).await;
-    let cookie = answer.header("set-cookie").to_owned();
+    let response = client.send("POST", "/api/v1/session", Some(body.clone())).await;
+    let cookie = response.header("set-cookie").to_owned();
     for part in ["__Host-posthouse=", "; Path=/", "; Secure", "; HttpOnly", "; SameSite=Strict"] {
         assert!(cookie.contains(part), "{cookie}");
     }
@@ -51,10 +51,10 @@ async fn every_sign_on_makes_a_new_session_and_ends_the_one_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_must_change_the_password_does_it_while_signing_on() {
+async fn required_password_change_happens_at_login() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     let user = json!({"name": "anna", "password": PASSWORD, "must_change_password": true});
     let anna = admin.send("POST", "/api/v1/users", Some(user)).await.json();
     assert_eq!(anna["must_change_password"], true, "{anna}");
@@ -69,15 +69,15 @@ async fn who_must_change_the_password_does_it_while_signing_on() {
         (PASSWORD, PASSWORD, 422, "invalid"),
     ] {
         let body = json!({"name": "anna", "password": password, "new_password": new});
-        let answer = client.send("POST", "/api/v1/session", Some(body)).await;
-        assert_eq!(answer.status, status, "{password} {new}: {}", answer.text());
-        assert_eq!(answer.json()["code"], code, "{password} {new}");
+        let response = client.send("POST", "/api/v1/session", Some(body)).await;
+        assert_eq!(response.status, status, "{password} {new}: {}", response.text());
+        assert_eq!(response.json()["code"], code, "{password} {new}");
         assert!(client.cookie.is_none(), "there is no session before");
     }
     let body = json!({"name": "anna", "password": PASSWORD, "new_password": "another pass 99"});
-    let answer = client.send("POST", "/api/v1/session", Some(body)).await;
-    assert_eq!(answer.status, StatusCode::OK, "{}", answer.text());
-    assert_eq!(answer.json()["can_change_password"], true);
+    let response = client.send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(response.status, StatusCode::OK, "{}", response.text());
+    assert_eq!(response.json()["can_change_password"], true);
     let own = client.get("/api/v1/session/password").await.json();
     assert_eq!((&own["can_change"], &own["in_directory"]), (&json!(true), &json!(false)), "{own}");
     assert!(own["changed"].as_u64().is_some(), "{own}");
@@ -93,22 +93,22 @@ async fn who_must_change_the_password_does_it_while_signing_on() {
     let set = admin.send("PUT", &format!("{path}/password"), Some(body)).await;
     assert_eq!(set.status, StatusCode::NO_CONTENT);
     let body = json!({"name": "anna", "password": "from the office"});
-    let answer = client.send("POST", "/api/v1/session", Some(body)).await;
-    assert_eq!(answer.json()["code"], "password_expired");
+    let response = client.send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(response.json()["code"], "password_expired");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn settings_say_what_new_passwords_are_like_wherever_they_are_set() {
+async fn password_policy_applies_to_every_way_of_setting_one() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     for (name, value) in [("auth.password.min_length", 14), ("auth.password.classes", 3)] {
         let path = format!("/api/v1/settings/{name}");
-        let answer = admin.send("PUT", &path, Some(json!({"value": value}))).await;
-        assert!(answer.status.is_success(), "{}", answer.text());
+        let response = admin.send("PUT", &path, Some(json!({"value": value}))).await;
+        assert!(response.status.is_success(), "{}", response.text());
     }
     let me = admin.get("/api/v1/session").await.json()["id"].as_str().unwrap().to_owned();
-    for (new, taken) in [
+    for (new, accepted) in [
         ("Short one 1", false),
         ("only small letters", false),
         ("Long enough 7", false),
@@ -117,23 +117,23 @@ async fn settings_say_what_new_passwords_are_like_wherever_they_are_set() {
         let table = format!("Name,Password\nimported,{}\n", new.replace(',', ""));
         let import = json!({"text": table});
         let report = admin.send("POST", "/api/v1/users/import", Some(import)).await.json();
-        assert_eq!(report["rows"][0]["state"] == "new", taken, "{new}: {report}");
+        assert_eq!(report["rows"][0]["state"] == "new", accepted, "{new}: {report}");
         for (method, path, body) in [
             ("PUT", "/api/v1/session/password".to_owned(), json!({"old": PASSWORD, "new": new})),
             ("POST", "/api/v1/users".to_owned(), json!({"name": "berta", "password": new})),
             ("PUT", format!("/api/v1/users/{me}/password"), json!({"password": new})),
         ] {
-            let answer = admin.send(method, &path, Some(body)).await;
-            assert_eq!(answer.status.is_success(), taken, "{path} {new}: {}", answer.text());
+            let response = admin.send(method, &path, Some(body)).await;
+            assert_eq!(response.status.is_success(), accepted, "{path} {new}: {}", response.text());
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_exported_table_has_members_as_they_were_imported() {
+async fn user_export_matches_the_imported_table() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     let staff = admin.send("POST", "/api/v1/groups", Some(json!({"name": "staff"}))).await.json();
     let text = "Name;FullName;Groups;Phone\nanna;\"Anna; Berg\";staff;+49 30 1\nben;Ben;;\n";
     let import = json!({"text": text, "make": [2, 3]});
@@ -150,11 +150,11 @@ async fn an_exported_table_has_members_as_they_were_imported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_table_is_said_to_make_is_made_and_the_rest_names_its_column() {
+async fn valid_rows_are_imported_and_errors_name_their_column() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     node.domain("second.test").await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     admin.send("POST", "/api/v1/groups", Some(json!({"name": "staff"}))).await;
     let desk = json!({"name": "Desk", "addresses": ["info@example.test"]});
     assert!(admin.send("POST", "/api/v1/contacts", Some(desk)).await.status.is_success());
@@ -182,39 +182,39 @@ async fn what_a_table_is_said_to_make_is_made_and_the_rest_names_its_column() {
     let mut import = json!({"text": text, "template": template["id"]});
     let path = "/api/v1/users/import";
     let found = admin.send("POST", path, Some(import.clone())).await.json();
-    for (at, (line, state, says)) in lines.iter().enumerate() {
+    for (at, (line, state, expected)) in lines.iter().enumerate() {
         let row = found["rows"].as_array().unwrap().iter().find(|row| row["line"] == at + 2);
         let Some(row) = row else {
             assert_eq!(*state, "", "{line}: {found}");
             continue;
         };
         assert_eq!(row["state"], *state, "{line}: {row}");
-        assert!(row["problem"].as_str().unwrap().contains(says), "{line}: {row}");
+        assert!(row["problem"].as_str().unwrap().contains(expected), "{line}: {row}");
     }
     import["make"] = json!([2, 3, 4]);
-    let made = admin.send("POST", path, Some(import)).await.json();
-    let made = made["rows"].as_array().unwrap();
-    assert!(made.len() == 3 && made.iter().all(|row| row["state"] == "made"), "{made:?}");
+    let created = admin.send("POST", path, Some(import)).await.json();
+    let created = created["rows"].as_array().unwrap();
+    assert!(created.len() == 3 && created.iter().all(|row| row["state"] == "made"), "{created:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_table_of_a_megabyte_is_taken_whatever_is_in_it() {
+async fn one_megabyte_table_is_accepted_despite_json_escaping() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     let text = format!("Name;FullName\nanna;\"{}\"\n", "\"".repeat(1_000_000));
-    let answer = admin.send("POST", "/api/v1/users/import", Some(json!({"text": text}))).await;
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = admin.send("POST", "/api/v1/users/import", Some(json!({"text": text}))).await;
+    assert_eq!(response.status, StatusCode::OK);
     let other = json!({"name": "x".repeat(1_100_000)});
-    let answer = admin.send("POST", "/api/v1/users", Some(other)).await;
-    assert_eq!(answer.status, StatusCode::PAYLOAD_TOO_LARGE);
+    let response = admin.send("POST", "/api/v1/users", Some(other)).await;
+    assert_eq!(response.status, StatusCode::PAYLOAD_TOO_LARGE);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_table_in_any_code_page_becomes_text() {
+async fn table_is_decoded_from_legacy_charsets() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     let path = "/api/v1/users/import/text";
     let mac = admin.send_file("POST", path, b"Name;FullName\rj;J\x9frgen M\x9fller\r").await.json();
     assert_eq!((&mac["charset"], &mac["doubt"]), (&json!("macintosh"), &json!([])));
@@ -230,24 +230,24 @@ async fn a_table_in_any_code_page_becomes_text() {
 async fn negotiate_is_not_offered_without_a_keytab() {
     let node = TestNode::start().await;
     let mut client = node.client();
-    let answer = client.get("/api/v1/session/negotiate").await;
-    assert_eq!(answer.status, StatusCode::UNAUTHORIZED);
-    assert_eq!(answer.json()["code"], "not_available");
-    assert_eq!(answer.header("www-authenticate"), "");
+    let response = client.get("/api/v1/session/negotiate").await;
+    assert_eq!(response.status, StatusCode::UNAUTHORIZED);
+    assert_eq!(response.json()["code"], "not_available");
+    assert_eq!(response.header("www-authenticate"), "");
 }
 
 /// NTLM authenticates a connection, but an HTTP/2 connection is shared between requests.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ntlm_by_itself_and_within_negotiate_is_refused_over_http_2() {
+async fn raw_and_negotiated_ntlm_are_rejected_over_http_2() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut admin = node.signed_on("admin").await;
+    let mut admin = node.login("admin").await;
     for (name, value) in
         [("auth.ntlm.networks", json!("192.0.2.0/24")), ("auth.ntlm.local_hashes", json!(true))]
     {
         let path = format!("/api/v1/settings/{name}");
-        let answer = admin.send("PUT", &path, Some(json!({"value": value}))).await;
-        assert!(answer.status.is_success(), "{}", answer.text());
+        let response = admin.send("PUT", &path, Some(json!({"value": value}))).await;
+        assert!(response.status.is_success(), "{}", response.text());
     }
     let raw = [&b"NTLMSSP\0\x01\0\0\0\x97\x82\x08\xe2"[..], &[0; 24]].concat();
     let spnego = [
@@ -266,11 +266,11 @@ async fn ntlm_by_itself_and_within_negotiate_is_refused_over_http_2() {
                 .header("authorization", format!("{scheme} {}", STANDARD.encode(token)))
                 .body(Body::empty())
                 .unwrap();
-            let peer = Peer::new(peer.0, peer.1, Some(TlsFacts::default()));
+            let peer = Peer::new(peer.0, peer.1, Some(TlsSessionInfo::default()));
             request.extensions_mut().insert(peer);
-            let answer = node.router.clone().oneshot(request).await.unwrap();
-            assert_eq!(answer.status(), StatusCode::UNAUTHORIZED);
-            let asked = answer.headers()["www-authenticate"].to_str().unwrap();
+            let response = node.router.clone().oneshot(request).await.unwrap();
+            assert_eq!(response.status(), StatusCode::UNAUTHORIZED);
+            let asked = response.headers()["www-authenticate"].to_str().unwrap();
             let challenged = asked.starts_with(&format!("{scheme} "));
             assert_eq!(challenged, version == Version::HTTP_11, "{scheme} {version:?}: {asked}");
         }
@@ -278,27 +278,27 @@ async fn ntlm_by_itself_and_within_negotiate_is_refused_over_http_2() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn administrators_signing_on_are_in_the_audit_log_and_others_are_not() {
+async fn only_administrator_logins_are_audited() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     node.user("anna", Rights::None, node.domain).await;
-    node.signed_on("anna").await;
-    let mut admin = node.signed_on("admin").await;
+    node.login("anna").await;
+    let mut admin = node.login("admin").await;
     let audit = admin.get("/api/v1/audit?limit=100").await.json();
     // Data about a verified password is written concurrently with the login, so its entry may come
     // before or after.
     let entries = audit.as_array().unwrap().iter();
-    let signed_on: Vec<_> =
+    let logins: Vec<_> =
         entries.filter(|entry| entry["text"].as_str().unwrap().contains("signed on")).collect();
-    assert_eq!(signed_on.len(), 1, "{audit}");
-    assert_eq!(signed_on[0]["text"], "signed on as administrator from 192.0.2.7");
-    assert_eq!(signed_on[0]["who"], "admin@example.test");
+    assert_eq!(logins.len(), 1, "{audit}");
+    assert_eq!(logins[0]["text"], "signed on as administrator from 192.0.2.7");
+    assert_eq!(logins[0]["who"], "admin@example.test");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_answer_carries_the_security_headers() {
+async fn every_response_carries_the_security_headers() {
     let node = TestNode::start().await;
-    for (path, kept) in [
+    for (path, cache_control) in [
         ("/", "no-store"),
         ("/users", "no-store"),
         ("/api/v1/session", "no-store"),
@@ -306,18 +306,18 @@ async fn every_answer_carries_the_security_headers() {
         ("/healthz", "no-store"),
         ("/assets/nothing.js", "no-store"),
     ] {
-        let answer = node.client().get(path).await;
+        let response = node.client().get(path).await;
         for (name, value) in [
             ("x-content-type-options", "nosniff"),
             ("referrer-policy", "no-referrer"),
             ("x-frame-options", "DENY"),
             ("cross-origin-opener-policy", "same-origin"),
-            ("cache-control", kept),
+            ("cache-control", cache_control),
         ] {
-            assert_eq!(answer.header(name), value, "{path} {name}");
+            assert_eq!(response.header(name), value, "{path} {name}");
         }
-        assert!(answer.header("strict-transport-security").starts_with("max-age="), "{path}");
-        let policy = answer.header("content-security-policy");
+        assert!(response.header("strict-transport-security").starts_with("max-age="), "{path}");
+        let policy = response.header("content-security-policy");
         assert!(policy.starts_with("default-src 'none'"), "{path}: {policy}");
         assert!(policy.contains("frame-ancestors 'none'"), "{path}: {policy}");
         assert!(!policy.contains("unsafe"), "{path}: {policy}");
@@ -325,30 +325,30 @@ async fn every_answer_carries_the_security_headers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_nonce_of_a_page_is_its_own() {
+async fn each_page_gets_a_unique_nonce() {
     let node = TestNode::start().await;
     let mut nonces = Vec::new();
     for _ in 0..2 {
-        let answer = node.client().get("/").await;
-        assert!(answer.header("content-type").starts_with("text/html"));
-        let policy = answer.header("content-security-policy").to_owned();
+        let response = node.client().get("/").await;
+        assert!(response.header("content-type").starts_with("text/html"));
+        let policy = response.header("content-security-policy").to_owned();
         let nonce = policy.split("'nonce-").nth(1).unwrap().split('\'').next().unwrap().to_owned();
         assert!(nonce.len() >= 22);
-        assert!(!answer.text().contains("posthouse-nonce"));
+        assert!(!response.text().contains("posthouse-nonce"));
         nonces.push(nonce);
     }
     assert_ne!(nonces[0], nonces[1]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn metrics_are_for_this_machine_and_for_administrators() {
+async fn metrics_require_a_local_client_or_an_administrator() {
     let node = TestNode::start().await;
     node.user("reader", Rights::ReadOnly, node.domain).await;
     node.user("anna", Rights::None, node.domain).await;
     assert_eq!(node.client().get("/metrics").await.status, StatusCode::UNAUTHORIZED);
-    let mut anna = node.signed_on("anna").await;
+    let mut anna = node.login("anna").await;
     assert_eq!(anna.get("/metrics").await.status, StatusCode::FORBIDDEN);
-    let mut reader = node.signed_on("reader").await;
+    let mut reader = node.login("reader").await;
     assert!(reader.get("/metrics").await.text().contains("# TYPE"));
     let mut local = node.client();
     local.address = "127.0.0.1:9".parse().unwrap();
@@ -358,18 +358,18 @@ async fn metrics_are_for_this_machine_and_for_administrators() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_can_bring_its_own_name_and_password_and_no_session_comes_of_it() {
+async fn basic_authentication_creates_no_session() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    let mut browser = node.signed_on("admin").await;
-    let mut made = Vec::new();
+    let mut browser = node.login("admin").await;
+    let mut created = Vec::new();
     for services in [json!(["http"]), json!([])] {
         let body = json!({"name": "script", "services": services, "password": PASSWORD});
-        let answer = browser.send("POST", "/api/v1/session/app-passwords", Some(body)).await;
-        made.push(answer.json()["password"].as_str().unwrap().to_owned());
+        let response = browser.send("POST", "/api/v1/session/app-passwords", Some(body)).await;
+        created.push(response.json()["password"].as_str().unwrap().to_owned());
     }
     let basic = |password: &str| format!("Basic {}", STANDARD.encode(format!("admin:{password}")));
-    let [own, program, mail] = [PASSWORD, &made[0], &made[1]].map(basic);
+    let [own, app_password, mail] = [PASSWORD, &created[0], &created[1]].map(basic);
     let (wrong, broken) = (basic("wrong"), "Basic =====".to_owned());
     let ours = ("x-posthouse-request", "1");
     let foreign = [ours, ("sec-fetch-site", "cross-site")];
@@ -385,28 +385,28 @@ async fn a_request_can_bring_its_own_name_and_password_and_no_session_comes_of_i
         ("a form of another site", &own, retry, &elsewhere, 403),
         ("a wrong password", &wrong, who, &[], 401),
         ("no base64", &broken, who, &[], 401),
-        ("an application password", &program, who, &[], 200),
-        ("administering with it", &program, users, &[], 403),
-        ("changing with it", &program, ("DELETE", "/api/v1/session"), &[ours], 403),
+        ("an application password", &app_password, who, &[], 200),
+        ("administering with it", &app_password, users, &[], 403),
+        ("changing with it", &app_password, ("DELETE", "/api/v1/session"), &[ours], 403),
         ("one for mail programs", &mail, who, &[], 401),
     ] {
         let mut client = node.client();
         let headers = [headers, &[("authorization", credential)]].concat();
-        let answer = client.send_with(method, path, None, &headers).await;
-        let status = answer.status.as_u16();
-        let fits = status == expected || (expected == 200 && answer.status.is_success());
-        assert!(fits, "{what}: {status} {}", answer.text());
+        let response = client.send_with(method, path, None, &headers).await;
+        let status = response.status.as_u16();
+        let fits = status == expected || (expected == 200 && response.status.is_success());
+        assert!(fits, "{what}: {status} {}", response.text());
         assert!(client.cookie.is_none(), "{what}: a session");
-        assert_eq!(answer.header("www-authenticate"), "", "{what}: browsers would ask");
+        assert_eq!(response.header("www-authenticate"), "", "{what}: browsers would ask");
     }
     // The sign-in form accepts no app password, whatever its services are.
-    let body = json!({"name": "admin", "password": made[0]});
-    let answer = node.client().send("POST", "/api/v1/session", Some(body)).await;
-    assert_eq!(answer.status, StatusCode::UNAUTHORIZED);
+    let body = json!({"name": "admin", "password": created[0]});
+    let response = node.client().send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(response.status, StatusCode::UNAUTHORIZED);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_password_that_a_request_brings_in_the_clear_is_not_looked_at() {
+async fn basic_authentication_is_rejected_without_tls() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     let token = STANDARD.encode(format!("admin:{PASSWORD}"));
@@ -414,6 +414,6 @@ async fn a_password_that_a_request_brings_in_the_clear_is_not_looked_at() {
     let mut request = request.body(Body::empty()).unwrap();
     let (there, here) = ("192.0.2.7:5000".parse().unwrap(), "192.0.2.1:80".parse().unwrap());
     request.extensions_mut().insert(Peer::new(there, here, None));
-    let answer = node.router.clone().oneshot(request).await.unwrap();
-    assert_eq!(answer.status(), StatusCode::UNAUTHORIZED);
+    let response = node.router.clone().oneshot(request).await.unwrap();
+    assert_eq!(response.status(), StatusCode::UNAUTHORIZED);
 }

@@ -1,7 +1,7 @@
 //! Tests mail folder sharing, delegates, shared mailboxes, public folders, booking policies and
 //! published calendars.
 
-use posthouse_directory::{Access, AccountId, Rights, Share};
+use posthouse_directory::{AccountId, Rights, Share, ShareAccess};
 use serde_json::{Value, json};
 
 use crate::support::{Client, TestNode};
@@ -9,9 +9,9 @@ use crate::support::{Client, TestNode};
 async fn send(client: &mut Client, request: &str, body: Value, status: u16) -> Value {
     let (method, path) = request.split_once(' ').unwrap();
     let body = (!body.is_null()).then_some(body);
-    let answer = client.send(method, &format!("/api/v1/{path}"), body).await;
-    assert_eq!(answer.status.as_u16(), status, "{request}: {}", answer.text());
-    if answer.body.is_empty() { Value::Null } else { answer.json() }
+    let response = client.send(method, &format!("/api/v1/{path}"), body).await;
+    assert_eq!(response.status.as_u16(), status, "{request}: {}", response.text());
+    if response.body.is_empty() { Value::Null } else { response.json() }
 }
 
 async fn get(client: &mut Client, path: &str) -> Value {
@@ -31,12 +31,12 @@ fn account(one: &Value) -> AccountId {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn people_share_their_own_and_nothing_else() {
+async fn users_can_share_only_their_own_folders() {
     let node = TestNode::start().await;
     let anna_id = node.user("anna", Rights::None, node.domain).await;
     let berta_id = node.user("berta", Rights::None, node.domain).await;
     node.user("reader", Rights::ReadOnly, node.domain).await;
-    let (mut anna, mut berta) = (node.signed_on("anna").await, node.signed_on("berta").await);
+    let (mut anna, mut berta) = (node.login("anna").await, node.login("berta").await);
     let directory = &node.context.directory;
     let folders = get(&mut anna, "session/folders").await;
     let inbox = id(named(&folders, "INBOX"));
@@ -46,10 +46,10 @@ async fn people_share_their_own_and_nothing_else() {
     let shares =
         send(&mut anna, &share, json!({"who": "@example.test", "access": "read"}), 200).await;
     assert_eq!(shares[0]["who"]["name"], "Everybody in example.test");
-    let opened = directory.opened(berta_id, anna_id).unwrap();
+    let opened = directory.mailbox_access(berta_id, anna_id).unwrap();
     assert_eq!(
         (opened.access(inbox.parse().unwrap()), opened.access(Share::ALL)),
-        (Some(Access::Read), None)
+        (Some(ShareAccess::Read), None)
     );
 
     send(&mut anna, "POST session/deputies", json!({"who": "anyone"}), 422).await;
@@ -81,7 +81,7 @@ async fn people_share_their_own_and_nothing_else() {
     let same = send(&mut anna, &publish, json!({"busy_only": true}), 200).await;
     assert_eq!(first["address"], same["address"]);
     let seen =
-        get(&mut node.signed_on("reader").await, &format!("users/{}/calendars", anna_id.0)).await;
+        get(&mut node.login("reader").await, &format!("users/{}/calendars", anna_id.0)).await;
     assert_eq!(
         named(&seen, "Calendar")["publication"],
         json!({"address": null, "busy_only": true})
@@ -92,14 +92,14 @@ async fn people_share_their_own_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn administrators_make_shared_mailboxes_public_folders_and_terms_in_their_domain() {
+async fn domain_admin_manages_shared_mailboxes_public_folders_and_rooms() {
     let node = TestNode::start().await;
-    let elsewhere = node.domain("other.test").await;
+    let other_domain = node.domain("other.test").await;
     node.user("admin", Rights::OwnDomain, node.domain).await;
     let boss = node.user("boss", Rights::Full, node.domain).await;
     let anna = node.user("anna", Rights::None, node.domain).await;
-    let zoe = node.user("zoe", Rights::None, elsewhere).await;
-    let (mut admin, directory) = (node.signed_on("admin").await, &node.context.directory);
+    let zoe = node.user("zoe", Rights::None, other_domain).await;
+    let (mut admin, directory) = (node.login("admin").await, &node.context.directory);
 
     let wanted = |who: &str| json!({"name": "info", "members": [who]});
     send(&mut admin, "POST shared-mailboxes", wanted("zoe@other.test"), 422).await;
@@ -116,7 +116,8 @@ async fn administrators_make_shared_mailboxes_public_folders_and_terms_in_their_
     send(&mut admin, &format!("POST users/{}/deputies", zoe.0), json!({"who": "admin"}), 404).await;
     send(&mut admin, &format!("POST users/{}/folders", anna.0), json!({"name": "x"}), 403).await;
 
-    send(&mut admin, &format!("POST domains/{}/public-folders", elsewhere.0), json!({}), 404).await;
+    send(&mut admin, &format!("POST domains/{}/public-folders", other_domain.0), json!({}), 404)
+        .await;
     let path = format!("domains/{}/public-folders", node.domain.0);
     assert_eq!(get(&mut admin, &path).await["mailbox"], Value::Null);
     let begun = send(&mut admin, &format!("POST {path}"), json!({}), 200).await;
@@ -124,20 +125,24 @@ async fn administrators_make_shared_mailboxes_public_folders_and_terms_in_their_
     let public = account(&begun["mailbox"]);
     let home = format!("users/{}", public.0);
     send(&mut admin, &format!("PUT {home}/state"), json!({"enabled": true}), 422).await;
-    assert_eq!(directory.closed_to("public-folders@example.test", Some(boss)), Some(public));
-    let made =
+    assert_eq!(
+        directory.restricted_recipient("public-folders@example.test", Some(boss)),
+        Some(public)
+    );
+    let created =
         send(&mut admin, &format!("POST {home}/folders"), json!({"name": "Archive/2026"}), 201)
             .await;
-    assert_eq!(made["items"].as_array().unwrap().len(), 2, "{made}");
+    assert_eq!(created["items"].as_array().unwrap().len(), 2, "{created}");
     let holidays = json!({"name": "Holidays", "kind": "calendar"});
     let holidays = send(&mut admin, &format!("POST {home}/calendars"), holidays, 201).await;
     assert_eq!(get(&mut admin, &format!("{home}/calendars")).await["items"], json!([holidays]));
-    let (archive, year) = (named(&made, "Archive"), named(&made, "Archive/2026"));
+    let (archive, year) = (named(&created, "Archive"), named(&created, "Archive/2026"));
     for folder in [archive, year, &holidays] {
-        let access = directory.opened(anna, public).unwrap().access(id(folder).parse().unwrap());
-        assert_eq!(access, Some(Access::Read), "{folder}");
+        let access =
+            directory.mailbox_access(anna, public).unwrap().access(id(folder).parse().unwrap());
+        assert_eq!(access, Some(ShareAccess::Read), "{folder}");
     }
-    assert_eq!(directory.opened(zoe, public), None);
+    assert_eq!(directory.mailbox_access(zoe, public), None);
     let renamed = send(
         &mut admin,
         &format!("PUT {home}/folders/{}", id(archive)),
@@ -159,7 +164,7 @@ async fn administrators_make_shared_mailboxes_public_folders_and_terms_in_their_
     let same = send(&mut admin, &put, json!({"name": "boardroom", "room": true}), 200).await;
     assert_eq!((&same["window_days"], &same["booker_names"]), (&json!(30), &json!(["boss"])));
     let (mut client, show) =
-        (node.signed_on("anna").await, format!("PUT session/subscriptions/{}/0", id(&room)));
+        (node.login("anna").await, format!("PUT session/subscriptions/{}/0", id(&room)));
     assert_eq!(get(&mut client, "session/rooms").await, json!([]));
     send(&mut client, &show, json!({"subscribed": true}), 404).await;
     send(&mut admin, &put, json!({"name": "boardroom", "room": true, "open_to_all": true}), 200)

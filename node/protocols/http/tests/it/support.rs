@@ -17,14 +17,15 @@ use axum::{
     http::{Request, Response, StatusCode, header},
 };
 use http_body_util::BodyExt;
-use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsFacts};
+use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsSessionInfo};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind,
-    NodeInfo, Origin, Rights, SourceId, SourceSpec, State, StoreId, StoreInfo, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo,
+    User, new_id,
 };
 use posthouse_http::{
-    Context, LocalToken, Peer, SourceControl, SourcePreview, SourcePreviewEntry, SourceReport,
+    HttpContext, LocalToken, Peer, SourceControl, SourcePreview, SourcePreviewEntry, SourceReport,
 };
 use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
@@ -96,7 +97,7 @@ impl SourceControl for FakeSources {
 
 pub struct TestNode {
     pub node: Node,
-    pub context: Arc<Context>,
+    pub context: Arc<HttpContext>,
     pub sources: Arc<FakeSources>,
     pub cluster: Arc<cluster::FakeCluster>,
     pub domain: DomainId,
@@ -115,11 +116,11 @@ impl TestNode {
 
     pub async fn start_in(folder: &Path) -> Self {
         let env = Environment::real();
-        let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+        let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
         let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
-        let domain = DomainId(fresh_id());
+        let domain = DomainId(new_id());
         set_up(&directory, domain).await;
         let options =
             AuthOptions { folder: folder.join("auth"), host: "mail.example.test".to_owned() };
@@ -141,10 +142,11 @@ impl TestNode {
         let token = LocalToken::create(folder).unwrap();
         let groups = directory.clone();
         let key = rcgen::KeyPair::generate().unwrap();
-        let made = rcgen::CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
-        let made = made.self_signed(&key).unwrap().pem();
-        let tls = ServerTls::new(made.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
-        let context = Arc::new(Context {
+        let certificate =
+            rcgen::CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
+        let certificate = certificate.self_signed(&key).unwrap().pem();
+        let tls = ServerTls::new(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
+        let context = Arc::new(HttpContext {
             tls,
             directory,
             auth,
@@ -153,7 +155,7 @@ impl TestNode {
             env,
             host: "mail.example.test".to_owned(),
             version: "0.0.0-test".to_owned(),
-            data_folder: folder.to_owned(),
+            data_dir: folder.to_owned(),
             token,
             sources: sources.clone(),
             cluster: cluster.clone(),
@@ -163,7 +165,7 @@ impl TestNode {
             groups: Arc::new(move || vec![groups.status()]),
             metrics: Arc::new(|| "# TYPE test counter\ntest 1\n".to_owned()),
             ready: Arc::new(|| Ok(())),
-            silent: Arc::new(Vec::new),
+            unbound_ports: Arc::new(Vec::new),
         });
         let token = LocalToken::read(folder).unwrap();
         let router = posthouse_http::router(context.clone());
@@ -172,7 +174,7 @@ impl TestNode {
 
     /// Creates a user in `domain` with the test password and the given rights.
     pub async fn user(&self, name: &str, rights: Rights, domain: DomainId) -> AccountId {
-        let id = AccountId(fresh_id());
+        let id = AccountId(new_id());
         let verifier = self.context.auth.hash_password(PASSWORD).await;
         let now = self.context.env.clock.now();
         let account = Account {
@@ -181,11 +183,11 @@ impl TestNode {
             name: name.to_owned(),
             display_name: format!("{name} Example"),
             addresses: Vec::new(),
-            origin: Origin::Local,
-            state: State::Enabled,
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
             published: true,
             description: String::new(),
-            kind: Kind::User(User {
+            kind: AccountKind::User(User {
                 password: Some(verifier),
                 rights,
                 store: Some(StoreId(1)),
@@ -204,7 +206,7 @@ impl TestNode {
     }
 
     pub async fn domain(&self, name: &str) -> DomainId {
-        let id = DomainId(fresh_id());
+        let id = DomainId(new_id());
         let domain = Domain {
             id,
             name: name.to_owned(),
@@ -230,11 +232,11 @@ impl TestNode {
     }
 
     /// Returns a client that is logged in as `name`.
-    pub async fn signed_on(&self, name: &str) -> Client {
+    pub async fn login(&self, name: &str) -> Client {
         let mut client = self.client();
         let body = serde_json::json!({"name": name, "password": PASSWORD});
-        let answer = client.send("POST", "/api/v1/session", Some(body)).await;
-        assert_eq!(answer.status, StatusCode::OK, "{}", answer.text());
+        let response = client.send("POST", "/api/v1/session", Some(body)).await;
+        assert_eq!(response.status, StatusCode::OK, "{}", response.text());
         client
     }
 
@@ -282,13 +284,13 @@ pub struct Client {
 }
 
 #[derive(Debug)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: StatusCode,
     pub headers: header::HeaderMap,
     pub body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|e| panic!("{e}: {}", self.text()))
     }
@@ -303,12 +305,12 @@ impl Answer {
 }
 
 impl Client {
-    pub async fn send(&mut self, method: &str, path: &str, body: Option<Value>) -> Answer {
+    pub async fn send(&mut self, method: &str, path: &str, body: Option<Value>) -> TestResponse {
         self.send_with(method, path, body, &[("x-posthouse-request", "1")]).await
     }
 
     /// Sends a request with a binary body.
-    pub async fn send_file(&mut self, method: &str, path: &str, file: &[u8]) -> Answer {
+    pub async fn send_file(&mut self, method: &str, path: &str, file: &[u8]) -> TestResponse {
         let file = Some(("application/octet-stream", Body::from(file.to_vec())));
         self.send_body(method, path, file, &[("x-posthouse-request", "1")]).await
     }
@@ -319,7 +321,7 @@ impl Client {
         path: &str,
         body: Option<Value>,
         headers: &[(&str, &str)],
-    ) -> Answer {
+    ) -> TestResponse {
         let body = body.map(|json| ("application/json", Body::from(json.to_string())));
         self.send_body(method, path, body, headers).await
     }
@@ -330,7 +332,7 @@ impl Client {
         path: &str,
         body: Option<(&str, Body)>,
         headers: &[(&str, &str)],
-    ) -> Answer {
+    ) -> TestResponse {
         let mut request = Request::builder().method(method).uri(path);
         if headers.iter().all(|(name, _)| *name != "host") {
             request = request.header("host", "mail.example.test");
@@ -353,23 +355,27 @@ impl Client {
         };
         let mut request = request.body(body).unwrap();
         let here = "192.0.2.1:443".parse().unwrap();
-        request.extensions_mut().insert(Peer::new(self.address, here, Some(TlsFacts::default())));
+        request.extensions_mut().insert(Peer::new(
+            self.address,
+            here,
+            Some(TlsSessionInfo::default()),
+        ));
         let response = self.router.clone().oneshot(request).await.unwrap();
-        let answer = read(response).await;
-        for cookie in answer.headers.get_all("set-cookie") {
+        let received = read(response).await;
+        for cookie in received.headers.get_all("set-cookie") {
             let pair = cookie.to_str().unwrap().split(';').next().unwrap().to_owned();
             self.cookie = Some(pair).filter(|pair| !pair.ends_with('='));
         }
-        answer
+        received
     }
 
-    pub async fn get(&mut self, path: &str) -> Answer {
+    pub async fn get(&mut self, path: &str) -> TestResponse {
         self.send("GET", path, None).await
     }
 }
 
-async fn read(response: Response<Body>) -> Answer {
+async fn read(response: Response<Body>) -> TestResponse {
     let (parts, body) = response.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
-    Answer { status: parts.status, headers: parts.headers, body }
+    TestResponse { status: parts.status, headers: parts.headers, body }
 }

@@ -10,10 +10,10 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::Identity;
-use posthouse_directory::{Change, Rights, Space};
+use posthouse_directory::{Change, DocumentSpace, Rights};
 use serde_json::{Value, json};
 
-use crate::support::{Answer, Client, PASSWORD, TestNode};
+use crate::support::{Client, PASSWORD, TestNode, TestResponse};
 
 const SVG: &[u8] = b"<svg xmlns=\"http://www.w3.org/2000/svg\"><script>alert(1)</script></svg>";
 
@@ -33,13 +33,13 @@ async fn node() -> TestNode {
     node
 }
 
-async fn put(client: &mut Client, path: &str, body: Value) -> Answer {
+async fn put(client: &mut Client, path: &str, body: Value) -> TestResponse {
     client.send("PUT", &format!("/api/v1/{path}"), Some(body)).await
 }
 
 async fn set(client: &mut Client, path: &str, body: Value) {
-    let answer = put(client, path, body).await;
-    assert_eq!(answer.status, StatusCode::OK, "{path}: {}", answer.text());
+    let response = put(client, path, body).await;
+    assert_eq!(response.status, StatusCode::OK, "{path}: {}", response.text());
 }
 
 async fn start_at(client: &mut Client, host: &str) -> Value {
@@ -47,7 +47,7 @@ async fn start_at(client: &mut Client, host: &str) -> Value {
 }
 
 /// Returns the URLs of the scripts that a page loads.
-fn scripts(page: &Answer) -> Vec<String> {
+fn scripts(page: &TestResponse) -> Vec<String> {
     assert_eq!(page.status, StatusCode::OK);
     let text = page.text();
     let tags = text.split("<script").skip(1);
@@ -55,12 +55,12 @@ fn scripts(page: &Answer) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_webmail_is_at_the_top_and_old_addresses_lead_on() {
+async fn webmail_is_at_the_root_and_legacy_urls_redirect() {
     let node = node().await;
     let mut https = node.client();
-    let router = posthouse_http::for_administration(node.router.clone(), 8443);
+    let router = posthouse_http::for_admin_port(node.router.clone(), 8443);
     let mut admin = Client { router, ..node.client() };
-    for (path, place) in [
+    for (path, location) in [
         ("/", "/admin/"),
         ("/users?search=a%20b", "/admin/users?search=a%20b"),
         ("/settings", "/admin/settings"),
@@ -68,8 +68,8 @@ async fn the_webmail_is_at_the_top_and_old_addresses_lead_on() {
         ("//elsewhere.test", "/admin//elsewhere.test"),
         ("/mail/inbox?x=1", "https://mail.example.test:8443/mail/inbox?x=1"),
     ] {
-        let answer = admin.get(path).await;
-        assert_eq!((answer.status, answer.header("location")), (StatusCode::FOUND, place));
+        let response = admin.get(path).await;
+        assert_eq!((response.status, response.header("location")), (StatusCode::FOUND, location));
     }
     assert_eq!(https.get("/queue?page=2").await.header("location"), "/admin/queue?page=2");
     assert_eq!(https.get("/jmap/nothing").await.status, StatusCode::NOT_FOUND);
@@ -85,17 +85,17 @@ async fn the_webmail_is_at_the_top_and_old_addresses_lead_on() {
     }
     let plain = https.get(&webmail[0]).await;
     for _ in 0..2 {
-        let packed =
+        let compressed =
             https.send_with("GET", &webmail[0], None, &[("accept-encoding", "br, gzip")]).await;
-        assert_eq!(packed.header("content-encoding"), "gzip");
-        let mut unpacked = Vec::new();
-        flate2::read::GzDecoder::new(&*packed.body).read_to_end(&mut unpacked).unwrap();
-        assert!(unpacked == plain.body);
+        assert_eq!(compressed.header("content-encoding"), "gzip");
+        let mut decompressed = Vec::new();
+        flate2::read::GzDecoder::new(&*compressed.body).read_to_end(&mut decompressed).unwrap();
+        assert!(decompressed == plain.body);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
+async fn bootstrap_data_uses_the_host_then_the_users_domain() {
     let node = node().await;
     let branch = node.domain("branch.test").await;
     let bert = node.user("bert", Rights::None, branch).await;
@@ -104,18 +104,18 @@ async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
     set(&mut admin, "appearance", json!({"name": "All", "notice": notice, "offline": false})).await;
     let look = json!({"name": "Branch", "hosts": ["Post.Branch.test"], "signature": "Yours"});
     set(&mut admin, &own, look).await;
-    let (space, key) = (Space::Preferences, bert.0.as_bytes().to_vec());
+    let (space, key) = (DocumentSpace::Preferences, bert.0.as_bytes().to_vec());
     node.change(Change::PutDocument { space, key, value: Some(r#"{"dense":true}"#.into()) }).await;
 
-    let stranger = start_at(&mut node.client(), "post.branch.test:443").await;
+    let anonymous = start_at(&mut node.client(), "post.branch.test:443").await;
     let appearance = json!({"name": "Branch", "notice": notice});
     let wanted = json!({"release": "", "appearance": appearance, "session": null, "preferences": null, "tickets": false});
-    assert_eq!(stranger, wanted);
+    assert_eq!(anonymous, wanted);
     assert_eq!(start_at(&mut node.client(), "branch.test").await["appearance"]["name"], "All");
-    let mut anna = node.signed_on("anna").await;
+    let mut anna = node.login("anna").await;
     assert_eq!(start_at(&mut anna, "post.branch.test").await["appearance"]["name"], "All");
 
-    let mut bert = node.signed_on("bert@branch.test").await;
+    let mut bert = node.login("bert@branch.test").await;
     let start = start_at(&mut bert, "mail.example.test").await;
     assert_eq!(start["session"], bert.get("/api/v1/session").await.json());
     assert_eq!(start["preferences"], json!({"dense": true}));
@@ -133,11 +133,11 @@ async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_appearance_is_checked_and_a_logo_runs_nothing() {
+async fn appearance_is_validated_and_logos_are_sandboxed() {
     let node = node().await;
     let mut admin = node.command_line();
     let link = |url: &str| json!({"links": [{"label": "Help", "url": url}]});
-    for (body, said) in [
+    for (body, expected) in [
         (json!({"colour": "#777777"}), "4.4:1"),
         (json!({"colour": "#+12345"}), "written as"),
         (link("javascript:alert(1)"), "must begin with"),
@@ -146,8 +146,12 @@ async fn an_appearance_is_checked_and_a_logo_runs_nothing() {
         (json!({"language": "../x"}), "written as"),
         (json!({"hosts": ["mail.example.test"]}), "for one domain"),
     ] {
-        let answer = put(&mut admin, "appearance", body).await;
-        assert!(answer.status == 422 && answer.text().contains(said), "{said}: {}", answer.text());
+        let response = put(&mut admin, "appearance", body).await;
+        assert!(
+            response.status == 422 && response.text().contains(expected),
+            "{expected}: {}",
+            response.text()
+        );
     }
     for refused in [b"GIF89a".to_vec(), [SVG, &vec![b' '; 100 << 10]].concat()] {
         assert_eq!(admin.send_file("PUT", "/api/v1/appearance/logo", &refused).await.status, 422);
@@ -170,11 +174,11 @@ async fn an_appearance_is_checked_and_a_logo_runs_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_administrator_of_a_domain_changes_its_appearance_and_no_more() {
+async fn domain_admin_changes_only_own_domains_appearance() {
     let node = node().await;
     let branch = node.domain("branch.test").await;
     node.user("clerk", Rights::OwnDomain, branch).await;
-    let (mut admin, mut clerk) = (node.command_line(), node.signed_on("clerk@branch.test").await);
+    let (mut admin, mut clerk) = (node.command_line(), node.login("clerk@branch.test").await);
     let [own, other] = [branch, node.domain].map(|id| format!("domains/{}/appearance", id.0));
     set(&mut admin, "appearance", json!({"forward_outside": false})).await;
     set(&mut admin, &other, json!({"hosts": ["mail.example.test"]})).await;
@@ -188,9 +192,9 @@ async fn the_administrator_of_a_domain_changes_its_appearance_and_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rules_that_a_domain_forbids_are_refused_and_out_of_office_is_not() {
+async fn forbidden_rules_are_rejected_but_out_of_office_is_allowed() {
     let node = node().await;
-    let (mut admin, mut anna) = (node.command_line(), node.signed_on("anna").await);
+    let (mut admin, mut anna) = (node.command_line(), node.login("anna").await);
     let rules =
         |to: &str| json!({"rules": [{"name": "on", "actions": [{"do": "forward", "with": to}]}]});
     set(&mut admin, "appearance", json!({"forward_outside": false})).await;
@@ -205,9 +209,9 @@ async fn rules_that_a_domain_forbids_are_refused_and_out_of_office_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a32_other_sites_do_nothing_over_jmap() {
+async fn a32_cross_site_jmap_requests_are_rejected() {
     let node = node().await;
-    let mut anna = node.signed_on("anna").await;
+    let mut anna = node.login("anna").await;
     let ours = ("x-posthouse-request", "1");
     for (method, headers) in [
         ("POST", &[][..]),
@@ -217,24 +221,25 @@ async fn a32_other_sites_do_nothing_over_jmap() {
         ("GET", &[("sec-fetch-site", "same-site")]),
         ("OPTIONS", &[("origin", "https://other.test"), ("access-control-request-method", "POST")]),
     ] {
-        let answer = anna.send_with(method, "/jmap/api", None, headers).await;
-        assert_eq!(answer.status, StatusCode::FORBIDDEN, "{method} {headers:?}");
-        assert_eq!(answer.header("access-control-allow-origin"), "");
+        let response = anna.send_with(method, "/jmap/api", None, headers).await;
+        assert_eq!(response.status, StatusCode::FORBIDDEN, "{method} {headers:?}");
+        assert_eq!(response.header("access-control-allow-origin"), "");
     }
-    let answer = anna.send("POST", "/jmap/api", None).await;
-    assert_eq!(answer.text(), "anna");
-    for answer in [answer, anna.get("/mail").await] {
-        assert_eq!(answer.header("x-frame-options"), "DENY");
-        assert!(answer.header("content-security-policy").contains("frame-ancestors 'none'"));
+    let response = anna.send("POST", "/jmap/api", None).await;
+    assert_eq!(response.text(), "anna");
+    for response in [response, anna.get("/mail").await] {
+        assert_eq!(response.header("x-frame-options"), "DENY");
+        assert!(response.header("content-security-policy").contains("frame-ancestors 'none'"));
     }
     // A login invalidates the cookie that the client had before.
     let mut before = anna.clone();
-    for (public, kept) in [(json!(null), ""), (json!(false), "; Max-Age=43200"), (json!(true), "")]
+    for (public, max_age) in
+        [(json!(null), ""), (json!(false), "; Max-Age=43200"), (json!(true), "")]
     {
         let body = json!({"name": "anna", "password": PASSWORD, "public": public});
-        let answer = anna.send("POST", "/api/v1/session", Some(body)).await;
-        let flags = answer.header("set-cookie").split_once("; ").unwrap().1;
-        assert_eq!(flags, format!("Path=/; Secure; HttpOnly; SameSite=Strict{kept}"));
+        let response = anna.send("POST", "/api/v1/session", Some(body)).await;
+        let flags = response.header("set-cookie").split_once("; ").unwrap().1;
+        assert_eq!(flags, format!("Path=/; Secure; HttpOnly; SameSite=Strict{max_age}"));
         assert_eq!(before.send("POST", "/jmap/api", None).await.status, StatusCode::UNAUTHORIZED);
         before = anna.clone();
     }
@@ -247,9 +252,9 @@ async fn a32_other_sites_do_nothing_over_jmap() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_keep_to_their_network_and_news_end_with_them() {
+async fn sessions_are_bound_to_their_network_and_push_ends_at_logout() {
     let node = node().await;
-    let (mut admin, mut anna) = (node.command_line(), node.signed_on("anna").await);
+    let (mut admin, mut anna) = (node.command_line(), node.login("anna").await);
     let mut moved = Client { address: "198.51.100.7:5000".parse().unwrap(), ..anna.clone() };
     assert_eq!(moved.send("POST", "/jmap/api", None).await.status, StatusCode::OK);
     set(&mut admin, "settings/http.same_network", json!({"value": true})).await;
@@ -258,24 +263,24 @@ async fn sessions_keep_to_their_network_and_news_end_with_them() {
         assert!(anna.send("POST", path, None).await.status.is_success());
     }
     let mut listener = anna.clone();
-    let mut news = Box::pin(listener.get("/jmap/events"));
-    assert!(futures_util::poll!(&mut news).is_pending());
+    let mut push_events = Box::pin(listener.get("/jmap/events"));
+    assert!(futures_util::poll!(&mut push_events).is_pending());
     anna.send("POST", "/api/v1/session/sign-out", None).await;
-    tokio::time::timeout(Duration::from_secs(60), news).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(60), push_events).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jmap_by_password_is_a_service_of_its_own_that_rules_for_the_pages_cover() {
+async fn jmap_is_a_separate_service_also_covered_by_http_rules() {
     let node = node().await;
-    let mut anna = node.signed_on("anna").await;
+    let mut anna = node.login("anna").await;
     let by = async |password: &str, path: &str| {
         let basic = format!("Basic {}", STANDARD.encode(format!("anna:{password}")));
         node.client().send_with("GET", path, None, &[("authorization", &basic)]).await.status == 200
     };
     for (service, mail) in [("jmap", true), ("http", false)] {
         let body = json!({"name": service, "services": [service], "password": PASSWORD});
-        let made = anna.send("POST", "/api/v1/session/app-passwords", Some(body)).await.json();
-        let password = made["password"].as_str().unwrap();
+        let created = anna.send("POST", "/api/v1/session/app-passwords", Some(body)).await.json();
+        let password = created["password"].as_str().unwrap();
         assert_eq!(
             (by(password, "/jmap/api").await, by(password, "/api/v1/session").await),
             (mail, !mail)
@@ -290,15 +295,15 @@ async fn jmap_by_password_is_a_service_of_its_own_that_rules_for_the_pages_cover
         ("http", office, false),
     ] {
         let rule = json!({"name": service, "services": [service], "networks": [network]});
-        let made = node.command_line().send("POST", "/api/v1/access-rules", Some(rule)).await;
-        assert!(made.status.is_success());
+        let created = node.command_line().send("POST", "/api/v1/access-rules", Some(rule)).await;
+        assert!(created.status.is_success());
         assert_eq!(by(PASSWORD, "/jmap/api").await, is_open, "{service}");
         assert_eq!(anna.send("POST", "/jmap/api", None).await.status == 200, is_open, "{service}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lists_are_sorted_as_a_whole_before_they_are_cut_into_pages() {
+async fn lists_are_sorted_before_paging() {
     let node = TestNode::start().await;
     let mut admin = node.command_line();
     for (name, shown) in [("a", "Zoe"), ("b", "Ärger"), ("c", "berta"), ("d", "")] {

@@ -1,68 +1,70 @@
 //! Parses the ACL commands (RFC 4314) and maps rights strings to access levels.
 
-use posthouse_directory::Access;
+use posthouse_directory::ShareAccess;
 
 use super::{
     command::Command,
-    cursor::{Cursor, Result, bad},
+    cursor::{Cursor, Result, syntax_error},
 };
 
 /// Rights are tied (RFC 4314 §2.1.1): each access level consists of its own letters and those of
 /// all lower levels.
-const LEVELS: [(Access, &str); 3] =
-    [(Access::Read, "lr"), (Access::Write, "swite"), (Access::Own, "kxa")];
+const LEVELS: [(ShareAccess, &str); 3] =
+    [(ShareAccess::Read, "lr"), (ShareAccess::Write, "swite"), (ShareAccess::Own, "kxa")];
 /// The obsolete rights of RFC 2086 and the rights that each one expands to.
-const VIRTUAL: [(char, &str); 2] = [('c', "kx"), ('d', "te")];
+const VIRTUAL_RIGHTS: [(char, &str); 2] = [('c', "kx"), ('d', "te")];
 /// The post right is recognised but never granted, because mail is delivered to folders by rules.
-const POST: char = 'p';
+const POST_RIGHT: char = 'p';
 
 /// An operation on the ACL of a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Acl {
-    Get,
-    Mine,
+pub enum AclCommand {
+    GetAcl,
+    MyRights,
     /// LISTRIGHTS for an identifier.
-    List(String),
+    ListRights(String),
     /// SETACL for an identifier. DELETEACL is represented as SETACL with empty rights.
-    Set(String, Rights),
+    SetAcl(String, AclRights),
 }
 
 /// The rights argument of SETACL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rights {
+pub struct AclRights {
     /// The `+` or `-` prefix, if any.
     sign: Option<char>,
     /// The rights, with virtual rights expanded.
     letters: String,
 }
 
-impl Rights {
+impl AclRights {
     /// The groups of tied rights that LISTRIGHTS reports as grantable.
-    pub const TIED: &str = "lr swited kxca";
+    pub const TIED_GROUPS: &str = "lr swited kxca";
 
     fn parse(text: &str) -> Result<Self> {
         let sign = text.chars().next().filter(|c| matches!(c, '+' | '-'));
         let mut letters = String::new();
         for letter in text.chars().skip(usize::from(sign.is_some())) {
-            match VIRTUAL.iter().find(|(known, _)| *known == letter) {
+            match VIRTUAL_RIGHTS.iter().find(|(known, _)| *known == letter) {
                 Some((_, real)) => letters.push_str(real),
-                None if letter == POST || LEVELS.iter().any(|(_, all)| all.contains(letter)) => {
+                None if letter == POST_RIGHT
+                    || LEVELS.iter().any(|(_, all)| all.contains(letter)) =>
+                {
                     letters.push(letter);
                 }
-                None => return bad("rights are letters of lrswipkxteacd"),
+                None => return syntax_error("rights are letters of lrswipkxteacd"),
             }
         }
         Ok(Self { sign, letters })
     }
 
     /// Returns whether the command is intended to grant at least one right.
-    pub fn grants(&self) -> bool {
+    pub fn grants_any(&self) -> bool {
         self.sign != Some('-') && !self.letters.is_empty()
     }
 
     /// Returns the access level that results from applying these rights to `before`. A level
     /// requires all of its letters (RFC 4314 §2).
-    pub fn applied(&self, before: Option<Access>) -> Option<Access> {
+    pub fn apply_to(&self, before: Option<ShareAccess>) -> Option<ShareAccess> {
         let had = letters(before);
         let has = |letter: char| match self.sign {
             None => self.letters.contains(letter),
@@ -75,25 +77,25 @@ impl Rights {
 }
 
 /// Returns the rights string that responses report for an access level.
-pub fn letters(access: Option<Access>) -> &'static str {
+pub fn letters(access: Option<ShareAccess>) -> &'static str {
     match access {
-        None | Some(Access::Busy) => "",
-        Some(Access::Read) => "lr",
-        Some(Access::Write) => "lrswited",
-        Some(Access::Own) => "lrswitedkxca",
+        None | Some(ShareAccess::Busy) => "",
+        Some(ShareAccess::Read) => "lr",
+        Some(ShareAccess::Write) => "lrswited",
+        Some(ShareAccess::Own) => "lrswitedkxca",
     }
 }
 
-pub(super) fn command(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
+pub(super) fn parse_command(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
     let word = |c: &mut Cursor<'_>| c.space().and_then(|()| c.astring());
-    let is_alone = matches!(name, "GETACL" | "MYRIGHTS");
-    let mailbox = if is_alone { c.last_mailbox()? } else { c.mailbox()? };
+    let mailbox_is_last = matches!(name, "GETACL" | "MYRIGHTS");
+    let mailbox = if mailbox_is_last { c.last_mailbox()? } else { c.mailbox()? };
     let acl = match name {
-        "GETACL" => Acl::Get,
-        "MYRIGHTS" => Acl::Mine,
-        "LISTRIGHTS" => Acl::List(word(c)?),
-        "DELETEACL" => Acl::Set(word(c)?, Rights::parse("")?),
-        _ => Acl::Set(word(c)?, Rights::parse(&word(c)?)?),
+        "GETACL" => AclCommand::GetAcl,
+        "MYRIGHTS" => AclCommand::MyRights,
+        "LISTRIGHTS" => AclCommand::ListRights(word(c)?),
+        "DELETEACL" => AclCommand::SetAcl(word(c)?, AclRights::parse("")?),
+        _ => AclCommand::SetAcl(word(c)?, AclRights::parse(&word(c)?)?),
     };
     Ok(Command::Acl { mailbox, acl })
 }
@@ -103,8 +105,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_needs_all_of_its_letters_rfc4314_section_2() {
-        let [read, write, own] = [Access::Read, Access::Write, Access::Own].map(Some);
+    fn access_level_requires_all_its_rights_rfc4314_section_2() {
+        let [read, write, own] =
+            [ShareAccess::Read, ShareAccess::Write, ShareAccess::Own].map(Some);
         for (before, text, want) in [
             (None, "lr", read),
             (None, "lrs", read),
@@ -119,11 +122,11 @@ mod tests {
             (own, "-r", None),
             (own, "", None),
         ] {
-            assert_eq!(Rights::parse(text).unwrap().applied(before), want, "{before:?} {text}");
+            assert_eq!(AclRights::parse(text).unwrap().apply_to(before), want, "{before:?} {text}");
         }
         for access in [None, read, write, own] {
-            assert_eq!(Rights::parse(letters(access)).unwrap().applied(None), access);
+            assert_eq!(AclRights::parse(letters(access)).unwrap().apply_to(None), access);
         }
-        assert!(["LR", "lr9", "+-l", "lü"].iter().all(|text| Rights::parse(text).is_err()));
+        assert!(["LR", "lr9", "+-l", "lü"].iter().all(|text| AclRights::parse(text).is_err()));
     }
 }

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_store::{FlagChange, FolderUse, SortKey, Threading};
+use posthouse_store::{FlagChange, FolderUse, SortKey, ThreadAlgorithm};
 
 use super::SequenceSet;
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Tagged {
+pub struct TaggedCommand {
     pub tag: String,
     pub command: Command,
 }
@@ -35,7 +35,7 @@ pub enum Command {
     /// RFC 2971. Holds the client's name and version. Other fields are discarded.
     Id(String),
     Namespace,
-    Select(Select),
+    Select(SelectArgs),
     Create {
         mailbox: String,
         purpose: FolderUse,
@@ -53,7 +53,7 @@ pub enum Command {
     Unsubscribe {
         mailbox: String,
     },
-    List(List),
+    List(ListArgs),
     Lsub {
         reference: String,
         pattern: String,
@@ -65,7 +65,7 @@ pub enum Command {
     /// RFC 4314.
     Acl {
         mailbox: String,
-        acl: super::acl::Acl,
+        acl: super::acl::AclCommand,
     },
     /// RFC 9208.
     GetQuota {
@@ -92,28 +92,28 @@ pub enum Command {
     },
     Search {
         uid: bool,
-        search: Search,
+        search: SearchArgs,
     },
     /// RFC 5256.
     Sort {
         uid: bool,
         keys: Vec<SortKey>,
-        search: Search,
+        search: SearchArgs,
     },
     Thread {
         uid: bool,
-        how: Threading,
-        search: Search,
+        algorithm: ThreadAlgorithm,
+        search: SearchArgs,
     },
     Fetch {
         uid: bool,
         set: SequenceSet,
-        fetch: Fetch,
+        fetch: FetchArgs,
     },
     Store {
         uid: bool,
         set: SequenceSet,
-        store: StoreFlags,
+        store: StoreArgs,
     },
     Copy {
         uid: bool,
@@ -181,28 +181,28 @@ impl Command {
 /// The arguments of SELECT and EXAMINE.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct Select {
+pub struct SelectArgs {
     pub mailbox: String,
     pub read_only: bool,
     /// RFC 7162 §3.1.8.
     pub condstore: bool,
-    pub qresync: Option<Qresync>,
+    pub qresync: Option<QresyncArgs>,
 }
 
 /// The QRESYNC parameter (RFC 7162 §3.2.5). The sequence match data is ignored, because the store
 /// remembers expunged UIDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct Qresync {
+pub struct QresyncArgs {
     pub uid_validity: u32,
     pub modseq: u64,
-    pub known: Option<SequenceSet>,
+    pub known_uids: Option<SequenceSet>,
 }
 
 /// The arguments of LIST (RFC 5258, 5819, 6154).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct List {
+pub struct ListArgs {
     pub reference: String,
     pub patterns: Vec<String>,
     pub only_subscribed: bool,
@@ -245,7 +245,7 @@ impl StatusItem {
 /// The arguments of FETCH.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct Fetch {
+pub struct FetchArgs {
     pub items: Vec<FetchItem>,
     pub changed_since: Option<u64>,
     pub vanished: bool,
@@ -254,7 +254,7 @@ pub struct Fetch {
 /// The byte range of a section from `offset` to `offset + length`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct Partial {
+pub struct PartialRange {
     pub offset: u32,
     pub length: u32,
 }
@@ -277,13 +277,13 @@ pub enum FetchItem {
     ModSeq,
     Section {
         section: Section,
-        partial: Option<Partial>,
+        partial: Option<PartialRange>,
         peek: bool,
     },
     /// RFC 3516.
     Binary {
         part: Vec<u32>,
-        partial: Option<Partial>,
+        partial: Option<PartialRange>,
         peek: bool,
     },
     BinarySize {
@@ -317,7 +317,7 @@ pub enum SectionText {
 /// The arguments of STORE.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct StoreFlags {
+pub struct StoreArgs {
     pub change: FlagChange,
     pub silent: bool,
     pub flags: Vec<String>,
@@ -327,7 +327,7 @@ pub struct StoreFlags {
 /// The arguments of SEARCH.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs)]
-pub struct Search {
+pub struct SearchArgs {
     /// `None` if the command has no RETURN options.
     pub options: Option<SearchOptions>,
     pub key: SearchKey,

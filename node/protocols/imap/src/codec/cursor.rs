@@ -5,14 +5,14 @@ use bytes::Bytes;
 use super::{
     frame::RawCommand,
     limits,
-    set::{SeqNumber, SequenceSet},
+    sequence_set::{SeqNumber, SequenceSet},
 };
 
 /// An error in a command. The message is sent to the client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     #[error("{0}")]
-    Bad(&'static str),
+    Syntax(&'static str),
     /// SEARCH in a charset other than US-ASCII and UTF-8.
     #[error("unknown charset")]
     BadCharset,
@@ -26,8 +26,8 @@ pub enum ParseError {
 
 pub(super) type Result<T> = std::result::Result<T, ParseError>;
 
-pub(super) fn bad<T>(text: &'static str) -> Result<T> {
-    Err(ParseError::Bad(text))
+pub(super) fn syntax_error<T>(text: &'static str) -> Result<T> {
+    Err(ParseError::Syntax(text))
 }
 
 /// atom-specials are `(`, `)`, `{`, SP, CTL, `%`, `*`, `"`, `\`, `]`.
@@ -55,36 +55,43 @@ const fn is_login_char(byte: u8) -> bool {
 /// A read position in a command. The cursor tolerates repeated and trailing spaces, which some
 /// clients send.
 pub(super) struct Cursor<'a> {
-    whole: &'a [u8],
+    full_text: &'a [u8],
     text: &'a [u8],
     literals: std::slice::Iter<'a, Bytes>,
-    keys: usize,
+    search_key_count: usize,
     /// Whether the error refers to the next token rather than to the last one that was read.
-    missed: bool,
+    error_at_next_token: bool,
 }
 
 impl<'a> Cursor<'a> {
     pub(super) fn new(command: &'a RawCommand) -> Self {
         let end = command.text.iter().rposition(|byte| *byte != b' ').map_or(0, |last| last + 1);
         let text = command.text.get(..end).unwrap_or_default();
-        Self { whole: text, text, literals: command.literals.iter(), keys: 0, missed: false }
+        Self {
+            full_text: text,
+            text,
+            literals: command.literals.iter(),
+            search_key_count: 0,
+            error_at_next_token: false,
+        }
     }
 
     /// Returns the token that caused the error: the last token read, or the next one if something
     /// else was expected. Returns `None` at the end of the command.
-    pub(super) fn blame(&mut self) -> Option<String> {
-        if self.missed {
-            self.take(b' ');
+    pub(super) fn offending_token(&mut self) -> Option<String> {
+        if self.error_at_next_token {
+            self.consume(b' ');
             if self.is_at_end() {
                 return None;
             }
         }
         let ends = |byte: &u8| matches!(byte, b' ' | b'(' | b')' | b'\r' | b'\n');
-        let (before, after) = self.whole.split_at(self.whole.len() - self.text.len());
+        let (before, after) = self.full_text.split_at(self.full_text.len() - self.text.len());
         let from = before.iter().rposition(ends).map_or(0, |at| at + 1);
         let to = before.len() + after.iter().position(ends).unwrap_or(after.len());
-        let word = self.whole.get(from..to).filter(|word| !word.is_empty()).or(after.get(..1))?;
-        let shown = word.iter().take(limits::SHOWN).map(|byte| match byte {
+        let word =
+            self.full_text.get(from..to).filter(|word| !word.is_empty()).or(after.get(..1))?;
+        let shown = word.iter().take(limits::MAX_ERROR_TOKEN).map(|byte| match byte {
             b' '..=b'~' => char::from(*byte),
             _ => '?',
         });
@@ -92,9 +99,9 @@ impl<'a> Cursor<'a> {
     }
 
     /// Returns a syntax error that refers to the next token.
-    fn miss<T>(&mut self, text: &'static str) -> Result<T> {
-        self.missed = true;
-        bad(text)
+    fn unexpected_token<T>(&mut self, text: &'static str) -> Result<T> {
+        self.error_at_next_token = true;
+        syntax_error(text)
     }
 
     pub(super) fn peek(&self) -> Option<u8> {
@@ -109,17 +116,17 @@ impl<'a> Cursor<'a> {
         if self.is_at_end() {
             Ok(())
         } else {
-            self.miss("more than the command takes (names with spaces need quotes)")
+            self.unexpected_token("more than the command takes (names with spaces need quotes)")
         }
     }
 
     /// Consumes `byte` if it is next. A run of spaces is consumed as one space.
-    pub(super) fn take(&mut self, byte: u8) -> bool {
+    pub(super) fn consume(&mut self, byte: u8) -> bool {
         match self.text.strip_prefix(&[byte]) {
             Some(rest) => {
                 self.text = rest;
                 if byte == b' ' {
-                    self.run(|next| next == b' ');
+                    self.take_while(|next| next == b' ');
                 }
                 true
             }
@@ -128,7 +135,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn expect(&mut self, byte: u8, text: &'static str) -> Result<()> {
-        if self.take(byte) { Ok(()) } else { self.miss(text) }
+        if self.consume(byte) { Ok(()) } else { self.unexpected_token(text) }
     }
 
     pub(super) fn space(&mut self) -> Result<()> {
@@ -146,8 +153,8 @@ impl<'a> Cursor<'a> {
         found
     }
 
-    fn run(&mut self, good: impl Fn(u8) -> bool) -> &'a [u8] {
-        let end = self.text.iter().position(|b| !good(*b)).unwrap_or(self.text.len());
+    fn take_while(&mut self, is_valid: impl Fn(u8) -> bool) -> &'a [u8] {
+        let end = self.text.iter().position(|b| !is_valid(*b)).unwrap_or(self.text.len());
         let (head, rest) = self.text.split_at(end);
         self.text = rest;
         head
@@ -156,62 +163,63 @@ impl<'a> Cursor<'a> {
     /// Reads the name of an item or option (letters, digits, `.`, `-`, `=` and `_`) and returns it
     /// in upper case.
     pub(super) fn word(&mut self) -> Result<String> {
-        let word =
-            self.run(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'=' | b'_'));
+        let word = self
+            .take_while(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'=' | b'_'));
         if word.is_empty() {
-            return self.miss("a keyword is expected");
+            return self.unexpected_token("a keyword is expected");
         }
-        if word.len() > limits::TAG {
-            return bad("the keyword is too long");
+        if word.len() > limits::MAX_TAG {
+            return syntax_error("the keyword is too long");
         }
         Ok(String::from_utf8_lossy(word).to_ascii_uppercase())
     }
 
     pub(super) fn atom(&mut self) -> Result<String> {
-        let atom = self.run(is_atom_char);
+        let atom = self.take_while(is_atom_char);
         if atom.is_empty() {
-            return self.miss("a word without special characters is expected");
+            return self.unexpected_token("a word without special characters is expected");
         }
         Ok(String::from_utf8_lossy(atom).into_owned())
     }
 
     pub(super) fn base64(&mut self) -> &'a [u8] {
-        self.run(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/' | b'='))
+        self.take_while(|b| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/' | b'='))
     }
 
     pub(super) fn number(&mut self) -> Result<u32> {
-        self.number64().and_then(|n| u32::try_from(n).or(bad("the number is too large")))
+        self.number64().and_then(|n| u32::try_from(n).or(syntax_error("the number is too large")))
     }
 
     pub(super) fn nz_number(&mut self) -> Result<u32> {
-        self.number().and_then(|n| if n == 0 { bad("0 is not allowed here") } else { Ok(n) })
+        self.number()
+            .and_then(|n| if n == 0 { syntax_error("0 is not allowed here") } else { Ok(n) })
     }
 
     /// Reads a number below 2^63 (RFC 9051 `number64`).
     pub(super) fn number64(&mut self) -> Result<u64> {
-        let digits = self.run(|b| b.is_ascii_digit());
+        let digits = self.take_while(|b| b.is_ascii_digit());
         if digits.is_empty() {
-            return self.miss("a number is expected");
+            return self.unexpected_token("a number is expected");
         }
         let parsed = std::str::from_utf8(digits).ok().and_then(|d| d.parse::<u64>().ok());
         match parsed.filter(|n| *n < 1 << 63) {
             Some(number) => Ok(number),
-            None => bad("the number is too large"),
+            None => syntax_error("the number is too large"),
         }
     }
 
     /// Reads a literal or, with a `~` prefix, a literal8.
     pub(super) fn literal(&mut self) -> Result<Bytes> {
-        self.take(b'~');
+        self.consume(b'~');
         self.expect(b'{', "a literal is missing")?;
-        self.run(|b| b.is_ascii_digit() || b == b'+');
+        self.take_while(|b| b.is_ascii_digit() || b == b'+');
         self.text = match self.text.strip_prefix(b"}\r\n") {
             Some(rest) => rest,
-            None => return bad("a literal is malformed"),
+            None => return syntax_error("a literal is malformed"),
         };
         match self.literals.next() {
             Some(literal) => Ok(literal.clone()),
-            None => bad("a literal is missing"),
+            None => syntax_error("a literal is missing"),
         }
     }
 
@@ -227,7 +235,7 @@ impl<'a> Cursor<'a> {
         loop {
             let (first, rest) = match self.text.split_first() {
                 Some(split) => split,
-                None => return bad("a quoted string does not end"),
+                None => return syntax_error("a quoted string does not end"),
             };
             self.text = rest;
             match first {
@@ -237,9 +245,11 @@ impl<'a> Cursor<'a> {
                         value.push(*byte);
                         self.text = rest;
                     }
-                    _ => return bad("only \" and \\ can be escaped"),
+                    _ => return syntax_error("only \" and \\ can be escaped"),
                 },
-                0 | b'\r' | b'\n' => return bad("a quoted string has a control character"),
+                0 | b'\r' | b'\n' => {
+                    return syntax_error("a quoted string has a control character");
+                }
                 byte => value.push(*byte),
             }
         }
@@ -258,18 +268,22 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn astring(&mut self) -> Result<String> {
-        self.plain_or_string(is_astring_char, "a string is expected")
+        self.atom_or_string(is_astring_char, "a string is expected")
     }
 
     /// Reads a user name or a password.
-    pub(super) fn login_word(&mut self) -> Result<String> {
-        self.plain_or_string(is_login_char, "a user name and a password are expected")
+    pub(super) fn login_argument(&mut self) -> Result<String> {
+        self.atom_or_string(is_login_char, "a user name and a password are expected")
     }
 
     /// Reads a mailbox name without decoding it.
     pub(super) fn mailbox(&mut self) -> Result<String> {
-        let name = self.plain_or_string(is_name_char, "a mailbox name is expected")?;
-        if name.len() > limits::NAME { bad("the mailbox name is too long") } else { Ok(name) }
+        let name = self.atom_or_string(is_name_char, "a mailbox name is expected")?;
+        if name.len() > limits::MAX_MAILBOX_NAME {
+            syntax_error("the mailbox name is too long")
+        } else {
+            Ok(name)
+        }
     }
 
     /// Like [`Self::mailbox`], for positions where no other atom can follow. An unquoted name may
@@ -281,26 +295,34 @@ impl<'a> Cursor<'a> {
         let mut name = self.mailbox()?;
         loop {
             let before = self.text;
-            let goes_on = self.take(b' ')
+            let continues = self.consume(b' ')
                 && self.peek().is_some_and(is_name_char)
                 && !self.is_at_literal()
                 // `UTF8 (` starts the message of APPEND (RFC 6855 §4).
                 && !self.text.starts_with(b"UTF8 (");
-            if !goes_on {
+            if !continues {
                 self.text = before;
                 break;
             }
             name = format!("{name} {}", self.mailbox()?);
         }
-        if name.len() > limits::NAME { bad("the mailbox name is too long") } else { Ok(name) }
+        if name.len() > limits::MAX_MAILBOX_NAME {
+            syntax_error("the mailbox name is too long")
+        } else {
+            Ok(name)
+        }
     }
 
-    fn plain_or_string(&mut self, good: fn(u8) -> bool, expected: &'static str) -> Result<String> {
+    fn atom_or_string(
+        &mut self,
+        is_valid: fn(u8) -> bool,
+        expected: &'static str,
+    ) -> Result<String> {
         match self.peek() {
             Some(b'"') => self.string(),
             _ if self.is_at_literal() => self.string(),
-            Some(byte) if good(byte) => text(self.run(good).to_vec()),
-            _ => self.miss(expected),
+            Some(byte) if is_valid(byte) => text(self.take_while(is_valid).to_vec()),
+            _ => self.unexpected_token(expected),
         }
     }
 
@@ -310,18 +332,18 @@ impl<'a> Cursor<'a> {
         mut element: impl FnMut(&mut Self) -> Result<T>,
     ) -> Result<Vec<T>> {
         self.expect(b'(', "a list in parentheses is expected")?;
-        self.take(b' ');
+        self.consume(b' ');
         let mut all = Vec::new();
-        let mut apart = true;
-        while !self.take(b')') {
-            if !apart {
-                return self.miss("a space or a parenthesis is expected");
+        let mut separated = true;
+        while !self.consume(b')') {
+            if !separated {
+                return self.unexpected_token("a space or a parenthesis is expected");
             }
             all.push(element(self)?);
-            if all.len() > limits::LIST_ITEMS {
-                return bad("the list is too long");
+            if all.len() > limits::MAX_LIST_ITEMS {
+                return syntax_error("the list is too long");
             }
-            apart = self.take(b' ');
+            separated = self.consume(b' ');
         }
         Ok(all)
     }
@@ -331,10 +353,10 @@ impl<'a> Cursor<'a> {
         if self.peek() == Some(b'"') {
             return self.quoted_flag();
         }
-        let system = self.take(b'\\');
+        let system = self.consume(b'\\');
         let name = self.atom()?;
-        if name.len() > posthouse_store::Flags::MAX_KEYWORD {
-            return bad("the keyword is too long");
+        if name.len() > posthouse_store::Flags::MAX_KEYWORD_BYTES {
+            return syntax_error("the keyword is too long");
         }
         Ok(if system { format!("\\{name}") } else { name })
     }
@@ -343,50 +365,58 @@ impl<'a> Cursor<'a> {
     fn quoted_flag(&mut self) -> Result<String> {
         let name = self.string()?;
         let word = name.strip_prefix('\\').unwrap_or(&name);
-        let good = (1..=posthouse_store::Flags::MAX_KEYWORD).contains(&word.len());
-        if good && word.bytes().all(is_atom_char) { Ok(name) } else { bad("a flag is expected") }
+        let is_valid = (1..=posthouse_store::Flags::MAX_KEYWORD_BYTES).contains(&word.len());
+        if is_valid && word.bytes().all(is_atom_char) {
+            Ok(name)
+        } else {
+            syntax_error("a flag is expected")
+        }
     }
 
     fn seq_number(&mut self) -> Result<SeqNumber> {
         match self.peek() {
             Some(b'*') => {
-                self.take(b'*');
+                self.consume(b'*');
                 Ok(SeqNumber::Last)
             }
             Some(b'0'..=b'9') => self.nz_number().map(SeqNumber::Number),
-            _ => self.miss("message numbers are expected"),
+            _ => self.unexpected_token("message numbers are expected"),
         }
     }
 
     /// Reads a `sequence-set`, or `$` for the saved search result.
     pub(super) fn sequence_set(&mut self) -> Result<SequenceSet> {
-        if self.take(b'$') {
+        if self.consume(b'$') {
             return Ok(SequenceSet::Saved);
         }
         let mut ranges = Vec::new();
         loop {
             let first = self.seq_number()?;
-            let last = if self.take(b':') { self.seq_number()? } else { first };
+            let last = if self.consume(b':') { self.seq_number()? } else { first };
             // Consecutive duplicates (`1:*,1:*,…`) are stored only once.
             if ranges.last() != Some(&(first, last)) {
                 ranges.push((first, last));
             }
-            if !self.take(b',') {
+            if !self.consume(b',') {
                 return Ok(SequenceSet::Ranges(ranges));
             }
         }
     }
 
     /// Counts a search key and fails if the command has too many.
-    pub(super) fn count_key(&mut self) -> Result<()> {
-        self.keys += 1;
-        if self.keys > limits::SEARCH_KEYS { bad("too many search keys") } else { Ok(()) }
+    pub(super) fn count_search_key(&mut self) -> Result<()> {
+        self.search_key_count += 1;
+        if self.search_key_count > limits::MAX_SEARCH_KEYS {
+            syntax_error("too many search keys")
+        } else {
+            Ok(())
+        }
     }
 }
 
 fn text(bytes: Vec<u8>) -> Result<String> {
     match String::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => Ok(text),
-        _ => bad("a string is not UTF-8 or has a NUL"),
+        _ => syntax_error("a string is not UTF-8 or has a NUL"),
     }
 }

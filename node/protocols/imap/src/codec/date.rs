@@ -1,14 +1,14 @@
 //! Parses and formats `date` and `date-time` (RFC 9051 §9).
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::Structure;
+use posthouse_store::MessageStructure;
 use time::{Date, Month, OffsetDateTime, Time, UtcOffset};
 
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// Formats an INTERNALDATE such as ` 1-Jan-2026 12:00:00 +0000`, always in UTC.
-pub fn write_date_time(at: Timestamp) -> String {
+pub fn format_date_time(at: Timestamp) -> String {
     let seconds = i64::try_from(at.seconds()).unwrap_or(0);
     let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     let month = MONTHS.get(usize::from(u8::from(at.month())) - 1).unwrap_or(&"Jan");
@@ -23,11 +23,11 @@ fn month(name: &str) -> Option<Month> {
 }
 
 fn number(text: &str, digits: std::ops::RangeInclusive<usize>) -> Option<u16> {
-    let good = digits.contains(&text.len()) && text.bytes().all(|b| b.is_ascii_digit());
-    if good { text.parse().ok() } else { None }
+    let is_valid = digits.contains(&text.len()) && text.bytes().all(|b| b.is_ascii_digit());
+    if is_valid { text.parse().ok() } else { None }
 }
 
-fn calendar(text: &str) -> Option<Date> {
+fn parse_calendar_date(text: &str) -> Option<Date> {
     let mut words = text.splitn(3, '-');
     let day = number(words.next()?, 1..=2)?;
     let month = month(words.next()?)?;
@@ -42,13 +42,13 @@ fn timestamp(at: OffsetDateTime) -> Timestamp {
 
 /// Parses `1-Jan-2026` as the start of that day in UTC.
 pub fn parse_date(text: &str) -> Option<Timestamp> {
-    Some(timestamp(calendar(text.trim())?.midnight().assume_utc()))
+    Some(timestamp(parse_calendar_date(text.trim())?.midnight().assume_utc()))
 }
 
 /// Parses ` 1-Jan-2026 12:00:00 +0100`. A missing zone means UTC.
 pub fn parse_date_time(text: &str) -> Option<Timestamp> {
     let mut words = text.split_ascii_whitespace();
-    let date = calendar(words.next()?)?;
+    let date = parse_calendar_date(words.next()?)?;
     let mut clock = words.next()?.split(':').map(|part| number(part, 1..=2));
     let (hour, minute, second) = (clock.next()??, clock.next()??, clock.next()??);
     let zone = match words.next() {
@@ -73,8 +73,8 @@ pub fn parse_date_time(text: &str) -> Option<Timestamp> {
 
 /// Parses a date such as `Thu, 24 Dec 2026 09:30:00 +0100`. Some clients send the Date header of a
 /// message as its INTERNALDATE.
-pub fn parse_other_date_time(text: &str) -> Option<Timestamp> {
-    let sent = Structure::parse(format!("Date: {text}\r\n\r\n").as_bytes()).envelope.sent?;
+pub fn parse_rfc5322_date_time(text: &str) -> Option<Timestamp> {
+    let sent = MessageStructure::parse(format!("Date: {text}\r\n\r\n").as_bytes()).envelope.sent?;
     Some(Timestamp(u64::try_from(sent).unwrap_or(0) * 1000))
 }
 
@@ -83,19 +83,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_of_other_forms_are_read() {
+    fn nonstandard_date_formats_are_parsed() {
         let at = parse_date_time("24-Dec-2026 09:30:00 +0000");
         assert!(at.is_some());
         for text in ["24-Dec-2026 9:30:00", "24-dec-2026  09:30:00 GMT"] {
             assert_eq!(parse_date_time(text), at, "{text}");
         }
         for text in ["Thu, 24 Dec 2026 10:30:00 +0100", "24 Dec 2026 09:30:00 GMT"] {
-            assert_eq!(parse_other_date_time(text), at, "{text}");
+            assert_eq!(parse_rfc5322_date_time(text), at, "{text}");
         }
         // A date without a time means midnight.
-        assert_eq!(parse_other_date_time("24-Dec-2026 +0000"), parse_date("24-Dec-2026"));
+        assert_eq!(parse_rfc5322_date_time("24-Dec-2026 +0000"), parse_date("24-Dec-2026"));
         for text in ["", "yesterday", "Dec 2026 09:30:00 +0000"] {
-            assert_eq!(parse_other_date_time(text).or(parse_date_time(text)), None, "{text}");
+            assert_eq!(parse_rfc5322_date_time(text).or(parse_date_time(text)), None, "{text}");
         }
     }
 
@@ -108,7 +108,7 @@ mod tests {
         ] {
             let at = parse_date_time(text);
             assert_eq!(at, Some(Timestamp(seconds * 1000)), "{text}");
-            assert_eq!(write_date_time(at.unwrap()), written);
+            assert_eq!(format_date_time(at.unwrap()), written);
         }
         for bad in ["", "31-Feb-2026 00:00:00 +0000", "1-Jan-2026 25:00:00 +0000", "1-Jan-2026"] {
             assert_eq!(parse_date_time(bad), None, "{bad}");

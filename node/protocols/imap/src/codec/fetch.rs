@@ -1,31 +1,31 @@
 //! Parses FETCH arguments (RFC 9051 §6.4.5, RFC 3516, RFC 7162).
 
 use super::{
-    command::{Fetch, FetchItem, Partial, Section, SectionText},
-    cursor::{Cursor, Result, bad},
+    command::{FetchArgs, FetchItem, PartialRange, Section, SectionText},
+    cursor::{Cursor, Result, syntax_error},
     limits,
 };
 
-pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<Fetch> {
-    let mut fetch = Fetch::default();
+pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<FetchArgs> {
+    let mut fetch = FetchArgs::default();
     if c.peek() == Some(b'(') {
         c.list(|c| items(c, &mut fetch.items))?;
     } else {
         items(c, &mut fetch.items)?;
     }
-    while c.take(b' ') {
+    while c.consume(b' ') {
         if c.peek() == Some(b'(') {
             modifiers(c, &mut fetch)?;
             break;
         }
         // Several items are also accepted without parentheses.
         items(c, &mut fetch.items)?;
-        if fetch.items.len() > limits::LIST_ITEMS {
-            return bad("the list is too long");
+        if fetch.items.len() > limits::MAX_LIST_ITEMS {
+            return syntax_error("the list is too long");
         }
     }
     if fetch.vanished && fetch.changed_since.is_none() {
-        return bad("VANISHED needs CHANGEDSINCE");
+        return syntax_error("VANISHED needs CHANGEDSINCE");
     }
     Ok(fetch)
 }
@@ -33,12 +33,12 @@ pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<Fetch> {
 /// Parses one data item, or one of the macros ALL, FAST and FULL.
 fn items(c: &mut Cursor<'_>, items: &mut Vec<FetchItem>) -> Result<()> {
     if c.keyword("ALL") {
-        items.extend(fast());
+        items.extend(fast_items());
         items.push(FetchItem::Envelope);
     } else if c.keyword("FAST") {
-        items.extend(fast());
+        items.extend(fast_items());
     } else if c.keyword("FULL") {
-        items.extend(fast());
+        items.extend(fast_items());
         items.extend([FetchItem::Envelope, FetchItem::Body]);
     } else {
         items.push(item(c)?);
@@ -46,11 +46,11 @@ fn items(c: &mut Cursor<'_>, items: &mut Vec<FetchItem>) -> Result<()> {
     Ok(())
 }
 
-fn fast() -> Vec<FetchItem> {
+fn fast_items() -> Vec<FetchItem> {
     vec![FetchItem::Flags, FetchItem::InternalDate, FetchItem::Rfc822Size]
 }
 
-fn modifiers(c: &mut Cursor<'_>, fetch: &mut Fetch) -> Result<()> {
+fn modifiers(c: &mut Cursor<'_>, fetch: &mut FetchArgs) -> Result<()> {
     c.list(|c| {
         match c.word()?.as_str() {
             "CHANGEDSINCE" => {
@@ -58,7 +58,7 @@ fn modifiers(c: &mut Cursor<'_>, fetch: &mut Fetch) -> Result<()> {
                 fetch.changed_since = Some(c.number64()?);
             }
             "VANISHED" => fetch.vanished = true,
-            _ => return bad("unknown FETCH modifier"),
+            _ => return syntax_error("unknown FETCH modifier"),
         }
         Ok(())
     })
@@ -88,7 +88,7 @@ fn item(c: &mut Cursor<'_>) -> Result<FetchItem> {
             FetchItem::Binary { part, partial: partial(c)?, peek: name != "BINARY" }
         }
         "BINARY.SIZE" => FetchItem::BinarySize { part: binary_part(c)? },
-        _ => return bad("unknown FETCH item"),
+        _ => return syntax_error("unknown FETCH item"),
     })
 }
 
@@ -97,10 +97,10 @@ fn part(c: &mut Cursor<'_>) -> Result<(Vec<u32>, bool)> {
     let mut numbers = Vec::new();
     while c.peek().is_some_and(|b| b.is_ascii_digit()) {
         numbers.push(c.nz_number()?);
-        if numbers.len() > limits::PART_DEPTH {
-            return bad("the part number is too deep");
+        if numbers.len() > limits::MAX_PART_DEPTH {
+            return syntax_error("the part number is too deep");
         }
-        if !c.take(b'.') {
+        if !c.consume(b'.') {
             return Ok((numbers, false));
         }
     }
@@ -112,21 +112,21 @@ fn binary_part(c: &mut Cursor<'_>) -> Result<Vec<u32>> {
     c.expect(b'[', "a section is missing")?;
     let (numbers, dot) = part(c)?;
     c.expect(b']', "a bracket is missing")?;
-    if dot { bad("a part number is missing") } else { Ok(numbers) }
+    if dot { syntax_error("a part number is missing") } else { Ok(numbers) }
 }
 
 fn section(c: &mut Cursor<'_>) -> Result<Section> {
     c.expect(b'[', "a section is missing")?;
     let (numbers, dot) = part(c)?;
-    if c.take(b']') {
+    if c.consume(b']') {
         return if dot {
-            bad("a part number is missing")
+            syntax_error("a part number is missing")
         } else {
             Ok(Section { part: numbers, text: SectionText::All })
         };
     }
     if !numbers.is_empty() && !dot {
-        return bad("a bracket is missing");
+        return syntax_error("a bracket is missing");
     }
     let text = match c.word()?.as_str() {
         "HEADER" => SectionText::Header,
@@ -134,26 +134,26 @@ fn section(c: &mut Cursor<'_>) -> Result<Section> {
         "HEADER.FIELDS.NOT" => SectionText::HeaderFields { names: fields(c)?, not: true },
         "TEXT" => SectionText::Text,
         "MIME" if !numbers.is_empty() => SectionText::Mime,
-        _ => return bad("unknown section"),
+        _ => return syntax_error("unknown section"),
     };
-    c.take(b' ');
+    c.consume(b' ');
     c.expect(b']', "a bracket is missing")?;
     Ok(Section { part: numbers, text })
 }
 
 fn fields(c: &mut Cursor<'_>) -> Result<Vec<String>> {
-    c.take(b' ');
+    c.consume(b' ');
     let names = c.list(Cursor::astring)?;
-    if names.is_empty() { bad("HEADER.FIELDS needs a field") } else { Ok(names) }
+    if names.is_empty() { syntax_error("HEADER.FIELDS needs a field") } else { Ok(names) }
 }
 
-fn partial(c: &mut Cursor<'_>) -> Result<Option<Partial>> {
-    if !c.take(b'<') {
+fn partial(c: &mut Cursor<'_>) -> Result<Option<PartialRange>> {
+    if !c.consume(b'<') {
         return Ok(None);
     }
     let offset = c.number()?;
     c.expect(b'.', "a length is missing")?;
     let length = c.nz_number()?;
     c.expect(b'>', "> is missing")?;
-    Ok(Some(Partial { offset, length }))
+    Ok(Some(PartialRange { offset, length }))
 }

@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use super::limits::{self, Limits};
+use super::limits::{self, CommandLimits};
 
 /// An unparsed command with its literals separated from the text. Each `{n}` CRLF in `text` refers
 /// to the next entry of `literals`.
@@ -16,7 +16,7 @@ pub struct RawCommand {
 
 /// The reason why the framer rejected a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum FrameError {
     /// The line is too long, so the rest of the input cannot be interpreted.
     LineTooLong,
     /// The literal is too large.
@@ -36,26 +36,26 @@ pub enum Frame {
     Continue,
     /// A literal larger than [`limits::MAX_LITERAL`] was announced. The caller must reserve memory
     /// for it and then call [`Framer::grant_memory`] or [`Framer::deny_memory`].
-    WantsMemory {
+    NeedsMemory {
         /// The size of the literal.
         bytes: usize,
     },
     /// A complete command.
     Command(RawCommand),
     /// The command is rejected. If `close` is set, the connection must be closed.
-    Refused {
+    Rejected {
         /// The tag of the command, if it could be parsed.
         tag: Option<String>,
-        refusal: Refusal,
+        error: FrameError,
         /// Whether more bytes of the rejected command follow, which the server would have to read.
         close: bool,
     },
 }
 
-enum State {
+enum FramerState {
     Line,
-    Granting { bytes: usize, wait: bool },
-    Literal { left: usize, data: BytesMut },
+    AwaitingMemory { bytes: usize, synchronizing: bool },
+    Literal { remaining: usize, data: BytesMut },
 }
 
 /// Buffers input until a command is complete.
@@ -63,7 +63,7 @@ pub struct Framer {
     input: BytesMut,
     scanned: usize,
     command: RawCommand,
-    state: State,
+    state: FramerState,
 }
 
 impl Default for Framer {
@@ -72,7 +72,7 @@ impl Default for Framer {
             input: BytesMut::new(),
             scanned: 0,
             command: RawCommand::default(),
-            state: State::Line,
+            state: FramerState::Line,
         }
     }
 }
@@ -85,13 +85,13 @@ impl Framer {
     }
 
     /// Returns whether any part of a command is buffered.
-    pub fn has_begun(&self) -> bool {
+    pub fn has_pending_input(&self) -> bool {
         !self.input.is_empty() || !self.command.text.is_empty()
     }
 
-    pub fn held(&self) -> usize {
+    pub fn buffered_bytes(&self) -> usize {
         let literal = match &self.state {
-            State::Literal { data, .. } => data.capacity(),
+            FramerState::Literal { data, .. } => data.capacity(),
             _ => 0,
         };
         let literals: usize = self.command.literals.iter().map(Bytes::len).sum();
@@ -100,7 +100,7 @@ impl Framer {
 
     /// Returns the next raw line without its CRLF, for SASL responses and IDLE. Fails if the line
     /// is longer than `max`.
-    pub fn line(&mut self, max: usize) -> Result<Option<Bytes>, Refusal> {
+    pub fn read_line(&mut self, max: usize) -> Result<Option<Bytes>, FrameError> {
         let found = self.input.iter().skip(self.scanned).position(|byte| *byte == b'\n');
         match found.map(|at| at + self.scanned) {
             Some(end) if end <= max => {
@@ -112,8 +112,8 @@ impl Framer {
                 }
                 Ok(Some(line))
             }
-            Some(_) => Err(Refusal::LineTooLong),
-            None if self.input.len() > max => Err(Refusal::LineTooLong),
+            Some(_) => Err(FrameError::LineTooLong),
+            None if self.input.len() > max => Err(FrameError::LineTooLong),
             None => {
                 self.scanned = self.input.len();
                 Ok(None)
@@ -122,19 +122,19 @@ impl Framer {
     }
 
     /// Returns the next frame, enforcing `limits`.
-    pub fn next(&mut self, limits: Limits) -> Frame {
+    pub fn next(&mut self, limits: CommandLimits) -> Frame {
         loop {
-            match std::mem::replace(&mut self.state, State::Line) {
-                State::Line => match self.next_line(limits) {
+            match std::mem::replace(&mut self.state, FramerState::Line) {
+                FramerState::Line => match self.next_line(limits) {
                     Some(frame) => return frame,
                     None => continue,
                 },
-                State::Granting { bytes, wait } => {
-                    self.state = State::Granting { bytes, wait };
-                    return Frame::WantsMemory { bytes };
+                FramerState::AwaitingMemory { bytes, synchronizing } => {
+                    self.state = FramerState::AwaitingMemory { bytes, synchronizing };
+                    return Frame::NeedsMemory { bytes };
                 }
-                State::Literal { left, data } => {
-                    if !self.fill(left, data) {
+                FramerState::Literal { remaining, data } => {
+                    if !self.fill_literal(remaining, data) {
                         return Frame::Incomplete;
                     }
                 }
@@ -144,31 +144,32 @@ impl Framer {
 
     /// Confirms that the memory requested by [`Frame::NeedsMemory`] is reserved. Returns whether
     /// the client expects a continuation request.
-    pub fn grant(&mut self) -> bool {
-        let State::Granting { bytes, wait } = self.state else { return false };
+    pub fn grant_memory(&mut self) -> bool {
+        let FramerState::AwaitingMemory { bytes, synchronizing } = self.state else { return false };
         self.begin_literal(bytes);
-        wait
+        synchronizing
     }
 
     /// Reports that the requested memory is unavailable, and returns the frame that rejects the
     /// command.
-    pub fn deny(&mut self) -> Frame {
-        let wait = matches!(self.state, State::Granting { wait: true, .. });
-        self.refuse(Refusal::TooBig, !wait)
+    pub fn deny_memory(&mut self) -> Frame {
+        let synchronizing =
+            matches!(self.state, FramerState::AwaitingMemory { synchronizing: true, .. });
+        self.reject(FrameError::TooBig, !synchronizing)
     }
 
     fn begin_literal(&mut self, bytes: usize) {
-        let data = BytesMut::with_capacity(bytes.min(limits::LITERAL_AFTER));
-        self.state = State::Literal { left: bytes, data };
+        let data = BytesMut::with_capacity(bytes.min(limits::MAX_LITERAL));
+        self.state = FramerState::Literal { remaining: bytes, data };
     }
 
     /// Moves input into the current literal and returns whether the literal is complete.
-    fn fill(&mut self, left: usize, mut data: BytesMut) -> bool {
-        let take = left.min(self.input.len());
+    fn fill_literal(&mut self, remaining: usize, mut data: BytesMut) -> bool {
+        let take = remaining.min(self.input.len());
         data.extend_from_slice(self.input.get(..take).unwrap_or_default());
         self.input.advance(take);
-        if take < left {
-            self.state = State::Literal { left: left - take, data };
+        if take < remaining {
+            self.state = FramerState::Literal { remaining: remaining - take, data };
             return false;
         }
         self.command.literals.push(data.freeze());
@@ -177,12 +178,12 @@ impl Framer {
 
     /// Consumes one line of input. Returns `None` if the state changed and the caller must
     /// continue.
-    fn next_line(&mut self, limits: Limits) -> Option<Frame> {
+    fn next_line(&mut self, limits: CommandLimits) -> Option<Frame> {
         let limit = self.line_limit(limits);
         let found = self.input.iter().skip(self.scanned).position(|byte| *byte == b'\n');
         let length = found.map_or(self.input.len(), |at| at + self.scanned);
         if self.command.text.len() + length > limit {
-            return Some(self.refuse(Refusal::LineTooLong, true));
+            return Some(self.reject(FrameError::LineTooLong, true));
         }
         let Some(at) = found.map(|at| at + self.scanned) else {
             self.scanned = self.input.len();
@@ -196,8 +197,8 @@ impl Framer {
             self.command.text.truncate(self.command.text.len() - 1);
             self.command.text.extend_from_slice(b"\r\n");
         }
-        match announced(&self.command.text) {
-            Some(literal) => self.literal(literal, limits),
+        match parse_literal_header(&self.command.text) {
+            Some(literal) => self.accept_literal(literal, limits),
             None => {
                 let mut command = std::mem::take(&mut self.command);
                 command.text.truncate(command.text.len() - 2);
@@ -206,58 +207,59 @@ impl Framer {
         }
     }
 
-    fn line_limit(&self, limits: Limits) -> usize {
+    fn line_limit(&self, limits: CommandLimits) -> usize {
         let head = if self.command.text.is_empty() { &self.input[..] } else { &self.command.text };
-        if verb(head).eq_ignore_ascii_case(b"AUTHENTICATE") {
-            limits.line.max(limits::SASL_LINE)
+        if command_name(head).eq_ignore_ascii_case(b"AUTHENTICATE") {
+            limits.line.max(limits::MAX_SASL_LINE)
         } else {
             limits.line
         }
     }
 
-    fn literal(&mut self, literal: Announced, limits: Limits) -> Option<Frame> {
-        let is_append = verb(&self.command.text).eq_ignore_ascii_case(b"APPEND");
-        let most = if is_append { limits.literal.max(limits.message) } else { limits.literal };
-        if self.command.literals.len() >= limits::LITERALS {
-            return Some(self.refuse(Refusal::TooManyLiterals, true));
+    fn accept_literal(&mut self, literal: LiteralHeader, limits: CommandLimits) -> Option<Frame> {
+        let is_append = command_name(&self.command.text).eq_ignore_ascii_case(b"APPEND");
+        let limit = if is_append { limits.literal.max(limits.message) } else { limits.literal };
+        if self.command.literals.len() >= limits::MAX_LITERALS_PER_COMMAND {
+            return Some(self.reject(FrameError::TooManyLiterals, true));
         }
-        if literal.bytes > most as u64 {
-            let refusal =
-                if limits.literal == 0 { Refusal::PrivacyRequired } else { Refusal::TooBig };
-            return Some(self.refuse(refusal, !literal.wait));
+        if literal.bytes > limit as u64 {
+            let error =
+                if limits.literal == 0 { FrameError::PrivacyRequired } else { FrameError::TooBig };
+            return Some(self.reject(error, !literal.synchronizing));
         }
         let bytes = literal.bytes as usize;
-        if bytes > limits::LITERAL_AFTER {
-            self.state = State::Granting { bytes, wait: literal.wait };
+        if bytes > limits::MAX_LITERAL {
+            self.state =
+                FramerState::AwaitingMemory { bytes, synchronizing: literal.synchronizing };
             return None;
         }
         self.begin_literal(bytes);
-        literal.wait.then_some(Frame::Continue)
+        literal.synchronizing.then_some(Frame::Continue)
     }
 
-    fn refuse(&mut self, refusal: Refusal, close: bool) -> Frame {
+    fn reject(&mut self, error: FrameError, close: bool) -> Frame {
         let head = if self.command.text.is_empty() { &self.input[..] } else { &self.command.text };
         let tag = tag(head);
         self.command = RawCommand::default();
-        self.state = State::Line;
+        self.state = FramerState::Line;
         self.scanned = 0;
         if close {
             self.input.clear();
         }
-        Frame::Refused { tag, refusal, close }
+        Frame::Rejected { tag, error, close }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Announced {
+pub(super) struct LiteralHeader {
     pub(super) bytes: u64,
-    pub(super) wait: bool,
+    pub(super) synchronizing: bool,
 }
 
 /// Parses the literal header at the end of a line: `{n}` or `{n+}` (RFC 7888), followed by CRLF.
-fn announced(line: &[u8]) -> Option<Announced> {
+fn parse_literal_header(line: &[u8]) -> Option<LiteralHeader> {
     let line = line.strip_suffix(b"}\r\n")?;
-    let (line, wait) = match line.strip_suffix(b"+") {
+    let (line, synchronizing) = match line.strip_suffix(b"+") {
         Some(line) => (line, false),
         None => (line, true),
     };
@@ -267,21 +269,21 @@ fn announced(line: &[u8]) -> Option<Announced> {
         return None;
     }
     let bytes = digits.iter().fold(0u64, |n, digit| n * 10 + u64::from(digit - b'0'));
-    Some(Announced { bytes, wait })
+    Some(LiteralHeader { bytes, synchronizing })
 }
 
 /// Returns the tag at the start of a command, if it is valid (RFC 9051 §9).
 pub(super) fn tag(text: &[u8]) -> Option<String> {
-    let text = text.get(..text.len().min(limits::TAG + 1))?;
+    let text = text.get(..text.len().min(limits::MAX_TAG + 1))?;
     let end = text.iter().position(|byte| *byte == b' ')?;
     let tag = text.get(..end)?;
-    let good =
+    let is_valid =
         !tag.is_empty() && tag.iter().all(|b| super::cursor::is_astring_char(*b) && *b != b'+');
-    good.then(|| String::from_utf8_lossy(tag).into_owned())
+    is_valid.then(|| String::from_utf8_lossy(tag).into_owned())
 }
 
-fn verb(text: &[u8]) -> &[u8] {
-    let head = text.get(..text.len().min(limits::TAG + 16)).unwrap_or_default();
+fn command_name(text: &[u8]) -> &[u8] {
+    let head = text.get(..text.len().min(limits::MAX_TAG + 16)).unwrap_or_default();
     let mut words = head.split(|byte| matches!(byte, b' ' | b'\r' | b'\n'));
     words.nth(1).unwrap_or_default()
 }

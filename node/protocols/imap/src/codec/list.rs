@@ -4,8 +4,8 @@
 use posthouse_store::FolderUse;
 
 use super::{
-    command::{Command, List, StatusItem},
-    cursor::{Cursor, Result, bad},
+    command::{Command, ListArgs, StatusItem},
+    cursor::{Cursor, Result, syntax_error},
     limits,
 };
 
@@ -22,8 +22,8 @@ pub(super) fn special_use(name: &str) -> Option<FolderUse> {
     SPECIAL_USES.iter().find(|(_, attribute)| attribute.eq_ignore_ascii_case(name)).map(|u| u.0)
 }
 
-pub(super) fn list(c: &mut Cursor<'_>) -> Result<List> {
-    let mut list = List::default();
+pub(super) fn list(c: &mut Cursor<'_>) -> Result<ListArgs> {
+    let mut list = ListArgs::default();
     if c.peek() == Some(b'(') {
         let options = c.list(Cursor::word)?;
         for option in options {
@@ -32,11 +32,11 @@ pub(super) fn list(c: &mut Cursor<'_>) -> Result<List> {
                 "RECURSIVEMATCH" => list.recursive_match = true,
                 "SPECIAL-USE" => list.only_special_use = true,
                 "REMOTE" => {}
-                _ => return bad("unknown selection option"),
+                _ => return syntax_error("unknown selection option"),
             }
         }
         if list.recursive_match && !list.only_subscribed {
-            return bad("RECURSIVEMATCH needs SUBSCRIBED");
+            return syntax_error("RECURSIVEMATCH needs SUBSCRIBED");
         }
         c.space()?;
     }
@@ -44,12 +44,12 @@ pub(super) fn list(c: &mut Cursor<'_>) -> Result<List> {
     c.space()?;
     list.patterns =
         if c.peek() == Some(b'(') { c.list(Cursor::mailbox)? } else { vec![c.mailbox()?] };
-    if list.patterns.len() > limits::PATTERNS {
-        return bad("too many patterns");
+    if list.patterns.len() > limits::MAX_PATTERNS {
+        return syntax_error("too many patterns");
     }
-    if c.take(b' ') {
+    if c.consume(b' ') {
         if !c.keyword("RETURN") {
-            return bad("RETURN is missing");
+            return syntax_error("RETURN is missing");
         }
         c.space()?;
         return_options(c, &mut list)?;
@@ -57,7 +57,7 @@ pub(super) fn list(c: &mut Cursor<'_>) -> Result<List> {
     Ok(list)
 }
 
-fn return_options(c: &mut Cursor<'_>, list: &mut List) -> Result<()> {
+fn return_options(c: &mut Cursor<'_>, list: &mut ListArgs) -> Result<()> {
     c.list(|c| {
         match c.word()?.as_str() {
             "SUBSCRIBED" => list.return_subscribed = true,
@@ -67,7 +67,7 @@ fn return_options(c: &mut Cursor<'_>, list: &mut List) -> Result<()> {
                 c.space()?;
                 list.return_status = Some(status_items(c)?);
             }
-            _ => return bad("unknown return option"),
+            _ => return syntax_error("unknown return option"),
         }
         Ok(())
     })
@@ -90,11 +90,11 @@ pub(super) fn status_items(c: &mut Cursor<'_>) -> Result<Vec<StatusItem>> {
         let name = c.word()?;
         match StatusItem::ALL.iter().find(|(_, known)| *known == name) {
             Some((item, _)) => Ok(*item),
-            None => bad("unknown STATUS item"),
+            None => syntax_error("unknown STATUS item"),
         }
     })?;
     // Each item is returned once, even if the client repeats it.
     items.sort_by_key(|item| *item as u8);
     items.dedup();
-    if items.is_empty() { bad("STATUS needs an item") } else { Ok(items) }
+    if items.is_empty() { syntax_error("STATUS needs an item") } else { Ok(items) }
 }

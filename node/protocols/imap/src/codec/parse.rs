@@ -4,8 +4,8 @@ use posthouse_store::{FlagChange, FolderUse};
 
 use super::{
     acl,
-    command::{Command, Qresync, Select, StoreFlags, Tagged},
-    cursor::{Cursor, ParseError, Result, bad},
+    command::{Command, QresyncArgs, SelectArgs, StoreArgs, TaggedCommand},
+    cursor::{Cursor, ParseError, Result, syntax_error},
     date, fetch,
     frame::{RawCommand, tag},
     limits, list, search, sort,
@@ -13,7 +13,7 @@ use super::{
 
 /// A parse error together with the tag of the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BadCommand {
+pub struct InvalidCommandError {
     /// The tag, if it could be parsed.
     pub tag: Option<String>,
     pub error: ParseError,
@@ -22,11 +22,11 @@ pub struct BadCommand {
     pub text: String,
 }
 
-pub fn parse(raw: &RawCommand) -> std::result::Result<Tagged, BadCommand> {
+pub fn parse(raw: &RawCommand) -> std::result::Result<TaggedCommand, InvalidCommandError> {
     let tag = tag(&raw.text);
     let Some(name) = tag.clone() else {
-        let error = ParseError::Bad("a tag and a command are expected");
-        return Err(BadCommand { tag, text: error.to_string(), error });
+        let error = ParseError::Syntax("a tag and a command are expected");
+        return Err(InvalidCommandError { tag, text: error.to_string(), error });
     };
     let mut cursor = Cursor::new(raw);
     let mut verb = String::new();
@@ -40,15 +40,15 @@ pub fn parse(raw: &RawCommand) -> std::result::Result<Tagged, BadCommand> {
         })
         .and_then(|command| cursor.end().map(|()| command));
     match command {
-        Ok(command) => Ok(Tagged { tag: name, command }),
+        Ok(command) => Ok(TaggedCommand { tag: name, command }),
         Err(error) => {
-            let text = match (verb.as_str(), cursor.blame()) {
+            let text = match (verb.as_str(), cursor.offending_token()) {
                 ("" | "LOGIN" | "AUTHENTICATE", _) => error.to_string(),
                 (verb, _) if error == ParseError::UnknownCommand => format!("{error} {verb}"),
                 (verb, Some(word)) => format!("{verb}: {error} at \"{word}\""),
                 (verb, None) => format!("{verb}: {error} at the end"),
             };
-            Err(BadCommand { tag, error, text })
+            Err(InvalidCommandError { tag, error, text })
         }
     }
 }
@@ -79,15 +79,15 @@ fn with_arguments(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
     match name {
         "AUTHENTICATE" => authenticate(c),
         "LOGIN" => {
-            let user = c.login_word()?;
+            let user = c.login_argument()?;
             c.space()?;
-            Ok(Command::Login { user, password: c.login_word()? })
+            Ok(Command::Login { user, password: c.login_argument()? })
         }
         "ENABLE" => enable(c),
         "ID" => id(c),
         "COMPRESS" => match c.word()?.as_str() {
             "DEFLATE" => Ok(Command::Compress),
-            _ => bad("only DEFLATE is known"),
+            _ => syntax_error("only DEFLATE is known"),
         },
         "SELECT" => select(c, false),
         "EXAMINE" => select(c, true),
@@ -107,7 +107,9 @@ fn with_arguments(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
             c.space()?;
             Ok(Command::Status { mailbox, items: list::status_items(c)? })
         }
-        "GETACL" | "SETACL" | "DELETEACL" | "LISTRIGHTS" | "MYRIGHTS" => acl::command(name, c),
+        "GETACL" | "SETACL" | "DELETEACL" | "LISTRIGHTS" | "MYRIGHTS" => {
+            acl::parse_command(name, c)
+        }
         "GETQUOTA" => Ok(Command::GetQuota { root: c.astring()? }),
         "GETQUOTAROOT" => Ok(Command::GetQuotaRoot { mailbox: c.last_mailbox()? }),
         "APPEND" => append(c),
@@ -145,8 +147,8 @@ fn message_command(name: &str, uid: bool, c: &mut Cursor<'_>) -> Result<Command>
 
 fn authenticate(c: &mut Cursor<'_>) -> Result<Command> {
     let mechanism = c.atom()?;
-    if mechanism.len() > limits::TAG {
-        return bad("no such mechanism");
+    if mechanism.len() > limits::MAX_TAG {
+        return syntax_error("no such mechanism");
     }
     let initial = if c.is_at_end() {
         None
@@ -159,10 +161,10 @@ fn authenticate(c: &mut Cursor<'_>) -> Result<Command> {
 
 fn enable(c: &mut Cursor<'_>) -> Result<Command> {
     let mut names = vec![c.atom()?.to_ascii_uppercase()];
-    while c.take(b' ') {
+    while c.consume(b' ') {
         names.push(c.atom()?.to_ascii_uppercase());
-        if names.len() > limits::LIST_ITEMS {
-            return bad("the list is too long");
+        if names.len() > limits::MAX_LIST_ITEMS {
+            return syntax_error("the list is too long");
         }
     }
     Ok(Command::Enable(names))
@@ -179,18 +181,18 @@ fn nil_or_string(c: &mut Cursor<'_>) -> Result<String> {
 }
 
 fn id(c: &mut Cursor<'_>) -> Result<Command> {
-    let said = if c.keyword("NIL") { Vec::new() } else { c.list(nil_or_string)? };
+    let fields = if c.keyword("NIL") { Vec::new() } else { c.list(nil_or_string)? };
     let value = |field: &str| {
-        let pair = said.chunks(2).find(|pair| pair[0].eq_ignore_ascii_case(field));
+        let pair = fields.chunks(2).find(|pair| pair[0].eq_ignore_ascii_case(field));
         pair.and_then(|pair| pair.get(1)).map_or("", String::as_str)
     };
-    let program = format!("{} {}", value("name"), value("version"));
-    Ok(Command::Id(program.trim().chars().take(100).collect()))
+    let client_id = format!("{} {}", value("name"), value("version"));
+    Ok(Command::Id(client_id.trim().chars().take(100).collect()))
 }
 
 fn select(c: &mut Cursor<'_>, read_only: bool) -> Result<Command> {
-    let mut select = Select { mailbox: c.last_mailbox()?, read_only, ..Select::default() };
-    if c.take(b' ') {
+    let mut select = SelectArgs { mailbox: c.last_mailbox()?, read_only, ..SelectArgs::default() };
+    if c.consume(b' ') {
         for parameter in c.list(select_parameter)? {
             match parameter {
                 None => select.condstore = true,
@@ -202,39 +204,39 @@ fn select(c: &mut Cursor<'_>, read_only: bool) -> Result<Command> {
 }
 
 /// Parses one SELECT parameter. Returns `None` for CONDSTORE.
-fn select_parameter(c: &mut Cursor<'_>) -> Result<Option<Qresync>> {
+fn select_parameter(c: &mut Cursor<'_>) -> Result<Option<QresyncArgs>> {
     match c.word()?.as_str() {
         "CONDSTORE" => return Ok(None),
         "QRESYNC" => {}
-        _ => return bad("unknown SELECT parameter"),
+        _ => return syntax_error("unknown SELECT parameter"),
     }
     c.space()?;
     c.expect(b'(', "QRESYNC needs a list")?;
     let uid_validity = c.nz_number()?;
     c.space()?;
     let modseq = c.number64()?;
-    let mut known = None;
-    if c.take(b' ') && c.peek() != Some(b'(') {
-        known = Some(c.sequence_set()?);
-        c.take(b' ');
+    let mut known_uids = None;
+    if c.consume(b' ') && c.peek() != Some(b'(') {
+        known_uids = Some(c.sequence_set()?);
+        c.consume(b' ');
     }
-    if c.take(b'(') {
+    if c.consume(b'(') {
         c.sequence_set()?;
         c.space()?;
         c.sequence_set()?;
         c.expect(b')', "a parenthesis is missing")?;
     }
     c.expect(b')', "a parenthesis is missing")?;
-    Ok(Some(Qresync { uid_validity, modseq, known }))
+    Ok(Some(QresyncArgs { uid_validity, modseq, known_uids }))
 }
 
 fn create(c: &mut Cursor<'_>) -> Result<Command> {
     let mailbox = c.last_mailbox()?;
     let mut purpose = FolderUse::None;
-    if c.take(b' ') {
+    if c.consume(b' ') {
         c.expect(b'(', "a list is missing")?;
         if !c.keyword("USE") {
-            return bad("unknown CREATE parameter");
+            return syntax_error("unknown CREATE parameter");
         }
         c.space()?;
         for flag in c.list(Cursor::flag)? {
@@ -255,16 +257,16 @@ fn append(c: &mut Cursor<'_>) -> Result<Command> {
     let mut flags = Vec::new();
     if c.peek() == Some(b'(') {
         flags = c.list(Cursor::flag)?;
-        c.take(b' ');
+        c.consume(b' ');
     }
     let mut at = None;
     if c.peek() == Some(b'"') {
         let text = c.string()?;
-        let read = date::parse_date_time(&text).or_else(|| date::parse_other_date_time(&text));
+        let read = date::parse_date_time(&text).or_else(|| date::parse_rfc5322_date_time(&text));
         at = Some(
-            read.ok_or(ParseError::Bad("a date like 24-Dec-2026 09:30:00 +0100 is expected"))?,
+            read.ok_or(ParseError::Syntax("a date like 24-Dec-2026 09:30:00 +0100 is expected"))?,
         );
-        c.take(b' ');
+        c.consume(b' ');
     }
     let message = if c.keyword("UTF8") {
         // The UTF8 data extension (RFC 6855 §4).
@@ -279,11 +281,11 @@ fn append(c: &mut Cursor<'_>) -> Result<Command> {
     Ok(Command::Append { mailbox, flags, date: at, message })
 }
 
-fn store(c: &mut Cursor<'_>) -> Result<StoreFlags> {
+fn store(c: &mut Cursor<'_>) -> Result<StoreArgs> {
     let mut unchanged_since = None;
-    if c.take(b'(') {
+    if c.consume(b'(') {
         if !c.keyword("UNCHANGEDSINCE") {
-            return bad("unknown STORE modifier");
+            return syntax_error("unknown STORE modifier");
         }
         c.space()?;
         unchanged_since = Some(c.number64()?);
@@ -295,24 +297,24 @@ fn store(c: &mut Cursor<'_>) -> Result<StoreFlags> {
         Some(b'-') => FlagChange::Remove,
         _ => FlagChange::Replace,
     };
-    let _ = c.take(b'+') || c.take(b'-');
+    let _ = c.consume(b'+') || c.consume(b'-');
     let silent = match c.word()?.as_str() {
         "FLAGS" => false,
         "FLAGS.SILENT" => true,
-        _ => return bad("only FLAGS can be stored"),
+        _ => return syntax_error("only FLAGS can be stored"),
     };
     c.space()?;
     let flags = if c.peek() == Some(b'(') {
         c.list(Cursor::flag)?
     } else {
         let mut flags = vec![c.flag()?];
-        while c.take(b' ') {
+        while c.consume(b' ') {
             flags.push(c.flag()?);
-            if flags.len() > limits::LIST_ITEMS {
-                return bad("the list is too long");
+            if flags.len() > limits::MAX_LIST_ITEMS {
+                return syntax_error("the list is too long");
             }
         }
         flags
     };
-    Ok(StoreFlags { change, silent, flags, unchanged_since })
+    Ok(StoreArgs { change, silent, flags, unchanged_since })
 }

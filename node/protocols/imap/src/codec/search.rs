@@ -6,21 +6,21 @@ use posthouse_cluster::Timestamp;
 use posthouse_store::Flags;
 
 use super::{
-    command::{Search, SearchKey, SearchOptions},
-    cursor::{Cursor, ParseError, Result, bad},
+    command::{SearchArgs, SearchKey, SearchOptions},
+    cursor::{Cursor, ParseError, Result, syntax_error},
     date, limits,
 };
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-pub(super) fn search(c: &mut Cursor<'_>) -> Result<Search> {
+pub(super) fn search(c: &mut Cursor<'_>) -> Result<SearchArgs> {
     let options = options(c)?;
     if c.keyword("CHARSET") {
         c.space()?;
         charset(c)?;
         c.space()?;
     }
-    Ok(Search { options, ..keys(c)? })
+    Ok(SearchArgs { options, ..keys(c)? })
 }
 
 /// Parses `RETURN (…)` and the space after it, if present.
@@ -38,7 +38,7 @@ pub(super) fn options(c: &mut Cursor<'_>) -> Result<Option<SearchOptions>> {
             "ALL" => options.all = true,
             "COUNT" => options.count = true,
             "SAVE" => options.save = true,
-            _ => return bad("unknown RETURN option"),
+            _ => return syntax_error("unknown RETURN option"),
         }
     }
     options.all |= names.is_empty();
@@ -55,64 +55,64 @@ pub(super) fn charset(c: &mut Cursor<'_>) -> Result<()> {
 }
 
 /// Parses one or more keys, all of which must match.
-pub(super) fn keys(c: &mut Cursor<'_>) -> Result<Search> {
-    let mut keys = Keys::default();
+pub(super) fn keys(c: &mut Cursor<'_>) -> Result<SearchArgs> {
+    let mut keys = KeyParser::default();
     let mut all = vec![keys.next(c)?];
-    while c.take(b' ') {
+    while c.consume(b' ') {
         all.push(keys.next(c)?);
     }
-    Ok(Search { options: None, key: both(all)?.key, uses_modseq: keys.use_modseq })
+    Ok(SearchArgs { options: None, key: combine_and(all)?.key, uses_modseq: keys.uses_modseq })
 }
 
 /// A search key with its nesting depth. Keys that flatten to one list count as one level, however
 /// they were written, because clients build chains such as `OR a OR b OR c …` from hundreds of
 /// addresses.
-struct Nested {
+struct NestedKey {
     key: SearchKey,
     depth: usize,
 }
 
 /// An operator or list whose operands are still being parsed.
-enum Open {
+enum PendingOperator {
     Not,
-    Or(Option<Nested>),
-    List(Vec<Nested>),
+    Or(Option<NestedKey>),
+    List(Vec<NestedKey>),
 }
 
 /// Parses search keys without recursion.
 #[derive(Default)]
-struct Keys {
-    use_modseq: bool,
+struct KeyParser {
+    uses_modseq: bool,
 }
 
-impl Keys {
-    fn next(&mut self, c: &mut Cursor<'_>) -> Result<Nested> {
+impl KeyParser {
+    fn next(&mut self, c: &mut Cursor<'_>) -> Result<NestedKey> {
         let mut open = Vec::new();
         loop {
-            c.count_key()?;
-            let Some(mut done) = self.begin(c, &mut open)? else { continue };
+            c.count_search_key()?;
+            let Some(mut done) = self.start_key(c, &mut open)? else { continue };
             // Close every pending operator that this key completes.
             loop {
                 match open.pop() {
                     None => return Ok(done),
-                    Some(Open::Not) => done = not(done)?,
-                    Some(Open::Or(Some(first))) => done = either(first, done)?,
-                    Some(Open::Or(None)) => {
+                    Some(PendingOperator::Not) => done = not(done)?,
+                    Some(PendingOperator::Or(Some(first))) => done = combine_or(first, done)?,
+                    Some(PendingOperator::Or(None)) => {
                         c.space()?;
-                        open.push(Open::Or(Some(done)));
+                        open.push(PendingOperator::Or(Some(done)));
                         break;
                     }
-                    Some(Open::List(mut keys)) => {
+                    Some(PendingOperator::List(mut keys)) => {
                         keys.push(done);
-                        let apart = c.take(b' ');
-                        if c.take(b')') {
-                            done = both(keys)?;
+                        let separated = c.consume(b' ');
+                        if c.consume(b')') {
+                            done = combine_and(keys)?;
                             continue;
                         }
-                        if !apart {
+                        if !separated {
                             c.space()?;
                         }
-                        open.push(Open::List(keys));
+                        open.push(PendingOperator::List(keys));
                         break;
                     }
                 }
@@ -121,13 +121,17 @@ impl Keys {
     }
 
     /// Parses a simple key, or pushes the start of a compound key onto `open` and returns `None`.
-    fn begin(&mut self, c: &mut Cursor<'_>, open: &mut Vec<Open>) -> Result<Option<Nested>> {
-        if c.take(b'(') {
-            c.take(b' ');
+    fn start_key(
+        &mut self,
+        c: &mut Cursor<'_>,
+        open: &mut Vec<PendingOperator>,
+    ) -> Result<Option<NestedKey>> {
+        if c.consume(b'(') {
+            c.consume(b' ');
             if c.peek() == Some(b')') {
-                return bad("a search key is missing");
+                return syntax_error("a search key is missing");
             }
-            open.push(Open::List(Vec::new()));
+            open.push(PendingOperator::List(Vec::new()));
             return Ok(None);
         }
         if c.peek().is_some_and(|b| b.is_ascii_digit() || matches!(b, b'*' | b'$')) {
@@ -135,10 +139,10 @@ impl Keys {
         }
         let name = c.word()?;
         match name.as_str() {
-            "NOT" => open.push(Open::Not),
-            "OR" => open.push(Open::Or(None)),
+            "NOT" => open.push(PendingOperator::Not),
+            "OR" => open.push(PendingOperator::Or(None)),
             "MODSEQ" => {
-                self.use_modseq = true;
+                self.uses_modseq = true;
                 return modseq(c).map(leaf);
             }
             _ => match flag_key(&name) {
@@ -151,27 +155,27 @@ impl Keys {
     }
 }
 
-fn leaf(key: SearchKey) -> Option<Nested> {
+fn leaf(key: SearchKey) -> Option<NestedKey> {
     let depth = if matches!(key, SearchKey::And(_) | SearchKey::Not(_)) { 2 } else { 1 };
-    Some(Nested { key, depth })
+    Some(NestedKey { key, depth })
 }
 
-fn nested(key: SearchKey, depth: usize) -> Result<Nested> {
-    match depth > limits::SEARCH_DEPTH {
-        true => bad("search keys are nested too deeply"),
-        false => Ok(Nested { key, depth }),
+fn nested(key: SearchKey, depth: usize) -> Result<NestedKey> {
+    match depth > limits::MAX_SEARCH_DEPTH {
+        true => syntax_error("search keys are nested too deeply"),
+        false => Ok(NestedKey { key, depth }),
     }
 }
 
-fn not(inner: Nested) -> Result<Nested> {
+fn not(inner: NestedKey) -> Result<NestedKey> {
     match inner.key {
-        SearchKey::Not(key) => Ok(Nested { key: *key, depth: inner.depth - 1 }),
+        SearchKey::Not(key) => Ok(NestedKey { key: *key, depth: inner.depth - 1 }),
         key => nested(SearchKey::Not(Box::new(key)), inner.depth + 1),
     }
 }
 
-fn either(a: Nested, b: Nested) -> Result<Nested> {
-    let level = |nested: &Nested| match nested.key {
+fn combine_or(a: NestedKey, b: NestedKey) -> Result<NestedKey> {
+    let level = |nested: &NestedKey| match nested.key {
         SearchKey::Or(_) => nested.depth,
         _ => nested.depth + 1,
     };
@@ -193,7 +197,7 @@ fn either(a: Nested, b: Nested) -> Result<Nested> {
     nested(SearchKey::Or(list), depth)
 }
 
-fn both(mut keys: Vec<Nested>) -> Result<Nested> {
+fn combine_and(mut keys: Vec<NestedKey>) -> Result<NestedKey> {
     match keys.pop() {
         Some(only) if keys.is_empty() => Ok(only),
         last => {
@@ -211,7 +215,7 @@ fn header(c: &mut Cursor<'_>, name: &str) -> Result<SearchKey> {
 
 fn day(c: &mut Cursor<'_>) -> Result<Timestamp> {
     c.space()?;
-    date::parse_date(&c.astring()?).ok_or(ParseError::Bad("no such date"))
+    date::parse_date(&c.astring()?).ok_or(ParseError::Syntax("no such date"))
 }
 
 fn flag_key(name: &str) -> Option<SearchKey> {
@@ -266,7 +270,7 @@ fn argument_key(name: &str, c: &mut Cursor<'_>) -> Result<SearchKey> {
             let next = SearchKey::SentBefore(day.after(DAY));
             SearchKey::And(vec![SearchKey::SentSince(day), next])
         }),
-        _ => bad("unknown search key"),
+        _ => syntax_error("unknown search key"),
     }
 }
 

@@ -1,14 +1,14 @@
 //! Parses the arguments of SORT (RFC 5256, 5267, 5957) and THREAD (RFC 5256).
 
-use posthouse_store::{SortBy, SortKey, Threading};
+use posthouse_store::{SortBy, SortKey, ThreadAlgorithm};
 
 use super::{
-    command::{Command, Search},
-    cursor::{Cursor, Result, bad},
+    command::{Command, SearchArgs},
+    cursor::{Cursor, Result, syntax_error},
     search,
 };
 
-const KEYS: [(&str, SortBy); 9] = [
+const SORT_KEYS: [(&str, SortBy); 9] = [
     ("ARRIVAL", SortBy::Arrival),
     ("CC", SortBy::Cc),
     ("DATE", SortBy::Date),
@@ -24,12 +24,12 @@ pub(super) fn sort(uid: bool, c: &mut Cursor<'_>) -> Result<Command> {
     let options = search::options(c)?;
     let keys = c.list(key)?;
     if keys.is_empty() {
-        return bad("a sort criterion is missing");
+        return syntax_error("a sort criterion is missing");
     }
     c.space()?;
     search::charset(c)?;
     c.space()?;
-    Ok(Command::Sort { uid, keys, search: Search { options, ..search::keys(c)? } })
+    Ok(Command::Sort { uid, keys, search: SearchArgs { options, ..search::keys(c)? } })
 }
 
 fn key(c: &mut Cursor<'_>) -> Result<SortKey> {
@@ -38,20 +38,20 @@ fn key(c: &mut Cursor<'_>) -> Result<SortKey> {
         c.space()?;
     }
     let name = c.word()?;
-    match KEYS.iter().find(|(known, _)| *known == name) {
+    match SORT_KEYS.iter().find(|(known, _)| *known == name) {
         Some((_, by)) => Ok(SortKey { by: *by, reverse }),
-        None => bad("unknown sort criterion"),
+        None => syntax_error("unknown sort criterion"),
     }
 }
 
 pub(super) fn thread(uid: bool, c: &mut Cursor<'_>) -> Result<Command> {
-    let how = match c.word()?.as_str() {
-        "ORDEREDSUBJECT" => Threading::OrderedSubject,
-        "REFERENCES" => Threading::References,
-        _ => return bad("unknown threading algorithm"),
+    let algorithm = match c.word()?.as_str() {
+        "ORDEREDSUBJECT" => ThreadAlgorithm::OrderedSubject,
+        "REFERENCES" => ThreadAlgorithm::References,
+        _ => return syntax_error("unknown threading algorithm"),
     };
     c.space()?;
     search::charset(c)?;
     c.space()?;
-    Ok(Command::Thread { uid, how, search: search::keys(c)? })
+    Ok(Command::Thread { uid, algorithm, search: search::keys(c)? })
 }

@@ -1,14 +1,14 @@
 //! Encodes ENVELOPE and BODYSTRUCTURE (RFC 9051 §7.5.2) from the cached MIME structure.
 
-use posthouse_store::{MailAddress, MailEnvelope, Part, Structure};
+use posthouse_store::{BodyPart, MailAddress, MailEnvelope, MessageStructure};
 
-use super::Writer;
+use super::ResponseWriter;
 
 /// The maximum nesting depth that is written. It follows the store's limit and also applies to
 /// embedded messages.
-const DEPTH: usize = Structure::MAX_DEPTH + 2;
+const MAX_DEPTH: usize = MessageStructure::MAX_DEPTH + 2;
 
-pub fn envelope(out: &mut Writer, envelope: &MailEnvelope) {
+pub fn write_envelope(out: &mut ResponseWriter, envelope: &MailEnvelope) {
     out.text("(");
     out.nstring(envelope.date.as_deref());
     out.text(" ");
@@ -22,7 +22,7 @@ pub fn envelope(out: &mut Writer, envelope: &MailEnvelope) {
         &envelope.bcc,
     ] {
         out.text(" ");
-        addresses(out, list);
+        write_addresses(out, list);
     }
     out.text(" ");
     out.nstring(envelope.in_reply_to.as_deref());
@@ -31,7 +31,7 @@ pub fn envelope(out: &mut Writer, envelope: &MailEnvelope) {
     out.text(")");
 }
 
-fn addresses(out: &mut Writer, list: &[MailAddress]) {
+fn write_addresses(out: &mut ResponseWriter, list: &[MailAddress]) {
     if list.is_empty() {
         out.text("NIL");
         return;
@@ -51,31 +51,31 @@ fn addresses(out: &mut Writer, list: &[MailAddress]) {
 }
 
 /// Writes a body structure. BODY omits the extension data that BODYSTRUCTURE (`extended`) includes.
-pub fn body(out: &mut Writer, part: &Part, extended: bool) {
-    body_at(out, part, extended, 0);
+pub fn write_body(out: &mut ResponseWriter, part: &BodyPart, extended: bool) {
+    write_part(out, part, extended, 0);
 }
 
-fn body_at(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
+fn write_part(out: &mut ResponseWriter, part: &BodyPart, extended: bool, depth: usize) {
     out.text("(");
-    if part.children.is_empty() || depth >= DEPTH {
-        single(out, part, extended, depth);
+    if part.children.is_empty() || depth >= MAX_DEPTH {
+        write_single_part(out, part, extended, depth);
     } else {
         for child in &part.children {
-            body_at(out, child, extended, depth + 1);
+            write_part(out, child, extended, depth + 1);
         }
         out.text(" ");
         out.string(&part.subtype);
         if extended {
             out.text(" ");
-            params(out, &part.params);
-            extension(out, part);
+            write_params(out, &part.params);
+            write_extension_data(out, part);
         }
     }
     out.text(")");
 }
 
-fn single(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
-    let message = part.message.as_deref().filter(|_| depth < DEPTH);
+fn write_single_part(out: &mut ResponseWriter, part: &BodyPart, extended: bool, depth: usize) {
+    let message = part.message.as_deref().filter(|_| depth < MAX_DEPTH);
     // A multipart without parts, or a message part without a parsed message, is reported as
     // application/octet-stream.
     let opaque = part.kind == "multipart" || (is_message(part) && message.is_none());
@@ -88,7 +88,7 @@ fn single(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
     out.text(" ");
     out.string(subtype);
     out.text(" ");
-    params(out, &part.params);
+    write_params(out, &part.params);
     out.text(" ");
     out.nstring(part.id.as_deref());
     out.text(" ");
@@ -98,9 +98,9 @@ fn single(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
     out.text(" ").text(part.end.saturating_sub(part.body));
     if let Some(message) = message.filter(|_| !opaque) {
         out.text(" ");
-        envelope(out, &message.envelope);
+        write_envelope(out, &message.envelope);
         out.text(" ");
-        body_at(out, &message.root, extended, depth + 1);
+        write_part(out, &message.root, extended, depth + 1);
         out.text(" ").text(part.lines);
     } else if kind == "text" {
         out.text(" ").text(part.lines);
@@ -108,22 +108,22 @@ fn single(out: &mut Writer, part: &Part, extended: bool, depth: usize) {
     if extended {
         out.text(" ");
         out.nstring(part.md5.as_deref());
-        extension(out, part);
+        write_extension_data(out, part);
     }
 }
 
-fn is_message(part: &Part) -> bool {
+fn is_message(part: &BodyPart) -> bool {
     part.kind == "message" && matches!(part.subtype.as_str(), "rfc822" | "global")
 }
 
-fn extension(out: &mut Writer, part: &Part) {
+fn write_extension_data(out: &mut ResponseWriter, part: &BodyPart) {
     out.text(" ");
     match &part.disposition {
         Some((kind, list)) => {
             out.text("(");
             out.string(kind);
             out.text(" ");
-            params(out, list);
+            write_params(out, list);
             out.text(")");
         }
         None => {
@@ -148,7 +148,7 @@ fn extension(out: &mut Writer, part: &Part) {
     out.nstring(part.location.as_deref());
 }
 
-fn params(out: &mut Writer, list: &[(String, String)]) {
+fn write_params(out: &mut ResponseWriter, list: &[(String, String)]) {
     if list.is_empty() {
         out.text("NIL");
         return;

@@ -2,14 +2,14 @@
 
 use super::*;
 
-fn one(wire: &[u8]) -> Result<Tagged, BadCommand> {
+fn parse_one(wire: &[u8]) -> Result<TaggedCommand, InvalidCommandError> {
     let mut framer = Framer::default();
     framer.input().extend_from_slice(wire);
     loop {
-        match framer.next(Limits::after(1 << 20)) {
+        match framer.next(CommandLimits::authenticated(1 << 20)) {
             Frame::Continue => {}
-            Frame::WantsMemory { .. } => {
-                framer.grant();
+            Frame::NeedsMemory { .. } => {
+                framer.grant_memory();
             }
             Frame::Command(raw) => return parse(&raw),
             other => panic!("{other:?} for {:?}", String::from_utf8_lossy(wire)),
@@ -17,7 +17,7 @@ fn one(wire: &[u8]) -> Result<Tagged, BadCommand> {
     }
 }
 
-pub(super) const VALID: &[&[u8]] = &[
+pub(super) const VALID_COMMANDS: &[&[u8]] = &[
     b"a CAPABILITY\r\n",
     b"A001 noop\r\n",
     b"a.1 STARTTLS\r\n",
@@ -75,20 +75,20 @@ pub(super) const VALID: &[&[u8]] = &[
 
 #[test]
 fn every_valid_command_is_parsed() {
-    for wire in VALID {
-        let parsed = one(wire);
+    for wire in VALID_COMMANDS {
+        let parsed = parse_one(wire);
         assert!(parsed.is_ok(), "{:?}: {parsed:?}", String::from_utf8_lossy(wire));
     }
 }
 
 #[test]
 fn every_prefix_of_a_valid_command_is_incomplete() {
-    for wire in VALID {
+    for wire in VALID_COMMANDS {
         for end in 0..wire.len() {
             let mut framer = Framer::default();
             framer.input().extend_from_slice(&wire[..end]);
             let frame = loop {
-                match framer.next(Limits::after(1 << 20)) {
+                match framer.next(CommandLimits::authenticated(1 << 20)) {
                     Frame::Continue => {}
                     frame => break frame,
                 }
@@ -98,21 +98,21 @@ fn every_prefix_of_a_valid_command_is_incomplete() {
             // Feeding the rest byte by byte yields the same command.
             for byte in &wire[end..] {
                 assert!(matches!(
-                    framer.next(Limits::after(1 << 20)),
+                    framer.next(CommandLimits::authenticated(1 << 20)),
                     Frame::Incomplete | Frame::Continue
                 ));
                 framer.input().extend_from_slice(&[*byte]);
             }
-            let Frame::Command(raw) = framer.next(Limits::after(1 << 20)) else {
+            let Frame::Command(raw) = framer.next(CommandLimits::authenticated(1 << 20)) else {
                 panic!("{prefix:?}")
             };
-            assert_eq!(parse(&raw), one(wire), "{prefix:?}");
+            assert_eq!(parse(&raw), parse_one(wire), "{prefix:?}");
         }
     }
 }
 
 #[test]
-fn malformed_commands_are_bad_and_keep_their_tag() {
+fn malformed_commands_are_rejected_with_their_tag() {
     let deep = format!("a SEARCH {}ALL{}\r\n", "(".repeat(10_000), ")".repeat(10_000));
     let nots = format!("a SEARCH {}ALL\r\n", "NOT ".repeat(10_000));
     let ors = format!("a SEARCH {}ALL ALL\r\n", "OR ALL ".repeat(8_000));
@@ -152,7 +152,7 @@ fn malformed_commands_are_bad_and_keep_their_tag() {
     ];
     for (wire, tag) in cases {
         let shown = String::from_utf8_lossy(&wire[..wire.len().min(60)]).into_owned();
-        match one(wire) {
+        match parse_one(wire) {
             Err(bad) => assert_eq!(bad.tag.as_deref(), *tag, "{shown:?}"),
             Ok(command) => panic!("{shown:?} became {command:?}"),
         }
@@ -160,8 +160,8 @@ fn malformed_commands_are_bad_and_keep_their_tag() {
 }
 
 #[test]
-fn what_clients_send_is_taken_for_what_they_mean() {
-    for (sent, meant) in [
+fn lenient_syntax_parses_like_the_canonical_form() {
+    for (sent, canonical) in [
         ("a NOOP\n", "a NOOP"),
         ("a noop  \r\n", "a NOOP"),
         ("a ID\r\n", "a ID NIL"),
@@ -201,15 +201,15 @@ fn what_clients_send_is_taken_for_what_they_mean() {
         ),
         ("a SEARCH  SUBJECT ~x  UNSEEN \r\n", "a SEARCH SUBJECT \"~x\" UNSEEN"),
     ] {
-        let right = one(format!("{meant}\r\n").as_bytes());
-        assert!(right.is_ok(), "{meant}: {right:?}");
-        assert!(one(sent.as_bytes()) == right, "{sent:?} is not {meant:?}");
+        let expected = parse_one(format!("{canonical}\r\n").as_bytes());
+        assert!(expected.is_ok(), "{canonical}: {expected:?}");
+        assert!(parse_one(sent.as_bytes()) == expected, "{sent:?} is not {canonical:?}");
     }
 }
 
 #[test]
-fn whoever_is_refused_hears_which_word_is_to_blame() {
-    for (sent, told) in [
+fn parse_errors_name_the_offending_token() {
+    for (sent, expected) in [
         ("FLY away", "unknown command FLY"),
         ("FLY", "unknown command FLY"),
         ("SELECT", "SELECT: a mailbox name is expected at the end"),
@@ -235,16 +235,16 @@ fn whoever_is_refused_hears_which_word_is_to_blame() {
         ("LOGIN ada \"secret", "a quoted string does not end"),
         ("LOGIN ada secret other", "more than the command takes (names with spaces need quotes)"),
     ] {
-        let bad = one(format!("a {sent}\r\n").as_bytes()).unwrap_err();
-        assert_eq!(bad.text, told, "{sent}");
+        let bad = parse_one(format!("a {sent}\r\n").as_bytes()).unwrap_err();
+        assert_eq!(bad.text, expected, "{sent}");
     }
     for use_ in ["\\Flagged", "\\Sent \\Trash"] {
-        let bad = one(format!("a CREATE x (USE ({use_}))\r\n").as_bytes()).unwrap_err();
+        let bad = parse_one(format!("a CREATE x (USE ({use_}))\r\n").as_bytes()).unwrap_err();
         assert_eq!(bad.error, super::cursor::ParseError::UseAttr, "{use_}");
     }
 }
 
-fn refusal(wire: &[u8], limits: Limits) -> Frame {
+fn first_frame(wire: &[u8], limits: CommandLimits) -> Frame {
     let mut framer = Framer::default();
     for chunk in wire.chunks(4096) {
         framer.input().extend_from_slice(chunk);
@@ -252,24 +252,25 @@ fn refusal(wire: &[u8], limits: Limits) -> Frame {
             match framer.next(limits) {
                 Frame::Incomplete => break,
                 Frame::Continue => {}
-                Frame::WantsMemory { .. } => return framer.deny(),
+                Frame::NeedsMemory { .. } => return framer.deny_memory(),
                 frame => return frame,
             }
         }
-        assert!(framer.held() < 256 * 1024, "{} bytes are held", framer.held());
+        assert!(framer.buffered_bytes() < 256 * 1024, "{} bytes are held", framer.buffered_bytes());
     }
     Frame::Incomplete
 }
 
 /// Covers attack A11 of the reliability catalogue.
 #[test]
-fn too_large_lines_and_literals_are_refused_before_they_are_sent() {
-    use super::Refusal::*;
+fn oversized_lines_and_literals_are_rejected_early() {
+    use super::FrameError::*;
     let line = |n| [b"a LOGIN ".to_vec(), vec![b'x'; n]].concat();
     let many = format!("a LOGIN {}", "{0+}\r\n ".repeat(100));
-    let (clear, before, after) = (Limits::CLEAR, Limits::BEFORE, Limits::after(1 << 20));
+    let (clear, before, after) =
+        (CommandLimits::PLAINTEXT, CommandLimits::PRE_LOGIN, CommandLimits::authenticated(1 << 20));
     for (wire, limits, expected) in [
-        (line(limits::LINE_BEFORE), before, (LineTooLong, true)),
+        (line(limits::MAX_LINE_PRE_LOGIN), before, (LineTooLong, true)),
         (line(1 << 20), after, (LineTooLong, true)),
         (b"a LOGIN {5}\r\n".to_vec(), clear, (PrivacyRequired, false)),
         (b"a LOGIN {5+}\r\n".to_vec(), clear, (PrivacyRequired, true)),
@@ -284,42 +285,45 @@ fn too_large_lines_and_literals_are_refused_before_they_are_sent() {
         (b"a APPEND x {9999999999999999999}\r\n".to_vec(), after, (TooBig, false)),
         (many.into_bytes(), after, (TooManyLiterals, true)),
     ] {
-        let frame = refusal(&wire, limits);
+        let frame = first_frame(&wire, limits);
         let shown = String::from_utf8_lossy(&wire[..wire.len().min(60)]).into_owned();
         match frame {
-            Frame::Refused { refusal, close, tag } => {
-                assert_eq!(((refusal, close), tag.as_deref()), (expected, Some("a")), "{shown}");
+            Frame::Rejected { error, close, tag } => {
+                assert_eq!(((error, close), tag.as_deref()), (expected, Some("a")), "{shown}");
             }
             other => panic!("{shown}: {other:?}"),
         }
     }
     let tag = vec![b't'; 1 << 20];
     assert!(matches!(
-        refusal(&tag, before),
-        Frame::Refused { tag: None, refusal: LineTooLong, close: true }
+        first_frame(&tag, before),
+        Frame::Rejected { tag: None, error: LineTooLong, close: true }
     ));
 }
 
 #[test]
-fn after_a_refused_synchronizing_literal_the_next_command_is_understood() {
+fn parsing_resumes_after_rejected_synchronizing_literal() {
     let mut framer = Framer::default();
     framer.input().extend_from_slice(b"a APPEND x {999999999}\r\nb NOOP\r\n");
-    assert!(matches!(framer.next(Limits::after(1024)), Frame::Refused { close: false, .. }));
-    let Frame::Command(raw) = framer.next(Limits::after(1024)) else { panic!() };
+    assert!(matches!(
+        framer.next(CommandLimits::authenticated(1024)),
+        Frame::Rejected { close: false, .. }
+    ));
+    let Frame::Command(raw) = framer.next(CommandLimits::authenticated(1024)) else { panic!() };
     assert_eq!(parse(&raw).unwrap().tag, "b");
 }
 
 #[test]
-fn a_repeated_sequence_set_costs_one_range() {
+fn repeated_ranges_are_stored_once() {
     let wire = format!("a FETCH {}1:* FLAGS\r\n", "1:*,".repeat(16_000));
-    let Command::Fetch { set, .. } = one(wire.as_bytes()).unwrap().command else { panic!() };
-    assert_eq!(set.resolve(7), Some(Ranges::span(1, 7)));
+    let Command::Fetch { set, .. } = parse_one(wire.as_bytes()).unwrap().command else { panic!() };
+    assert_eq!(set.resolve(7), Some(RangeSet::span(1, 7)));
     let SequenceSet::Ranges(ranges) = set else { panic!() };
     assert_eq!(ranges.len(), 1);
 }
 
 #[test]
-fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
+fn mutated_commands_neither_panic_nor_exceed_buffer_limits() {
     // A xorshift generator with a fixed seed makes the test deterministic.
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
     let mut next = |below: usize| {
@@ -328,7 +332,7 @@ fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
         seed ^= seed << 17;
         (seed % below.max(1) as u64) as usize
     };
-    const SPICE: &[&[u8]] = &[
+    const FRAGMENTS: &[&[u8]] = &[
         b"{9+}\r\n",
         b"{99999}\r\n",
         b"\r\n",
@@ -345,7 +349,7 @@ fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
         b"[",
     ];
     for _ in 0..30_000 {
-        let mut wire = VALID[next(VALID.len())].to_vec();
+        let mut wire = VALID_COMMANDS[next(VALID_COMMANDS.len())].to_vec();
         for _ in 0..=next(4) {
             if wire.is_empty() {
                 break;
@@ -356,10 +360,10 @@ fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
                     wire.remove(at);
                 }
                 1 => wire[at] = next(256) as u8,
-                2 => drop(wire.splice(at..at, SPICE[next(SPICE.len())].iter().copied())),
+                2 => drop(wire.splice(at..at, FRAGMENTS[next(FRAGMENTS.len())].iter().copied())),
                 3 => wire.truncate(at + 1),
                 _ => {
-                    let other = VALID[next(VALID.len())];
+                    let other = VALID_COMMANDS[next(VALID_COMMANDS.len())];
                     let from = next(other.len());
                     wire.splice(at..at, other[from..].iter().copied());
                 }
@@ -370,7 +374,7 @@ fn mutated_commands_never_panic_and_never_hold_more_than_the_limits() {
 }
 
 #[test]
-fn strings_are_quoted_or_literal_and_never_break_out() {
+fn strings_are_safely_encoded_as_quoted_or_literal() {
     for (value, utf8, written) in [
         ("plain", false, "\"plain\""),
         ("a\"b\\c", false, "\"a\\\"b\\\\c\""),
@@ -381,7 +385,7 @@ fn strings_are_quoted_or_literal_and_never_break_out() {
         ("\u{fc}", true, "\"\u{fc}\""),
         ("\u{85}", true, "{2}\r\n\u{85}"),
     ] {
-        let mut out = Writer::default();
+        let mut out = ResponseWriter::default();
         out.utf8 = utf8;
         out.string(value);
         assert_eq!(out.take(), written.as_bytes(), "{value:?}");

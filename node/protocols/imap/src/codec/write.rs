@@ -6,9 +6,9 @@ use bytes::{Bytes, BytesMut};
 use posthouse_store::Flags;
 
 /// The maximum length in bytes of a string that is sent quoted rather than as a literal.
-const QUOTED: usize = 1_000;
+const MAX_QUOTED: usize = 1_000;
 
-const FLAGS: &[(u8, &str)] = &[
+const SYSTEM_FLAGS: &[(u8, &str)] = &[
     (Flags::ANSWERED, "\\Answered"),
     (Flags::FLAGGED, "\\Flagged"),
     (Flags::DELETED, "\\Deleted"),
@@ -20,7 +20,7 @@ const FLAGS: &[(u8, &str)] = &[
 /// only here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub enum Code {
+pub enum ResponseCode {
     AlreadyExists,
     AuthenticationFailed,
     BadCharset,
@@ -45,9 +45,9 @@ pub enum Code {
     UseAttr,
 }
 
-impl Code {
+impl ResponseCode {
     /// Returns the code as it is sent, without brackets.
-    pub const fn text(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::AlreadyExists => "ALREADYEXISTS",
             Self::AuthenticationFailed => "AUTHENTICATIONFAILED",
@@ -77,14 +77,14 @@ impl Code {
 
 /// A buffer in which responses are encoded.
 #[derive(Default)]
-pub struct Writer {
+pub struct ResponseWriter {
     buffer: BytesMut,
     /// Whether the client has enabled UTF-8 in quoted strings and mailbox names (RFC 9051,
     /// RFC 6855).
     pub utf8: bool,
 }
 
-impl Writer {
+impl ResponseWriter {
     /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
         self.buffer.len()
@@ -150,20 +150,20 @@ impl Writer {
     }
 
     /// Appends the header of a literal of `length` bytes.
-    pub fn literal_head(&mut self, length: usize, binary: bool) {
+    pub fn literal_header(&mut self, length: usize, binary: bool) {
         self.text(if binary { "~{" } else { "{" }).text(length).text("}\r\n");
     }
 
     /// Appends a `string`, quoted if possible and otherwise as a literal. NUL characters are
     /// dropped, because neither form allows them.
     pub fn string(&mut self, value: &str) {
-        let quotable = value.len() <= QUOTED
+        let quotable = value.len() <= MAX_QUOTED
             && value
                 .chars()
                 .all(|c| c.is_ascii_graphic() || c == ' ' || (self.utf8 && c >= '\u{a0}'));
         if !quotable {
             let value = value.replace('\0', "");
-            self.literal_head(value.len(), false);
+            self.literal_header(value.len(), false);
             self.buffer.extend_from_slice(value.as_bytes());
             return;
         }
@@ -205,7 +205,8 @@ impl Writer {
     /// Appends a parenthesised list of flags.
     pub fn flags(&mut self, flags: &Flags) {
         self.text("(");
-        let system = FLAGS.iter().filter(|(bit, _)| flags.system & bit != 0).map(|flag| flag.1);
+        let system =
+            SYSTEM_FLAGS.iter().filter(|(bit, _)| flags.system & bit != 0).map(|flag| flag.1);
         let mut before = "";
         for flag in system.chain(flags.keywords.iter().map(String::as_str)) {
             self.text(before).text(flag);
@@ -216,11 +217,11 @@ impl Writer {
 
     /// Returns the names of all system flags, for FLAGS and PERMANENTFLAGS.
     pub fn all_system_flags() -> String {
-        FLAGS.iter().map(|flag| flag.1).collect::<Vec<_>>().join(" ")
+        SYSTEM_FLAGS.iter().map(|flag| flag.1).collect::<Vec<_>>().join(" ")
     }
 
     /// Returns the bit of the system flag with this name, ignoring case.
     pub fn system_flag(name: &str) -> Option<u8> {
-        FLAGS.iter().find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|flag| flag.0)
+        SYSTEM_FLAGS.iter().find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|flag| flag.0)
     }
 }

@@ -1,165 +1,206 @@
 //! GETACL, SETACL, DELETEACL, LISTRIGHTS and MYRIGHTS (RFC 4314), and the initial rights of new
 //! folders.
 
-use posthouse_directory::{Access, AccountId, Actor, Change, Directory, Share};
+use posthouse_directory::{AccountId, Actor, Change, Directory, Share, ShareAccess};
 use posthouse_store::{Folder, PUBLIC_FOLDERS};
 
 use super::{
-    Fail, Out, Port, Reply, Session, Wire,
-    mounts::{Open, Spot},
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    namespaces::{FolderLocation, OpenFolder},
 };
 use crate::codec::{
-    Code,
-    acl::{Acl, Rights, letters},
+    ResponseCode,
+    acl::{AclCommand, AclRights, letters},
 };
 
-impl<P: Port> Session<P> {
-    pub(super) fn directory(&self) -> Result<&Directory, Fail> {
-        let directory = self.port.directory().filter(|all| all.reaches(Share::LEVEL));
-        directory.ok_or(Fail::no(Code::Cannot, "folders are shared once all nodes are updated"))
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) fn directory(&self) -> Result<&Directory, CommandError> {
+        let directory = self.backend.directory().filter(|all| all.supports_level(Share::LEVEL));
+        directory.ok_or(CommandError::no(
+            ResponseCode::Cannot,
+            "folders are shared once all nodes are updated",
+        ))
     }
 
     /// Applies changes to the directory on behalf of the authenticated user.
-    pub(super) async fn change(&self, changes: Vec<Change>) -> Result<(), Fail> {
+    pub(super) async fn apply_directory_changes(
+        &self,
+        changes: Vec<Change>,
+    ) -> Result<(), CommandError> {
         if changes.is_empty() {
             return Ok(());
         }
-        let actor = Actor::Account(self.person()?);
+        let actor = Actor::Account(self.authenticated_user()?);
         let changed = Box::pin(self.directory()?.change(actor, Change::All(changes))).await;
-        changed.map_err(|error| Fail::No(Some(Code::Unavailable), error.to_string()))
+        changed
+            .map_err(|error| CommandError::No(Some(ResponseCode::Unavailable), error.to_string()))
     }
 
-    pub(super) async fn acl<W: Wire>(
+    pub(super) async fn acl<W: ResponseStream>(
         &mut self,
-        sent: &str,
-        acl: Acl,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        let found = self.open(sent).await?;
-        let found = if acl == Acl::Mine { found } else { found.need(Access::Own)? };
-        let (word, values) = match acl {
-            Acl::Mine => ("MYRIGHTS", vec![letters(Some(found.access)).to_owned()]),
-            Acl::Get => {
-                let entries = self.entries(&found)?.into_iter();
+        raw_name: &str,
+        acl: AclCommand,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let opened = self.open(raw_name).await?;
+        let opened =
+            if acl == AclCommand::MyRights { opened } else { opened.require(ShareAccess::Own)? };
+        let (response_name, values) = match acl {
+            AclCommand::MyRights => ("MYRIGHTS", vec![letters(Some(opened.access)).to_owned()]),
+            AclCommand::GetAcl => {
+                let entries = self.acl_entries(&opened)?.into_iter();
                 let pair = |(_, name, access)| [name, letters(Some(access)).to_owned()];
                 ("ACL", entries.flat_map(pair).collect())
             }
-            Acl::List(who) => {
-                let is_owner = self.identified(&found, &who).ok() == Some(found.spot.owner());
-                let always = letters(is_owner.then_some(Access::Own));
-                let tied = Rights::TIED.split(' ').filter(|_| !is_owner);
-                let all = [who.as_str(), always].into_iter().chain(tied);
+            AclCommand::ListRights(identifier) => {
+                let is_owner = self.resolve_identifier(&opened, &identifier).ok()
+                    == Some(opened.location.owner());
+                let always = letters(is_owner.then_some(ShareAccess::Own));
+                let tied = AclRights::TIED_GROUPS.split(' ').filter(|_| !is_owner);
+                let all = [identifier.as_str(), always].into_iter().chain(tied);
                 ("LISTRIGHTS", all.map(str::to_owned).collect())
             }
-            Acl::Set(who, rights) => return self.set_acl(&found, &who, &rights).await,
+            AclCommand::SetAcl(identifier, rights) => {
+                return self.set_acl(&opened, &identifier, &rights).await;
+            }
         };
-        out.writer.text("* ").text(word).text(" ");
-        out.writer.mailbox(&found.folder.name);
+        out.writer.text("* ").text(response_name).text(" ");
+        out.writer.mailbox(&opened.folder.name);
         for value in values {
             out.writer.text(" ");
             out.writer.string(&value);
         }
         out.writer.text("\r\n");
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
     /// Returns the ACL of a folder with the identifier of each entry: first the owner, then
     /// everyone with whom the folder is shared.
-    fn entries(&self, found: &Open) -> Result<Vec<(AccountId, String, Access)>, Fail> {
-        let (directory, owner) = (self.directory()?, found.spot.owner());
-        let shares = directory.share(owner, found.folder.id.0).into_iter();
-        let own = (!found.spot.is_public()).then_some((owner, Access::Own));
-        let all = own.into_iter().chain(shares.map(|share| (share.who, share.access)));
-        let named = |(who, access)| Some((who, directory.sharee_name(who)?, access));
+    fn acl_entries(
+        &self,
+        opened: &OpenFolder,
+    ) -> Result<Vec<(AccountId, String, ShareAccess)>, CommandError> {
+        let (directory, owner) = (self.directory()?, opened.location.owner());
+        let shares = directory.folder_shares(owner, opened.folder.id.0).into_iter();
+        let own = (!opened.location.is_public()).then_some((owner, ShareAccess::Own));
+        let all = own.into_iter().chain(shares.map(|share| (share.grantee, share.access)));
+        let named =
+            |(identifier, access)| Some((identifier, directory.sharee_name(identifier)?, access));
         Ok(all.filter_map(named).collect())
     }
 
     /// Resolves an identifier to an account, first against the folder's ACL and then against the
     /// address book.
-    fn identified(&self, found: &Open, who: &str) -> Result<AccountId, Fail> {
-        let mut entries = self.entries(found)?.into_iter();
-        if let Some((id, ..)) = entries.find(|(_, name, _)| name.eq_ignore_ascii_case(who)) {
+    fn resolve_identifier(
+        &self,
+        opened: &OpenFolder,
+        identifier: &str,
+    ) -> Result<AccountId, CommandError> {
+        let mut entries = self.acl_entries(opened)?.into_iter();
+        if let Some((id, ..)) = entries.find(|(_, name, _)| name.eq_ignore_ascii_case(identifier)) {
             return Ok(id);
         }
-        if who.starts_with('-') {
-            return Err(Fail::no(Code::Cannot, "there are no negative rights"));
+        if identifier.starts_with('-') {
+            return Err(CommandError::no(ResponseCode::Cannot, "there are no negative rights"));
         }
         let directory = self.directory()?;
-        let viewer = directory.account(AccountId(self.owner()?.0)).ok_or_else(Fail::unexpected)?;
-        let found = directory.sharee(who, directory.sight(viewer.domain));
-        found.map_err(|error| Fail::No(Some(Code::Cannot), error.to_string()))
+        let viewer = directory
+            .account(AccountId(self.own_mailbox()?.0))
+            .ok_or_else(CommandError::unexpected_response)?;
+        let opened = directory.resolve_sharee(identifier, directory.sharee_scope(viewer.domain));
+        opened.map_err(|error| CommandError::No(Some(ResponseCode::Cannot), error.to_string()))
     }
 
-    async fn set_acl(&self, found: &Open, who: &str, rights: &Rights) -> Result<Reply, Fail> {
-        let (owner, folder) = (found.spot.owner(), found.folder.id.0);
-        let who = self.identified(found, who)?;
-        if who == owner {
-            return match rights.applied(Some(Access::Own)) {
-                Some(Access::Own) => Ok(Reply::ok()),
-                _ => Err(Fail::no(Code::Cannot, "the owner keeps all rights")),
+    async fn set_acl(
+        &self,
+        opened: &OpenFolder,
+        identifier: &str,
+        rights: &AclRights,
+    ) -> Result<OkResponse, CommandError> {
+        let (owner, folder) = (opened.location.owner(), opened.folder.id.0);
+        let identifier = self.resolve_identifier(opened, identifier)?;
+        if identifier == owner {
+            return match rights.apply_to(Some(ShareAccess::Own)) {
+                Some(ShareAccess::Own) => Ok(OkResponse::ok()),
+                _ => Err(CommandError::no(ResponseCode::Cannot, "the owner keeps all rights")),
             };
         }
-        let known = self.directory()?.share(owner, folder);
-        let before = known.iter().find(|share| share.who == who).map(|share| share.access);
-        let after = rights.applied(before);
-        if after.is_none() && rights.grants() {
+        let shares = self.directory()?.folder_shares(owner, folder);
+        let before =
+            shares.iter().find(|share| share.grantee == identifier).map(|share| share.access);
+        let after = rights.apply_to(before);
+        if after.is_none() && rights.grants_any() {
             let text = "rights come in levels: lr reads, lrswite changes, lrswitekxa manages";
-            return Err(Fail::no(Code::Cannot, text));
+            return Err(CommandError::no(ResponseCode::Cannot, text));
         }
-        if before.is_none() && after.is_some() && known.len() >= Share::MAX {
-            return Err(Fail::no(Code::Limit, "it is shared with too many: use a group"));
+        if before.is_none() && after.is_some() && shares.len() >= Share::MAX {
+            return Err(CommandError::no(
+                ResponseCode::Limit,
+                "it is shared with too many: use a group",
+            ));
         }
         if after != before {
-            self.change(vec![Share::set(owner, folder, who, after)]).await?;
+            self.apply_directory_changes(vec![Share::set(owner, folder, identifier, after)])
+                .await?;
         }
-        Ok(Reply::text(&format!("the rights are \"{}\"", letters(after))))
+        Ok(OkResponse::text(&format!("the rights are \"{}\"", letters(after))))
     }
 
     /// Returns the folder from which a new folder inherits its rights, if anything in the mailbox
     /// is shared.
-    pub(super) async fn inherits_from(&self, spot: &Spot) -> Result<Option<Folder>, Fail> {
-        let shares = self.port.directory().map(|all| all.shares_of(spot.owner()));
+    pub(super) async fn acl_parent(
+        &self,
+        location: &FolderLocation,
+    ) -> Result<Option<Folder>, CommandError> {
+        let shares = self.backend.directory().map(|all| all.shares_of(location.owner()));
         match shares.is_some_and(|shares| !shares.is_empty()) {
-            true => self.parent(spot).await,
+            true => self.nearest_ancestor(location).await,
             false => Ok(None),
         }
     }
 
     /// Grants the initial rights to those folders in `names` that are below the parent, which are
     /// the newly created ones.
-    pub(super) async fn inherit(
+    pub(super) async fn inherit_acl(
         &self,
-        spot: &Spot,
+        location: &FolderLocation,
         names: Vec<&str>,
         parent: Option<&Folder>,
-    ) -> Result<Reply, Fail> {
-        match self.give_first_rights(spot, names, parent).await {
-            Err(Fail::No(_, cause)) => Ok(Reply::text(&format!("done, but not shared: {cause}"))),
-            done => done.map(|()| Reply::ok()),
+    ) -> Result<OkResponse, CommandError> {
+        match self.grant_initial_rights(location, names, parent).await {
+            Err(CommandError::No(_, reason)) => {
+                Ok(OkResponse::text(&format!("done, but not shared: {reason}")))
+            }
+            done => done.map(|()| OkResponse::ok()),
         }
     }
 
-    async fn give_first_rights(
+    async fn grant_initial_rights(
         &self,
-        spot: &Spot,
-        mut made: Vec<&str>,
+        location: &FolderLocation,
+        mut created: Vec<&str>,
         parent: Option<&Folder>,
-    ) -> Result<(), Fail> {
-        let parent = parent.filter(|parent| !spot.is_public() || parent.name != PUBLIC_FOLDERS);
+    ) -> Result<(), CommandError> {
+        let parent = parent.filter(|parent| !location.is_public() || parent.name != PUBLIC_FOLDERS);
         let top = match parent {
             Some(parent) => &parent.name,
-            None if spot.is_public() => PUBLIC_FOLDERS,
+            None if location.is_public() => PUBLIC_FOLDERS,
             None => return Ok(()),
         };
         let depth = |name: &str| name.matches('/').count();
-        made.retain(|name| depth(name) > depth(top));
+        created.retain(|name| depth(name) > depth(top));
         let directory = self.directory()?;
-        let owner = directory.account(spot.owner()).ok_or_else(Fail::unexpected)?;
+        let owner =
+            directory.account(location.owner()).ok_or_else(CommandError::unexpected_response)?;
         let mut changes = Vec::new();
-        for name in made {
-            let Some(folder) = self.folder_named(spot.mailbox, name).await? else { continue };
-            changes.extend(directory.first_shares(&owner, parent.map(|one| one.id.0), folder.id.0));
+        for name in created {
+            let Some(folder) = self.find_folder(location.mailbox, name).await? else { continue };
+            changes.extend(directory.initial_shares(
+                &owner,
+                parent.map(|one| one.id.0),
+                folder.id.0,
+            ));
         }
-        self.change(changes).await
+        self.apply_directory_changes(changes).await
     }
 }

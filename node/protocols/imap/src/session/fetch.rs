@@ -4,37 +4,43 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesOrdered};
-use posthouse_store::{FlagChange, Flags, Item, Parts, Refusal, Request, Response, Structure};
+use posthouse_store::{
+    FlagChange, Flags, Item, ItemParts, MessageStructure, Refusal, Request, Response,
+};
 
-use super::{Fail, Out, Port, Reply, Session, Wire, marks, section};
+use super::{
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    fetch_flags, section,
+};
 use crate::codec::{
-    Code, Fetch, FetchItem, Partial, Ranges, Section, SectionText, SequenceSet, date, structure,
+    FetchArgs, FetchItem, PartialRange, RangeSet, ResponseCode, Section, SectionText, SequenceSet,
+    date, structure,
 };
 
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
-const BATCH: u32 = 500;
-const BATCH_STRUCTURE: u32 = 50;
+const BATCH_SIZE: u32 = 500;
+const BATCH_SIZE_WITH_STRUCTURE: u32 = 50;
 /// The number of messages that are prefetched while one is sent. Prefetching is disabled for a
 /// batch that contains a message larger than [`MAX_PREFETCH_MESSAGE_SIZE`].
-const AHEAD: usize = 8;
-const AHEAD_BYTES: u32 = 256 * 1024;
+const PREFETCH_COUNT: usize = 8;
+const MAX_PREFETCH_MESSAGE_SIZE: u32 = 256 * 1024;
 
 /// The value of a data item that needs the message content.
-enum Value {
+enum BodyValue {
     Nil,
     Bytes(Bytes),
     Size(usize),
 }
 
-struct Plan {
+struct FetchPlan {
     items: Vec<FetchItem>,
-    parts: Parts,
+    parts: ItemParts,
     needs_body: bool,
     sets_seen: bool,
     changed_since: u64,
 }
 
-fn plan(uid: bool, condstore: bool, fetch: Fetch) -> Plan {
+fn plan_fetch(uid: bool, condstore: bool, fetch: FetchArgs) -> FetchPlan {
     let mut items = fetch.items;
     if uid && !items.contains(&FetchItem::Uid) {
         items.insert(0, FetchItem::Uid);
@@ -56,8 +62,14 @@ fn plan(uid: bool, condstore: bool, fetch: Fetch) -> Plan {
         FetchItem::Rfc822 | FetchItem::Rfc822Text => true,
         _ => false,
     });
-    let parts = Parts { structure };
-    Plan { items, parts, needs_body, sets_seen, changed_since: fetch.changed_since.unwrap_or(0) }
+    let parts = ItemParts { structure };
+    FetchPlan {
+        items,
+        parts,
+        needs_body,
+        sets_seen,
+        changed_since: fetch.changed_since.unwrap_or(0),
+    }
 }
 
 const fn is_binary(item: &FetchItem) -> bool {
@@ -65,7 +77,7 @@ const fn is_binary(item: &FetchItem) -> bool {
 }
 
 /// Returns the section that a data item refers to, if any.
-fn as_section(item: &FetchItem) -> Option<(Section, Option<Partial>)> {
+fn as_section(item: &FetchItem) -> Option<(Section, Option<PartialRange>)> {
     let whole = |text| Some((Section { part: Vec::new(), text }, None));
     match item {
         FetchItem::Section { section, partial, .. } => Some((section.clone(), *partial)),
@@ -76,60 +88,66 @@ fn as_section(item: &FetchItem) -> Option<(Section, Option<Partial>)> {
     }
 }
 
-impl<P: Port> Session<P> {
-    pub(super) async fn fetch<W: Wire>(
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) async fn fetch<W: ResponseStream>(
         &mut self,
         uid: bool,
         set: &SequenceSet,
-        fetch: Fetch,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
+        fetch: FetchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
         let vanished = fetch.vanished;
         if vanished && !(self.enabled.qresync && uid) {
-            return Err(Fail::bad("VANISHED needs UID FETCH and QRESYNC"));
+            return Err(CommandError::bad("VANISHED needs UID FETCH and QRESYNC"));
         }
-        let asks_modseq = fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq);
-        self.enabled.condstore |= asks_modseq;
-        let plan = plan(uid, self.enabled.condstore, fetch);
-        let uids = self.resolve(uid, set).await?;
+        let requests_modseq =
+            fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq);
+        self.enabled.condstore |= requests_modseq;
+        let plan = plan_fetch(uid, self.enabled.condstore, fetch);
+        let uids = self.resolve_uids(uid, set).await?;
         if vanished {
-            self.tell_vanished(set, plan.changed_since, out).await?;
+            self.report_vanished_earlier(set, plan.changed_since, out).await?;
         }
-        if plan.changed_since == 0 && marks::are_enough(&plan.items) {
-            self.fetch_marks(&plan.items, uids, out).await?;
-            return Ok(Reply::ok());
+        if plan.changed_since == 0 && fetch_flags::is_flags_only(&plan.items) {
+            self.fetch_flags_only(&plan.items, uids, out).await?;
+            return Ok(OkResponse::ok());
         }
-        let batch = if plan.parts.structure { BATCH_STRUCTURE } else { BATCH };
-        let mut problem = None;
-        for mut piece in uids.pieces(batch) {
-            while !piece.is_empty() {
-                let (mut items, rest) = self.items(piece, plan.parts, plan.changed_since).await?;
-                piece = rest;
+        let batch = if plan.parts.structure { BATCH_SIZE_WITH_STRUCTURE } else { BATCH_SIZE };
+        let mut last_error = None;
+        for mut chunk in uids.chunks(batch) {
+            while !chunk.is_empty() {
+                let (mut items, rest) =
+                    self.load_items(chunk, plan.parts, plan.changed_since).await?;
+                chunk = rest;
                 let seen = self.set_seen(&plan, &mut items).await?;
-                if let Some(fail) = self.fetch_items(&plan, &items, &seen, out).await? {
-                    problem = Some(fail);
+                if let Some(error) = self.fetch_items(&plan, &items, &seen, out).await? {
+                    last_error = Some(error);
                 }
             }
         }
-        problem.map_or_else(|| Ok(Reply::ok()), Err)
+        last_error.map_or_else(|| Ok(OkResponse::ok()), Err)
     }
 
     /// Sends the FETCH responses for a batch. If messages had to be skipped, returns the last
     /// error.
-    async fn fetch_items<W: Wire>(
+    async fn fetch_items<W: ResponseStream>(
         &self,
-        plan: &Plan,
+        plan: &FetchPlan,
         items: &[Item],
-        seen: &Ranges,
-        out: &mut Out<W>,
-    ) -> Result<Option<Fail>, Fail> {
-        let ahead = if items.iter().any(|item| item.size > AHEAD_BYTES) { 1 } else { AHEAD };
-        let (mut coming, mut problem) = (items.iter(), None);
+        seen: &RangeSet,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<Option<CommandError>, CommandError> {
+        let prefetch = if items.iter().any(|item| item.size > MAX_PREFETCH_MESSAGE_SIZE) {
+            1
+        } else {
+            PREFETCH_COUNT
+        };
+        let (mut upcoming, mut last_error) = (items.iter(), None);
         let mut messages = FuturesOrdered::new();
         for item in items {
-            while messages.len() < ahead {
-                match coming.next() {
-                    Some(item) => messages.push_back(self.message(plan, item)),
+            while messages.len() < prefetch {
+                match upcoming.next() {
+                    Some(item) => messages.push_back(self.load_message(plan, item)),
                     None => break,
                 }
             }
@@ -139,63 +157,71 @@ impl<P: Port> Session<P> {
                     let seen = seen.contains(item.uid);
                     self.fetch_item(plan, item, message, seen, out).await
                 }
-                Err(fail) => Err(fail),
+                Err(error) => Err(error),
             };
             match sent {
-                Err(fail @ Fail::No(..)) => problem = Some(fail),
+                Err(error @ CommandError::No(..)) => last_error = Some(error),
                 other => other?,
             }
-            out.flush_full().await?;
+            out.flush_if_full().await?;
         }
-        Ok(problem)
+        Ok(last_error)
     }
 
     /// Loads the content of a message. Returns `None` if the content is not needed or the message
     /// has been expunged in the meantime.
-    async fn message(&self, plan: &Plan, item: &Item) -> Result<Option<Bytes>, Fail> {
+    async fn load_message(
+        &self,
+        plan: &FetchPlan,
+        item: &Item,
+    ) -> Result<Option<Bytes>, CommandError> {
         if !plan.needs_body {
             return Ok(None);
         }
-        let request = Request::Body { mailbox: self.place()?.0, body: item.body };
-        match self.port.call(request).await? {
+        let request = Request::Body { mailbox: self.require_selected()?.0, body: item.body };
+        match self.backend.call(request).await? {
             Response::Body(message) => Ok(Some(message)),
             Response::Refused(Refusal::NotFound) => Ok(None),
             Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(Fail::unexpected()),
+            _ => Err(CommandError::unexpected_response()),
         }
     }
 
     /// Sends VANISHED (EARLIER) for the VANISHED modifier (RFC 7162 §3.2.6).
-    async fn tell_vanished<W: Wire>(
+    async fn report_vanished_earlier<W: ResponseStream>(
         &mut self,
         set: &SequenceSet,
         since: u64,
-        out: &mut Out<W>,
-    ) -> Result<(), Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(), CommandError> {
         let vanished = self.changes_since(since).await?.vanished;
-        let wanted = set.resolve(u32::MAX).unwrap_or_default();
+        let requested = set.resolve(u32::MAX).unwrap_or_default();
         // Messages that the client still believes to exist are reported with the next mailbox
         // update instead.
-        let numbering = self.number().await?.uids();
-        let gone = vanished.intersect(&wanted).subtract(numbering);
-        if !gone.is_empty() {
-            out.writer.untagged(format_args!("VANISHED (EARLIER) {gone}"));
+        let seq_map = self.load_seq_map().await?.uids();
+        let expunged = vanished.intersect(&requested).subtract(seq_map);
+        if !expunged.is_empty() {
+            out.writer.untagged(format_args!("VANISHED (EARLIER) {expunged}"));
         }
         Ok(())
     }
 
     /// Sets \Seen if the command reads the messages without PEEK. Returns the UIDs whose flags
     /// changed.
-    async fn set_seen(&mut self, plan: &Plan, items: &mut [Item]) -> Result<Ranges, Fail> {
+    async fn set_seen(
+        &mut self,
+        plan: &FetchPlan,
+        items: &mut [Item],
+    ) -> Result<RangeSet, CommandError> {
         if !plan.sets_seen || self.view()?.read_only {
-            return Ok(Ranges::default());
+            return Ok(RangeSet::default());
         }
         let unseen = items.iter().filter(|item| item.flags.system & Flags::SEEN == 0);
-        let uids: Ranges = unseen.map(|item| item.uid).collect();
+        let uids: RangeSet = unseen.map(|item| item.uid).collect();
         if uids.is_empty() {
             return Ok(uids);
         }
-        let (mailbox, folder) = self.place()?;
+        let (mailbox, folder) = self.require_selected()?;
         let request = Request::SetFlags {
             mailbox,
             folder,
@@ -204,57 +230,57 @@ impl<P: Port> Session<P> {
             flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
             unchanged_since: None,
         };
-        let changed = match self.ask(request).await {
+        let changed = match self.call_store(request).await {
             Ok(Response::Flagged { changed, .. }) => changed,
             // Messages remain readable when the disk is full or the store has no quorum.
-            Err(Fail::No(_, cause)) => {
-                tracing::warn!(target: "warning", %cause, "a message that is being read cannot be marked as read");
-                return Ok(Ranges::default());
+            Err(CommandError::No(_, reason)) => {
+                tracing::warn!(target: "warning", cause = %reason, "a message that is being read cannot be marked as read");
+                return Ok(RangeSet::default());
             }
-            Err(fail) => return Err(fail),
-            Ok(_) => return Err(Fail::unexpected()),
+            Err(error) => return Err(error),
+            Ok(_) => return Err(CommandError::unexpected_response()),
         };
-        self.touch();
-        for now in &changed {
-            self.view()?.own.insert(now.modseq);
-            if let Some(item) = items.iter_mut().find(|item| item.uid == now.uid) {
-                (item.flags, item.modseq) = (now.flags.clone(), now.modseq);
+        self.mark_dirty();
+        for updated in &changed {
+            self.view()?.own_modseqs.insert(updated.modseq);
+            if let Some(item) = items.iter_mut().find(|item| item.uid == updated.uid) {
+                (item.flags, item.modseq) = (updated.flags.clone(), updated.modseq);
             }
         }
         Ok(changed.iter().map(|item| item.uid).collect())
     }
 
-    async fn fetch_item<W: Wire>(
+    async fn fetch_item<W: ResponseStream>(
         &self,
-        plan: &Plan,
+        plan: &FetchPlan,
         item: &Item,
         message: Option<Bytes>,
         seen: bool,
-        out: &mut Out<W>,
-    ) -> Result<(), Fail> {
-        let numbering = self.selected.as_ref().and_then(|view| view.numbering.as_ref());
-        let Some(seq) = numbering.and_then(|numbering| numbering.seq(item.uid)) else {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(), CommandError> {
+        let seq_map = self.selected.as_ref().and_then(|view| view.seq_map.as_ref());
+        let Some(seq) = seq_map.and_then(|seq_map| seq_map.seq(item.uid)) else {
             return Ok(());
         };
         let structure = match &item.structure {
-            Some(bytes) => postcard::from_bytes::<Structure>(bytes).ok(),
+            Some(bytes) => postcard::from_bytes::<MessageStructure>(bytes).ok(),
             None => None,
         };
         let values = match message {
-            Some(message) => values(plan, &message, structure.as_ref())?,
+            Some(message) => body_values(plan, &message, structure.as_ref())?,
             None if plan.needs_body => return Ok(()),
             None => Vec::new(),
         };
         let mut values = values.into_iter();
         out.writer.text(format_args!("* {seq} FETCH ("));
-        for (at, wanted) in plan.items.iter().enumerate() {
+        for (at, requested) in plan.items.iter().enumerate() {
             out.writer.text(if at > 0 { " " } else { "" });
-            if as_section(wanted).is_some() || is_binary(wanted) {
-                out.writer.text(label(wanted)).text(" ");
-                let is_literal8 = matches!(wanted, FetchItem::Binary { .. });
-                write_value(values.next().unwrap_or(Value::Nil), is_literal8, out).await?;
+            if as_section(requested).is_some() || is_binary(requested) {
+                out.writer.text(response_label(requested)).text(" ");
+                let is_literal8 = matches!(requested, FetchItem::Binary { .. });
+                write_value(values.next().unwrap_or(BodyValue::Nil), is_literal8, out).await?;
             } else {
-                write_simple(wanted, item, structure.as_ref(), out);
+                write_metadata_item(requested, item, structure.as_ref(), out);
             }
         }
         if seen && !plan.items.contains(&FetchItem::Flags) {
@@ -267,41 +293,55 @@ impl<P: Port> Session<P> {
 }
 
 /// Computes the values that need the message content, in the requested order.
-fn values(plan: &Plan, message: &Bytes, structure: Option<&Structure>) -> Result<Vec<Value>, Fail> {
+fn body_values(
+    plan: &FetchPlan,
+    message: &Bytes,
+    structure: Option<&MessageStructure>,
+) -> Result<Vec<BodyValue>, CommandError> {
     let mut values = Vec::new();
-    for wanted in &plan.items {
-        if let Some((section, partial)) = as_section(wanted) {
-            let bytes = section::bytes(message, structure, &section);
-            values.push(bytes.map_or(Value::Nil, |b| Value::Bytes(section::cut(&b, partial))));
-        } else if let FetchItem::Binary { part, partial, .. } = wanted {
-            let bytes = decoded(message, structure, part)?;
-            values.push(bytes.map_or(Value::Nil, |b| Value::Bytes(section::cut(&b, *partial))));
-        } else if let FetchItem::BinarySize { part } = wanted {
-            let bytes = decoded(message, structure, part)?;
-            values.push(Value::Size(bytes.map_or(0, |bytes| bytes.len())));
+    for requested in &plan.items {
+        if let Some((section, partial)) = as_section(requested) {
+            let bytes = section::extract(message, structure, &section);
+            values.push(
+                bytes.map_or(BodyValue::Nil, |b| {
+                    BodyValue::Bytes(section::apply_partial(&b, partial))
+                }),
+            );
+        } else if let FetchItem::Binary { part, partial, .. } = requested {
+            let bytes = decode_part(message, structure, part)?;
+            values.push(bytes.map_or(BodyValue::Nil, |b| {
+                BodyValue::Bytes(section::apply_partial(&b, *partial))
+            }));
+        } else if let FetchItem::BinarySize { part } = requested {
+            let bytes = decode_part(message, structure, part)?;
+            values.push(BodyValue::Size(bytes.map_or(0, |bytes| bytes.len())));
         }
     }
     Ok(values)
 }
 
-fn decoded(
+fn decode_part(
     message: &Bytes,
-    structure: Option<&Structure>,
+    structure: Option<&MessageStructure>,
     part: &[u32],
-) -> Result<Option<Bytes>, Fail> {
-    section::decoded(message, structure, part)
-        .map_err(|_| Fail::no(Code::UnknownCte, "the transfer encoding is unknown"))
+) -> Result<Option<Bytes>, CommandError> {
+    section::decode_part(message, structure, part)
+        .map_err(|_| CommandError::no(ResponseCode::UnknownCte, "the transfer encoding is unknown"))
 }
 
-async fn write_value<W: Wire>(value: Value, binary: bool, out: &mut Out<W>) -> Result<(), Fail> {
+async fn write_value<W: ResponseStream>(
+    value: BodyValue,
+    binary: bool,
+    out: &mut ResponseOutput<W>,
+) -> Result<(), CommandError> {
     match value {
-        Value::Nil => {
+        BodyValue::Nil => {
             out.writer.text("NIL");
         }
-        Value::Size(size) => {
+        BodyValue::Size(size) => {
             out.writer.text(size);
         }
-        Value::Bytes(bytes) => {
+        BodyValue::Bytes(bytes) => {
             let binary = binary && bytes.contains(&0);
             out.literal(bytes, binary).await?;
         }
@@ -309,16 +349,16 @@ async fn write_value<W: Wire>(value: Value, binary: bool, out: &mut Out<W>) -> R
     Ok(())
 }
 
-fn write_simple<W: Wire>(
-    wanted: &FetchItem,
+fn write_metadata_item<W: ResponseStream>(
+    requested: &FetchItem,
     item: &Item,
-    cached: Option<&Structure>,
-    out: &mut Out<W>,
+    cached: Option<&MessageStructure>,
+    out: &mut ResponseOutput<W>,
 ) {
     let w = &mut out.writer;
-    let none = Structure::default();
+    let none = MessageStructure::default();
     let cached = cached.unwrap_or(&none);
-    match wanted {
+    match requested {
         FetchItem::Uid => {
             w.text("UID ").text(item.uid);
         }
@@ -327,7 +367,7 @@ fn write_simple<W: Wire>(
             w.flags(&item.flags);
         }
         FetchItem::InternalDate => {
-            w.text("INTERNALDATE \"").text(date::write_date_time(item.received)).text("\"");
+            w.text("INTERNALDATE \"").text(date::format_date_time(item.received)).text("\"");
         }
         FetchItem::Rfc822Size => {
             w.text("RFC822.SIZE ").text(item.size);
@@ -337,22 +377,22 @@ fn write_simple<W: Wire>(
         }
         FetchItem::Envelope => {
             w.text("ENVELOPE ");
-            structure::envelope(w, &cached.envelope);
+            structure::write_envelope(w, &cached.envelope);
         }
         FetchItem::Body => {
             w.text("BODY ");
-            structure::body(w, &cached.root, false);
+            structure::write_body(w, &cached.root, false);
         }
         FetchItem::BodyStructure => {
             w.text("BODYSTRUCTURE ");
-            structure::body(w, &cached.root, true);
+            structure::write_body(w, &cached.root, true);
         }
         _ => {}
     }
 }
 
 /// Returns the name of a data item in the response (RFC 9051 `msg-att-static`).
-fn label(item: &FetchItem) -> String {
+fn response_label(item: &FetchItem) -> String {
     let dotted = |part: &[u32]| part.iter().map(u32::to_string).collect::<Vec<_>>().join(".");
     match item {
         FetchItem::Rfc822 => "RFC822".to_owned(),
@@ -375,7 +415,7 @@ fn label(item: &FetchItem) -> String {
     }
 }
 
-fn origin(partial: Option<Partial>) -> String {
+fn origin(partial: Option<PartialRange>) -> String {
     partial.map_or_else(String::new, |partial| format!("<{}>", partial.offset))
 }
 

@@ -1,23 +1,27 @@
 //! Flag parsing and the STORE command.
 
-use posthouse_store::{Flags, Item, ModSeq, Parts, Request, Response};
+use posthouse_store::{Flags, Item, ItemParts, ModSeq, Request, Response};
 
-use super::{Fail, Out, Port, Reply, Session, Wire};
-use crate::codec::{Code, Ranges, SequenceSet, StoreFlags, Writer, limits};
+use super::{
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+};
+use crate::codec::{RangeSet, ResponseCode, ResponseWriter, SequenceSet, StoreArgs, limits};
 
 /// The number of messages whose flags are changed in one store request.
-const STEP: u32 = 5_000;
+const STORE_BATCH_SIZE: u32 = 5_000;
 
 /// Parses flag names. \Recent is ignored, because clients cannot set it.
-pub(super) fn parse(names: &[String]) -> Result<Flags, Fail> {
+pub(super) fn parse(names: &[String]) -> Result<Flags, CommandError> {
     let mut flags = Flags::default();
     for name in names {
-        match Writer::system_flag(name) {
+        match ResponseWriter::system_flag(name) {
             Some(bit) => flags.system |= bit,
             None if name.eq_ignore_ascii_case("\\Recent") => {}
             None if name.starts_with('\\') => {
-                let known = Writer::all_system_flags();
-                return Err(Fail::Bad(format!("there is no flag {name}, only {known}").into()));
+                let known = ResponseWriter::all_system_flags();
+                return Err(CommandError::Bad(
+                    format!("there is no flag {name}, only {known}").into(),
+                ));
             }
             None if !flags.keywords.iter().any(|known| known.eq_ignore_ascii_case(name)) => {
                 flags.keywords.push(name.clone());
@@ -27,67 +31,68 @@ pub(super) fn parse(names: &[String]) -> Result<Flags, Fail> {
     }
     flags.keywords.sort();
     if flags.keywords.len() > Flags::MAX_KEYWORDS {
-        return Err(Fail::no(Code::Limit, "too many keywords"));
+        return Err(CommandError::no(ResponseCode::Limit, "too many keywords"));
     }
     Ok(flags)
 }
 
-impl<P: Port> Session<P> {
-    pub(super) async fn store<W: Wire>(
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) async fn store<W: ResponseStream>(
         &mut self,
         uid: bool,
         set: &SequenceSet,
-        store: StoreFlags,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        self.writable()?;
+        store: StoreArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        self.require_writable()?;
         self.enabled.condstore |= store.unchanged_since.is_some();
         let flags = parse(&store.flags)?;
-        let uids = self.resolve(uid, set).await?;
-        let deeds = self.deeds_of_flags(&uids, store.change, &flags).await?;
-        let mut conflicting = Ranges::default();
-        for piece in uids.pieces(STEP) {
-            let conflict = self.store_piece(&piece, &store, &flags, out).await?;
+        let uids = self.resolve_uids(uid, set).await?;
+        let audit_entries = self.audit_entries_for_flags(&uids, store.change, &flags).await?;
+        let mut conflicting = RangeSet::default();
+        for chunk in uids.chunks(STORE_BATCH_SIZE) {
+            let conflict = self.store_chunk(&chunk, &store, &flags, out).await?;
             conflicting = conflicting.union(&conflict);
         }
-        for deed in deeds.into_iter().filter(|_| conflicting != uids) {
-            self.note(self.place()?.0, deed).await;
+        for entry in audit_entries.into_iter().filter(|_| conflicting != uids) {
+            self.record_audit_entry(self.require_selected()?.0, entry).await;
         }
         if conflicting.is_empty() {
-            return Ok(Reply::ok());
+            return Ok(OkResponse::ok());
         }
-        let shown = if uid { conflicting } else { self.number().await?.seqs_of(&conflicting) };
-        Ok(Reply::code(format!("MODIFIED {shown}")))
+        let modified =
+            if uid { conflicting } else { self.load_seq_map().await?.seqs_of(&conflicting) };
+        Ok(OkResponse::code(format!("MODIFIED {modified}")))
     }
 
-    async fn store_piece<W: Wire>(
+    async fn store_chunk<W: ResponseStream>(
         &mut self,
-        uids: &Ranges,
-        store: &StoreFlags,
+        uids: &RangeSet,
+        store: &StoreArgs,
         flags: &Flags,
-        out: &mut Out<W>,
-    ) -> Result<Ranges, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<RangeSet, CommandError> {
         if store.silent && store.unchanged_since.is_none() {
             return self.store_silently(uids, store, flags, out).await;
         }
         let since = store.unchanged_since;
         let (changed, conflicting) = self.set_flags(uids, store, flags, since).await?;
         for item in &changed {
-            self.tell_stored(item, store.silent, out)?;
-            out.flush_full().await?;
+            self.report_stored(item, store.silent, out)?;
+            out.flush_if_full().await?;
         }
         if !store.silent {
             // The client also receives the flags of the messages that did not change
             // (RFC 9051 §6.4.6).
-            let told: Ranges = changed.iter().map(|item| item.uid).collect();
-            let mut others = uids.subtract(&told).subtract(&conflicting);
+            let reported: RangeSet = changed.iter().map(|item| item.uid).collect();
+            let mut others = uids.subtract(&reported).subtract(&conflicting);
             while !others.is_empty() {
-                let (items, rest) = self.items(others, Parts::default(), 0).await?;
+                let (items, rest) = self.load_items(others, ItemParts::default(), 0).await?;
                 others = rest;
                 for item in items {
-                    self.tell_flags(&item, out)?;
+                    self.report_flags(&item, out)?;
                 }
-                out.flush_full().await?;
+                out.flush_if_full().await?;
             }
         }
         Ok(conflicting)
@@ -96,52 +101,52 @@ impl<P: Port> Session<P> {
     /// Executes STORE with `.SILENT`. The client's own change is not reported, but earlier changes
     /// by other sessions must be. Messages whose state the client knows are therefore changed first
     /// and silently. The rest are changed afterwards and reported with all their flags.
-    async fn store_silently<W: Wire>(
+    async fn store_silently<W: ResponseStream>(
         &mut self,
-        uids: &Ranges,
-        store: &StoreFlags,
+        uids: &RangeSet,
+        store: &StoreArgs,
         flags: &Flags,
-        out: &mut Out<W>,
-    ) -> Result<Ranges, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<RangeSet, CommandError> {
         let known = self.view()?.modseq;
-        let (changed, mut left) = self.set_flags(uids, store, flags, Some(known)).await?;
+        let (changed, mut remaining) = self.set_flags(uids, store, flags, Some(known)).await?;
         for item in &changed {
-            self.tell_stored(item, true, out)?;
+            self.report_stored(item, true, out)?;
         }
-        if !left.is_empty() {
-            let own = self.view()?.own.clone();
+        if !remaining.is_empty() {
+            let own = self.view()?.own_modseqs.clone();
             let changes = self.changes_since(known).await?;
-            let by_us = changes.changed.iter().filter(|item| own.contains(&item.modseq));
-            let by_us: Ranges = by_us.map(|item| item.uid).collect();
-            let silent = left.intersect(&by_us);
+            let own_changes = changes.changed.iter().filter(|item| own.contains(&item.modseq));
+            let own_changes: RangeSet = own_changes.map(|item| item.uid).collect();
+            let silent = remaining.intersect(&own_changes);
             let since = Some(changes.modseq);
             let (changed, later) = self.set_flags(&silent, store, flags, since).await?;
             for item in &changed {
-                self.tell_stored(item, true, out)?;
+                self.report_stored(item, true, out)?;
             }
-            left = left.subtract(&silent).union(&later);
+            remaining = remaining.subtract(&silent).union(&later);
         }
-        let (changed, _) = self.set_flags(&left, store, flags, None).await?;
+        let (changed, _) = self.set_flags(&remaining, store, flags, None).await?;
         for item in &changed {
-            self.tell_flags(item, out)?;
+            self.report_flags(item, out)?;
         }
-        out.flush_full().await?;
-        Ok(Ranges::default())
+        out.flush_if_full().await?;
+        Ok(RangeSet::default())
     }
 
     /// Changes flags in the store. Returns the items that changed, and the UIDs that were skipped
     /// because they were modified after `since`.
     async fn set_flags(
         &mut self,
-        uids: &Ranges,
-        store: &StoreFlags,
+        uids: &RangeSet,
+        store: &StoreArgs,
         flags: &Flags,
         since: Option<ModSeq>,
-    ) -> Result<(Vec<Item>, Ranges), Fail> {
+    ) -> Result<(Vec<Item>, RangeSet), CommandError> {
         if uids.is_empty() {
-            return Ok((Vec::new(), Ranges::default()));
+            return Ok((Vec::new(), RangeSet::default()));
         }
-        let (mailbox, folder) = self.place()?;
+        let (mailbox, folder) = self.require_selected()?;
         let request = Request::SetFlags {
             mailbox,
             folder,
@@ -150,19 +155,22 @@ impl<P: Port> Session<P> {
             flags: flags.clone(),
             unchanged_since: since,
         };
-        let Response::Flagged { changed, conflicting } = self.ask(request).await? else {
-            return Err(Fail::unexpected());
+        let Response::Flagged { changed, conflicting } = self.call_store(request).await? else {
+            return Err(CommandError::unexpected_response());
         };
-        self.touch();
-        let told = changed.iter().map(|item| item.modseq);
-        self.view()?.own.extend(told);
+        self.mark_dirty();
+        let reported = changed.iter().map(|item| item.modseq);
+        self.view()?.own_modseqs.extend(reported);
         Ok((changed, conflicting.into()))
     }
 
     /// Sends FLAGS and PERMANENTFLAGS with the keywords that are in use (RFC 9051 §7.3.5).
-    pub(super) fn tell_keywords<W: Wire>(&mut self, out: &mut Out<W>) -> Result<(), Fail> {
+    pub(super) fn report_keywords<W: ResponseStream>(
+        &mut self,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(), CommandError> {
         let view = self.view()?;
-        let mut flags = Writer::all_system_flags();
+        let mut flags = ResponseWriter::all_system_flags();
         for keyword in &view.keywords {
             flags.push(' ');
             flags.push_str(keyword);
@@ -179,33 +187,33 @@ impl<P: Port> Session<P> {
 
     /// Sends FLAGS again if the item has a keyword that is new to the client. This must precede the
     /// response for the item.
-    pub(super) fn tell_new_keywords<W: Wire>(
+    pub(super) fn report_new_keywords<W: ResponseStream>(
         &mut self,
         item: &Item,
-        out: &mut Out<W>,
-    ) -> Result<(), Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(), CommandError> {
         let known = &mut self.view()?.keywords;
         let before = known.len();
         for keyword in &item.flags.keywords {
             let is_known = known.iter().any(|other| other.eq_ignore_ascii_case(keyword));
-            if !is_known && known.len() < limits::KEYWORDS {
+            if !is_known && known.len() < limits::MAX_ADVERTISED_KEYWORDS {
                 known.push(keyword.clone());
             }
         }
-        if known.len() > before { self.tell_keywords(out) } else { Ok(()) }
+        if known.len() > before { self.report_keywords(out) } else { Ok(()) }
     }
 
-    fn tell_stored<W: Wire>(
+    fn report_stored<W: ResponseStream>(
         &mut self,
         item: &Item,
         silent: bool,
-        out: &mut Out<W>,
-    ) -> Result<(), Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(), CommandError> {
         if !silent {
-            return self.tell_flags(item, out);
+            return self.report_flags(item, out);
         }
-        self.tell_new_keywords(item, out)?;
-        let seq = self.view()?.numbering.as_ref().and_then(|numbering| numbering.seq(item.uid));
+        self.report_new_keywords(item, out)?;
+        let seq = self.view()?.seq_map.as_ref().and_then(|seq_map| seq_map.seq(item.uid));
         if let (true, Some(seq)) = (self.enabled.condstore, seq) {
             // With CONDSTORE, even a silent STORE reports the new modseq (RFC 7162 §3.1.3).
             let (uid, modseq) = (item.uid, item.modseq);
@@ -214,9 +222,9 @@ impl<P: Port> Session<P> {
         Ok(())
     }
 
-    pub(super) fn writable(&mut self) -> Result<(), Fail> {
+    pub(super) fn require_writable(&mut self) -> Result<(), CommandError> {
         if self.view()?.read_only {
-            Err(Fail::no(Code::ReadOnly, "the mailbox is selected read-only"))
+            Err(CommandError::no(ResponseCode::ReadOnly, "the mailbox is selected read-only"))
         } else {
             Ok(())
         }

@@ -2,134 +2,174 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Access, AccountId, Share};
-use posthouse_store::{Deed, FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response};
+use posthouse_directory::{AccountId, Share, ShareAccess};
+use posthouse_store::{
+    FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, SharedMailboxAuditEntry,
+};
 
 use super::{
-    Fail, INBOX, Out, Port, Reply, Session, Wire, flags,
-    mounts::{Open, above},
+    CommandError, INBOX, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    flags,
+    namespaces::{OpenFolder, ancestors},
 };
-use crate::codec::Code;
+use crate::codec::ResponseCode;
 
-impl<P: Port> Session<P> {
-    pub(super) async fn create(&mut self, sent: &str, purpose: FolderUse) -> Result<Reply, Fail> {
-        let spot = self.reach_new(sent).await?;
-        let parent = self.inherits_from(&spot).await?;
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) async fn create(
+        &mut self,
+        raw_name: &str,
+        purpose: FolderUse,
+    ) -> Result<OkResponse, CommandError> {
+        let location = self.locate_for_create(raw_name).await?;
+        let parent = self.acl_parent(&location).await?;
         // Only the owner may assign special uses, such as the folder for sent mail.
-        let purpose = if spot.is_own() { purpose } else { FolderUse::None };
-        let (mailbox, name) = (spot.mailbox, spot.name.clone());
-        self.ask(Request::CreateFolder { mailbox, name, purpose }).await?;
-        let made = std::iter::once(spot.name.as_str()).chain(above(&spot.name));
-        self.inherit(&spot, made.collect(), parent.as_ref()).await
+        let purpose = if location.is_own() { purpose } else { FolderUse::None };
+        let (mailbox, name) = (location.mailbox, location.name.clone());
+        self.call_store(Request::CreateFolder { mailbox, name, purpose }).await?;
+        let created = std::iter::once(location.name.as_str()).chain(ancestors(&location.name));
+        self.inherit_acl(&location, created.collect(), parent.as_ref()).await
     }
 
-    pub(super) async fn delete(&mut self, sent: &str) -> Result<Reply, Fail> {
-        let Open { spot, folder, .. } = self.open(sent).await?.need(Access::Own)?;
-        let (mailbox, name) = (spot.mailbox, spot.name.clone());
-        match self.port.call(Request::RemoveFolder { mailbox, name }).await? {
+    pub(super) async fn delete(&mut self, raw_name: &str) -> Result<OkResponse, CommandError> {
+        let OpenFolder { location, folder, .. } =
+            self.open(raw_name).await?.require(ShareAccess::Own)?;
+        let (mailbox, name) = (location.mailbox, location.name.clone());
+        match self.backend.call(Request::RemoveFolder { mailbox, name }).await? {
             Response::Refused(Refusal::FolderInUse) if folder.purpose != FolderUse::Inbox => {
-                return Err(Fail::no(Code::HasChildren, "there are mailboxes below it"));
+                return Err(CommandError::no(
+                    ResponseCode::HasChildren,
+                    "there are mailboxes below it",
+                ));
             }
             Response::Refused(refusal) => return Err(refusal.into()),
             _ => {}
         }
         // Folder ids are never reused, so rights that remain after a failure here grant nothing.
-        let shares = self.port.directory().map(|all| all.unshare(spot.owner(), folder.id.0));
-        let _ = self.change(shares.unwrap_or_default()).await;
-        self.note_folder(mailbox, format!("Removed the folder {}", spot.name)).await;
-        Ok(Reply::ok())
+        let shares = self.backend.directory().map(|all| all.unshare(location.owner(), folder.id.0));
+        let _ = self.apply_directory_changes(shares.unwrap_or_default()).await;
+        self.audit_folder_action(mailbox, format!("Removed the folder {}", location.name)).await;
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn rename(&mut self, from: &str, to: &str) -> Result<Reply, Fail> {
-        let source = self.open(from).await?.need(Access::Own)?;
-        self.need_all_below(&source).await?;
-        let (from, to) = (source.spot, self.reach_new(to).await?);
+    pub(super) async fn rename(
+        &mut self,
+        from: &str,
+        to: &str,
+    ) -> Result<OkResponse, CommandError> {
+        let source = self.open(from).await?.require(ShareAccess::Own)?;
+        self.require_own_on_descendants(&source).await?;
+        let (from, to) = (source.location, self.locate_for_create(to).await?);
         if from.mailbox != to.mailbox {
             let text = "a folder stays with its owner: make a new one and move the messages";
-            return Err(Fail::no(Code::Cannot, text));
+            return Err(CommandError::no(ResponseCode::Cannot, text));
         }
         if !from.is_own() && from.name.eq_ignore_ascii_case(INBOX) {
-            return Err(Fail::no(Code::NoPerm, "only its owner renames an INBOX"));
+            return Err(CommandError::no(ResponseCode::NoPerm, "only its owner renames an INBOX"));
         }
-        let what = format!("Renamed the folder {} to {}", from.name, to.name);
+        let action = format!("Renamed the folder {} to {}", from.name, to.name);
         let mailbox = from.mailbox;
-        let parent = self.inherits_from(&to).await?;
-        self.ask(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() }).await?;
-        self.note_folder(mailbox, what).await;
+        let parent = self.acl_parent(&to).await?;
+        self.call_store(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() })
+            .await?;
+        self.audit_folder_action(mailbox, action).await;
         // The folder keeps its own rights, but its ancestors may be new.
-        self.inherit(&to, above(&to.name).collect(), parent.as_ref()).await
+        self.inherit_acl(&to, ancestors(&to.name).collect(), parent.as_ref()).await
     }
 
-    async fn note_folder(&self, mailbox: MailboxId, what: String) {
-        self.note(mailbox, Deed { what, ..Deed::default() }).await;
+    async fn audit_folder_action(&self, mailbox: MailboxId, action: String) {
+        self.record_audit_entry(
+            mailbox,
+            SharedMailboxAuditEntry { what: action, ..SharedMailboxAuditEntry::default() },
+        )
+        .await;
     }
 
     /// Changes the subscription to a shared folder. Shared folders are subscribed by default, and
     /// each user has separate subscriptions.
-    async fn subscribe_mounted(&self, sent: &str, subscribed: bool) -> Result<Reply, Fail> {
-        let found = match self.open(sent).await {
-            Err(Fail::No(Some(Code::NonExistent), _)) if !subscribed => return Ok(Reply::ok()),
-            found => found?,
+    async fn subscribe_shared(
+        &self,
+        raw_name: &str,
+        subscribed: bool,
+    ) -> Result<OkResponse, CommandError> {
+        let opened = match self.open(raw_name).await {
+            Err(CommandError::No(Some(ResponseCode::NonExistent), _)) if !subscribed => {
+                return Ok(OkResponse::ok());
+            }
+            opened => opened?,
         };
         let (viewer, owner, folder) =
-            (AccountId(self.owner()?.0), found.spot.owner(), found.folder.id.0);
-        let opened = self.directory()?.opened(viewer, owner);
-        if opened.is_some_and(|opened| opened.is_subscribed(folder) != subscribed) {
-            let is = (!subscribed).then_some(false);
-            self.change(vec![Share::subscribe(viewer, owner, folder, is)]).await?;
+            (AccountId(self.own_mailbox()?.0), opened.location.owner(), opened.folder.id.0);
+        let shared = self.directory()?.mailbox_access(viewer, owner);
+        if shared.is_some_and(|shared| shared.is_subscribed(folder) != subscribed) {
+            let subscription = (!subscribed).then_some(false);
+            self.apply_directory_changes(vec![Share::subscribe(
+                viewer,
+                owner,
+                folder,
+                subscription,
+            )])
+            .await?;
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn subscribe(&mut self, sent: &str, subscribed: bool) -> Result<Reply, Fail> {
-        let spot = self.locate(sent, false).await?;
-        if !spot.is_own() {
-            return self.subscribe_mounted(sent, subscribed).await;
+    pub(super) async fn subscribe(
+        &mut self,
+        raw_name: &str,
+        subscribed: bool,
+    ) -> Result<OkResponse, CommandError> {
+        let location = self.locate(raw_name, false).await?;
+        if !location.is_own() {
+            return self.subscribe_shared(raw_name, subscribed).await;
         }
-        let (mailbox, name) = (spot.mailbox, spot.name);
-        match self.port.call(Request::Subscribe { mailbox, name, subscribed }).await? {
-            Response::Refused(Refusal::NoSuchFolder) if !subscribed => Ok(Reply::ok()),
+        let (mailbox, name) = (location.mailbox, location.name);
+        match self.backend.call(Request::Subscribe { mailbox, name, subscribed }).await? {
+            Response::Refused(Refusal::NoSuchFolder) if !subscribed => Ok(OkResponse::ok()),
             Response::Refused(refusal) => Err(refusal.into()),
-            _ => Ok(Reply::ok()),
+            _ => Ok(OkResponse::ok()),
         }
     }
 
     pub(super) async fn append(
         &mut self,
-        sent: &str,
+        raw_name: &str,
         names: &[String],
         date: Option<Timestamp>,
         message: Bytes,
-    ) -> Result<Reply, Fail> {
-        let spot = self.reach(sent, Access::Write).await.map_err(Fail::try_create)?;
-        let (mailbox, folder) = (spot.mailbox, spot.name);
+    ) -> Result<OkResponse, CommandError> {
+        let location = self
+            .locate_with_access(raw_name, ShareAccess::Write)
+            .await
+            .map_err(CommandError::into_trycreate)?;
+        let (mailbox, folder) = (location.mailbox, location.name);
         let flags = flags::parse(names)?;
-        let received = date.unwrap_or_else(|| self.port.now());
+        let received = date.unwrap_or_else(|| self.backend.now());
         let messages = vec![NewItem { message: Message(message), flags, received }];
         let request = Request::Append { mailbox, folder, messages };
-        match self.ask(request).await.map_err(Fail::try_create)? {
+        match self.call_store(request).await.map_err(CommandError::into_trycreate)? {
             Response::Appended { folder, uid_validity, uids } => {
                 if self.selected() == Some((mailbox, folder)) {
-                    self.touch();
+                    self.mark_dirty();
                 }
                 let uid = uids.first().copied().unwrap_or_default();
-                Ok(Reply::code(format!("APPENDUID {uid_validity} {uid}")))
+                Ok(OkResponse::code(format!("APPENDUID {uid_validity} {uid}")))
             }
-            _ => Err(Fail::unexpected()),
+            _ => Err(CommandError::unexpected_response()),
         }
     }
 
-    pub(super) async fn quota<W: Wire>(
+    pub(super) async fn quota<W: ResponseStream>(
         &mut self,
         root: &str,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
         if !root.is_empty() {
-            return Err(Fail::no(Code::NonExistent, "no such quota root"));
+            return Err(CommandError::no(ResponseCode::NonExistent, "no such quota root"));
         }
-        let mailbox = self.owner()?;
-        let Response::Quota { usage, quota } = self.ask(Request::Quota { mailbox }).await? else {
-            return Err(Fail::unexpected());
+        let mailbox = self.own_mailbox()?;
+        let Response::Quota { usage, quota } = self.call_store(Request::Quota { mailbox }).await?
+        else {
+            return Err(CommandError::unexpected_response());
         };
         let mut resources = Vec::new();
         if let Some(limit) = quota.bytes {
@@ -140,21 +180,21 @@ impl<P: Port> Session<P> {
             resources.push(format!("MESSAGE {} {limit}", usage.items));
         }
         out.writer.untagged(format_args!("QUOTA \"\" ({})", resources.join(" ")));
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn quota_root<W: Wire>(
+    pub(super) async fn quota_root<W: ResponseStream>(
         &mut self,
-        sent: &str,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        let found = self.open(sent).await?;
+        raw_name: &str,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let opened = self.open(raw_name).await?;
         out.writer.text("* QUOTAROOT ");
-        out.writer.mailbox(&self.name(sent)?);
+        out.writer.mailbox(&self.decode_mailbox_name(raw_name)?);
         // The quota usage of another account's mailbox is not disclosed.
-        if !found.spot.is_own() {
+        if !opened.location.is_own() {
             out.writer.text("\r\n");
-            return Ok(Reply::ok());
+            return Ok(OkResponse::ok());
         }
         out.writer.text(" \"\"\r\n");
         self.quota("", out).await

@@ -4,8 +4,11 @@ use std::collections::HashSet;
 
 use posthouse_store::{Folder, Request, Response};
 
-use super::{Fail, Out, Port, Reply, Session, StatusItem, Wire, mounts::BETWEEN};
-use crate::codec::{Code, List, SPECIAL_USES, limits};
+use super::{
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    StatusItem, namespaces::PLACEHOLDER_FOLDER_ID,
+};
+use crate::codec::{ListArgs, ResponseCode, SPECIAL_USES, limits};
 
 /// Returns whether a name matches a pattern with the wildcards `*` and `%` (RFC 9051 §6.3.9). The
 /// running time is proportional to the product of both lengths.
@@ -13,7 +16,7 @@ fn matches(pattern: &[char], name: &str) -> bool {
     // `states[n]` is true if the first `n` characters of the pattern match the part of the name
     // read so far.
     let mut states = vec![false; pattern.len() + 1];
-    let close = |states: &mut [bool]| {
+    let skip_wildcards = |states: &mut [bool]| {
         for (at, c) in pattern.iter().enumerate() {
             if matches!(c, '*' | '%')
                 && states.get(at) == Some(&true)
@@ -26,23 +29,23 @@ fn matches(pattern: &[char], name: &str) -> bool {
     if let Some(first) = states.first_mut() {
         *first = true;
     }
-    close(&mut states);
+    skip_wildcards(&mut states);
     for c in name.chars() {
         let mut next = vec![false; states.len()];
         for (at, p) in pattern.iter().enumerate().filter(|(at, _)| states.get(*at) == Some(&true)) {
-            let (stay, go) = match p {
+            let (stay, advance) = match p {
                 '*' => (true, false),
                 '%' => (c != '/', false),
                 p => (false, *p == c),
             };
-            for (at, on) in [(at, stay), (at + 1, go)] {
+            for (at, on) in [(at, stay), (at + 1, advance)] {
                 if let Some(state) = next.get_mut(at).filter(|_| on) {
                     *state = true;
                 }
             }
         }
         states = next;
-        close(&mut states);
+        skip_wildcards(&mut states);
     }
     states.last() == Some(&true)
 }
@@ -66,7 +69,7 @@ fn pattern(reference: &str, pattern: &str) -> Vec<char> {
 }
 
 /// Returns the names of all ancestors of these folders.
-fn parents<'a>(names: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
+fn ancestor_names<'a>(names: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
     let mut all = HashSet::new();
     for name in names {
         all.extend(name.match_indices('/').filter_map(|(at, _)| name.get(..at)));
@@ -75,11 +78,14 @@ fn parents<'a>(names: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
 }
 
 /// Rejects a command whose pattern matching would take long enough to delay other users.
-fn bound(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Fail> {
+fn check_list_cost(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), CommandError> {
     let names: usize = folders.iter().map(|folder| folder.name.len() + 1).sum();
     let chars: usize = patterns.iter().map(|pattern| pattern.len() + 1).sum();
-    if names.saturating_mul(chars) > limits::LIST_WORK {
-        return Err(Fail::no(Code::Limit, "the patterns are too long for so many mailboxes"));
+    if names.saturating_mul(chars) > limits::MAX_LIST_COST {
+        return Err(CommandError::no(
+            ResponseCode::Limit,
+            "the patterns are too long for so many mailboxes",
+        ));
     }
     Ok(())
 }
@@ -87,7 +93,12 @@ fn bound(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Fail> {
 /// The attribute of a mailbox that exists only as a subscription (RFC 9051 §7.3.1).
 const NON_EXISTENT: &str = "\\NonExistent";
 
-fn write_list<W: Wire>(attributes: &[&str], name: &str, child_subscribed: bool, out: &mut Out<W>) {
+fn write_list<W: ResponseStream>(
+    attributes: &[&str],
+    name: &str,
+    child_subscribed: bool,
+    out: &mut ResponseOutput<W>,
+) {
     out.writer.text("* LIST (").text(attributes.join(" ")).text(") \"/\" ");
     out.writer.mailbox(name);
     if child_subscribed {
@@ -96,133 +107,143 @@ fn write_list<W: Wire>(attributes: &[&str], name: &str, child_subscribed: bool, 
     out.writer.text("\r\n");
 }
 
-impl<P: Port> Session<P> {
+impl<P: SessionBackend> ImapSession<P> {
     /// Returns the user's folders, the remaining subscriptions of deleted folders, and shared
     /// folders.
-    async fn folders(&self) -> Result<Vec<Folder>, Fail> {
+    async fn list_folders(&self) -> Result<Vec<Folder>, CommandError> {
         let Response::Folders(mut folders) =
-            self.ask(Request::Folders { mailbox: self.owner()? }).await?
+            self.call_store(Request::Folders { mailbox: self.own_mailbox()? }).await?
         else {
-            return Err(Fail::unexpected());
+            return Err(CommandError::unexpected_response());
         };
-        self.add_mounted(&mut folders).await;
+        self.add_shared_folders(&mut folders).await;
         Ok(folders)
     }
 
-    fn decode_pattern(&self, sent: &str) -> Result<String, Fail> {
-        if self.enabled.utf8 || !sent.is_ascii() {
-            return Ok(sent.to_owned());
+    fn decode_pattern(&self, raw_pattern: &str) -> Result<String, CommandError> {
+        if self.enabled.utf8 || !raw_pattern.is_ascii() {
+            return Ok(raw_pattern.to_owned());
         }
-        Ok(crate::codec::utf7::decode(sent).unwrap_or_else(|| sent.to_owned()))
+        Ok(crate::codec::utf7::decode(raw_pattern).unwrap_or_else(|| raw_pattern.to_owned()))
     }
 
-    pub(super) async fn list<W: Wire>(
+    pub(super) async fn list<W: ResponseStream>(
         &mut self,
-        list: List,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
+        list: ListArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
         if list.patterns.iter().all(String::is_empty) {
             out.writer.untagged("LIST (\\Noselect) \"/\" \"\"");
-            return Ok(Reply::ok());
+            return Ok(OkResponse::ok());
         }
         let reference = self.decode_pattern(&list.reference)?;
         let mut patterns = Vec::new();
-        for sent in &list.patterns {
-            patterns.push(pattern(&reference, &self.decode_pattern(sent)?));
+        for raw_pattern in &list.patterns {
+            patterns.push(pattern(&reference, &self.decode_pattern(raw_pattern)?));
         }
-        let folders = self.folders().await?;
-        bound(&patterns, &folders)?;
-        let there = folders.iter().filter(|folder| folder.is_there());
-        let above = parents(there.map(|folder| folder.name.as_str()));
+        let folders = self.list_folders().await?;
+        check_list_cost(&patterns, &folders)?;
+        let existing = folders.iter().filter(|folder| folder.is_present());
+        let with_children = ancestor_names(existing.map(|folder| folder.name.as_str()));
         let subscribed = folders.iter().filter(|folder| folder.subscribed);
-        let mut above_subscribed = HashSet::new();
+        let mut with_subscribed_children = HashSet::new();
         if list.recursive_match {
-            above_subscribed = parents(subscribed.map(|folder| folder.name.as_str()));
+            with_subscribed_children =
+                ancestor_names(subscribed.map(|folder| folder.name.as_str()));
         }
-        let is_wanted = |name: &str| patterns.iter().any(|pattern| matches(pattern, name));
-        for folder in folders.iter().filter(|folder| is_wanted(&folder.name)) {
+        let matches_any = |name: &str| patterns.iter().any(|pattern| matches(pattern, name));
+        for folder in folders.iter().filter(|folder| matches_any(&folder.name)) {
             let special = SPECIAL_USES
                 .iter()
-                .find(|(purpose, _)| folder.is_there() && *purpose == folder.purpose);
-            let child_subscribed = above_subscribed.remove(folder.name.as_str());
-            let is_chosen = match list.only_subscribed {
+                .find(|(purpose, _)| folder.is_present() && *purpose == folder.purpose);
+            let child_subscribed = with_subscribed_children.remove(folder.name.as_str());
+            let is_selected = match list.only_subscribed {
                 true => folder.subscribed || child_subscribed,
-                false => folder.is_there() || folder.id == BETWEEN,
+                false => folder.is_present() || folder.id == PLACEHOLDER_FOLDER_ID,
             };
-            if !is_chosen || list.only_special_use && special.is_none() {
+            if !is_selected || list.only_special_use && special.is_none() {
                 continue;
             }
-            let mut attributes = match (folder.is_there(), above.contains(folder.name.as_str())) {
-                (true, true) => vec!["\\HasChildren"],
-                (true, false) => vec!["\\HasNoChildren"],
-                (false, _) if folder.id == BETWEEN => vec!["\\Noselect", "\\HasChildren"],
-                (false, _) => vec![NON_EXISTENT],
-            };
+            let mut attributes =
+                match (folder.is_present(), with_children.contains(folder.name.as_str())) {
+                    (true, true) => vec!["\\HasChildren"],
+                    (true, false) => vec!["\\HasNoChildren"],
+                    (false, _) if folder.id == PLACEHOLDER_FOLDER_ID => {
+                        vec!["\\Noselect", "\\HasChildren"]
+                    }
+                    (false, _) => vec![NON_EXISTENT],
+                };
             attributes.extend(special.map(|(_, attribute)| *attribute));
             if list.return_subscribed && folder.subscribed {
                 attributes.push("\\Subscribed");
             }
             write_list(&attributes, &folder.name, child_subscribed, out);
-            if let Some(items) = list.return_status.as_ref().filter(|_| folder.is_there()) {
+            if let Some(items) = list.return_status.as_ref().filter(|_| folder.is_present()) {
                 self.write_status(folder, items, out);
             }
-            out.flush_full().await?;
+            out.flush_if_full().await?;
         }
         // List the names that appear only because they have subscribed descendants (RFC 5258 §3.5).
         let known: HashSet<&str> = folders.iter().map(|folder| folder.name.as_str()).collect();
-        let mut missing: Vec<_> = above_subscribed.difference(&known).copied().collect();
+        let mut missing: Vec<_> = with_subscribed_children.difference(&known).copied().collect();
         missing.sort_unstable();
-        for name in missing.into_iter().filter(|name| is_wanted(name)) {
+        for name in missing.into_iter().filter(|name| matches_any(name)) {
             write_list(&[NON_EXISTENT], name, true, out);
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn lsub<W: Wire>(
+    pub(super) async fn lsub<W: ResponseStream>(
         &mut self,
         reference: &str,
-        sent: &str,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        let pattern = pattern(&self.decode_pattern(reference)?, &self.decode_pattern(sent)?);
-        let mut folders = self.folders().await?;
+        raw_pattern: &str,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let pattern = pattern(&self.decode_pattern(reference)?, &self.decode_pattern(raw_pattern)?);
+        let mut folders = self.list_folders().await?;
         folders.retain(|folder| folder.subscribed);
-        bound(std::slice::from_ref(&pattern), &folders)?;
+        check_list_cost(std::slice::from_ref(&pattern), &folders)?;
         // With `%`, a parent is listed in place of its subscribed descendants (RFC 3501 §6.3.9).
         let own: HashSet<&str> = folders.iter().map(|folder| folder.name.as_str()).collect();
         let hidden = folders.iter().map(|folder| folder.name.as_str());
-        let mut above: Vec<&str> = parents(hidden.filter(|name| !matches(&pattern, name)))
-            .into_iter()
-            .filter(|name| !own.contains(name) && matches(&pattern, name))
-            .collect();
-        above.sort_unstable();
-        let names = above.iter().map(|name| ("\\Noselect", *name));
+        let mut parent_names: Vec<&str> =
+            ancestor_names(hidden.filter(|name| !matches(&pattern, name)))
+                .into_iter()
+                .filter(|name| !own.contains(name) && matches(&pattern, name))
+                .collect();
+        parent_names.sort_unstable();
+        let names = parent_names.iter().map(|name| ("\\Noselect", *name));
         let own = folders.iter().filter(|folder| matches(&pattern, &folder.name)).map(|folder| {
             // Older clients understand only \Noselect.
-            let attributes = if folder.is_there() { "" } else { "\\NonExistent \\Noselect" };
+            let attributes = if folder.is_present() { "" } else { "\\NonExistent \\Noselect" };
             (attributes, folder.name.as_str())
         });
         for (attribute, name) in names.chain(own) {
             out.writer.text("* LSUB (").text(attribute).text(") \"/\" ");
             out.writer.mailbox(name);
             out.writer.text("\r\n");
-            out.flush_full().await?;
+            out.flush_if_full().await?;
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn status<W: Wire>(
+    pub(super) async fn status<W: ResponseStream>(
         &mut self,
-        sent: &str,
+        raw_name: &str,
         items: &[StatusItem],
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
         self.enabled.condstore |= items.contains(&StatusItem::HighestModSeq);
-        self.write_status(&self.open(sent).await?.folder, items, out);
-        Ok(Reply::ok())
+        self.write_status(&self.open(raw_name).await?.folder, items, out);
+        Ok(OkResponse::ok())
     }
 
-    fn write_status<W: Wire>(&self, folder: &Folder, items: &[StatusItem], out: &mut Out<W>) {
+    fn write_status<W: ResponseStream>(
+        &self,
+        folder: &Folder,
+        items: &[StatusItem],
+        out: &mut ResponseOutput<W>,
+    ) {
         out.writer.text("* STATUS ");
         out.writer.mailbox(&folder.name);
         let values = items.iter().map(|item| {
@@ -235,7 +256,7 @@ impl<P: Port> Session<P> {
                 StatusItem::Deleted => u64::from(folder.deleted),
                 StatusItem::Size => folder.size,
                 StatusItem::HighestModSeq => folder.highest_modseq.max(1),
-                StatusItem::AppendLimit => self.facts.capabilities.append_limit,
+                StatusItem::AppendLimit => self.server_info.capabilities.append_limit,
             };
             let name = StatusItem::ALL.iter().find(|(known, _)| known == item);
             format!("{} {value}", name.map_or("", |(_, name)| *name))
@@ -278,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_of_many_wildcards_takes_no_time() {
+    fn pattern_with_many_wildcards_matches_quickly() {
         let started = cpu_time::ThreadTime::now();
         let p = pattern("", &format!("{}b", "*a".repeat(2_000)));
         assert!(!matches(&p, &"a".repeat(1_000)));

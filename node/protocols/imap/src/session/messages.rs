@@ -1,15 +1,18 @@
 //! The COPY, MOVE and EXPUNGE commands.
 
-use posthouse_directory::Access;
+use posthouse_directory::ShareAccess;
 use posthouse_store::{Flags, FolderId, MailboxId, Query, Refusal, Request, Response, Uid};
 
-use super::{Fail, Out, Port, Reply, Session, Wire, carry::Carried};
-use crate::codec::{Ranges, SequenceSet};
+use super::{
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    cross_mailbox::CopyResult,
+};
+use crate::codec::{RangeSet, SequenceSet};
 
 /// The number of items that the store changes in one request.
-const PORTION: u32 = Request::MAX_CHANGED as u32;
+const BATCH_SIZE: u32 = Request::MAX_ITEMS_PER_WRITE as u32;
 
-fn follows(before: Uid, uid: Uid) -> bool {
+fn is_successor(before: Uid, uid: Uid) -> bool {
     before.checked_add(1) == Some(uid)
 }
 
@@ -19,7 +22,7 @@ fn copy_uid(uid_validity: u32, uids: &[(Uid, Uid)]) -> Option<String> {
     let (mut from, mut to) = (Vec::<(Uid, Uid)>::new(), Vec::<(Uid, Uid)>::new());
     for (source, target) in uids {
         match (from.last_mut(), to.last_mut()) {
-            (Some(f), Some(t)) if follows(f.1, *source) && follows(t.1, *target) => {
+            (Some(f), Some(t)) if is_successor(f.1, *source) && is_successor(t.1, *target) => {
                 (f.1, t.1) = (*source, *target);
             }
             _ => {
@@ -37,64 +40,69 @@ fn copy_uid(uid_validity: u32, uids: &[(Uid, Uid)]) -> Option<String> {
     (!uids.is_empty()).then(|| format!("COPYUID {uid_validity} {} {}", text(&from), text(&to)))
 }
 
-impl<P: Port> Session<P> {
+impl<P: SessionBackend> ImapSession<P> {
     /// Copies or moves messages and returns the COPYUID response code.
     async fn transfer(
         &mut self,
         uid: bool,
         set: &SequenceSet,
-        sent: &str,
-        moves: bool,
-    ) -> Result<Option<String>, Fail> {
-        let to = self.reach(sent, Access::Write).await.map_err(Fail::try_create)?;
-        let uids = self.resolve(uid, set).await?;
-        let (mailbox, _) = self.place()?;
-        let stays = to.mailbox == mailbox;
-        let deed = match (moves, stays) {
+        raw_name: &str,
+        is_move: bool,
+    ) -> Result<Option<String>, CommandError> {
+        let to = self
+            .locate_with_access(raw_name, ShareAccess::Write)
+            .await
+            .map_err(CommandError::into_trycreate)?;
+        let uids = self.resolve_uids(uid, set).await?;
+        let (mailbox, _) = self.require_selected()?;
+        let same_mailbox = to.mailbox == mailbox;
+        let audit_entry = match (is_move, same_mailbox) {
             (false, _) => None,
-            (true, true) => self.deed_of_move(&uids, &format!("Moved to {}", to.name)).await?,
-            (true, false) => self.deed_of_move(&uids, "Took out").await?,
+            (true, true) => {
+                self.audit_entry_for_move(&uids, &format!("Moved to {}", to.name)).await?
+            }
+            (true, false) => self.audit_entry_for_move(&uids, "Took out").await?,
         };
-        let carried = match stays {
-            true => self.transfer_within(uids, to.name, moves).await,
-            false => Box::pin(self.carry(uids, &to, moves)).await,
+        let copied = match same_mailbox {
+            true => self.transfer_within_mailbox(uids, to.name, is_move).await,
+            false => Box::pin(self.transfer_across_mailboxes(uids, &to, is_move)).await,
         };
-        let Carried { uid_validity, uids } = carried.map_err(Fail::try_create)?;
-        if let Some(deed) = deed {
-            self.note(mailbox, deed).await;
+        let CopyResult { uid_validity, uids } = copied.map_err(CommandError::into_trycreate)?;
+        if let Some(audit_entry) = audit_entry {
+            self.record_audit_entry(mailbox, audit_entry).await;
         }
         Ok(copy_uid(uid_validity, &uids))
     }
 
     /// Copies or moves messages within one mailbox, in batches that the store accepts.
-    async fn transfer_within(
+    async fn transfer_within_mailbox(
         &mut self,
-        uids: Ranges,
+        uids: RangeSet,
         to: String,
-        moves: bool,
-    ) -> Result<Carried, Fail> {
-        let (mailbox, folder) = self.place()?;
-        let mut pieces = uids.pieces(PORTION);
-        if pieces.is_empty() {
+        is_move: bool,
+    ) -> Result<CopyResult, CommandError> {
+        let (mailbox, folder) = self.require_selected()?;
+        let mut chunks = uids.chunks(BATCH_SIZE);
+        if chunks.is_empty() {
             // An empty request still verifies that the target folder exists.
-            pieces.push(Ranges::default());
+            chunks.push(RangeSet::default());
         }
-        let mut all = Carried::default();
-        for piece in pieces {
-            let (uids, to) = (piece.into(), to.clone());
-            let request = if moves {
+        let mut all = CopyResult::default();
+        for chunk in chunks {
+            let (uids, to) = (chunk.into(), to.clone());
+            let request = if is_move {
                 Request::Move { mailbox, folder, uids, to }
             } else {
                 Request::Copy { mailbox, folder, uids, to }
             };
-            match self.ask(request).await? {
+            match self.call_store(request).await? {
                 Response::Copied { uid_validity, uids } => {
                     all.uid_validity = uid_validity;
                     all.uids.extend(uids);
                 }
-                _ => return Err(Fail::unexpected()),
+                _ => return Err(CommandError::unexpected_response()),
             }
-            self.touch();
+            self.mark_dirty();
         }
         Ok(all)
     }
@@ -103,26 +111,26 @@ impl<P: Port> Session<P> {
         &mut self,
         uid: bool,
         set: &SequenceSet,
-        sent: &str,
-    ) -> Result<Reply, Fail> {
-        let code = self.transfer(uid, set, sent, false).await?;
-        Ok(code.map_or_else(Reply::ok, Reply::code))
+        raw_name: &str,
+    ) -> Result<OkResponse, CommandError> {
+        let code = self.transfer(uid, set, raw_name, false).await?;
+        Ok(code.map_or_else(OkResponse::ok, OkResponse::code))
     }
 
-    pub(super) async fn move_to<W: Wire>(
+    pub(super) async fn move_to<W: ResponseStream>(
         &mut self,
         uid: bool,
         set: &SequenceSet,
-        sent: &str,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        self.writable()?;
+        raw_name: &str,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        self.require_writable()?;
         // COPYUID precedes the EXPUNGE responses, so that the client knows where the messages went
         // (RFC 6851 §4.3).
-        if let Some(code) = self.transfer(uid, set, sent, true).await? {
+        if let Some(code) = self.transfer(uid, set, raw_name, true).await? {
             out.writer.untagged(format_args!("OK [{code}] moved"));
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
     /// Expunges all messages with \Deleted, in batches if there are too many for one request.
@@ -130,47 +138,50 @@ impl<P: Port> Session<P> {
         &mut self,
         mailbox: MailboxId,
         folder: FolderId,
-    ) -> Result<(), Fail> {
+    ) -> Result<(), CommandError> {
         let all = Request::Expunge { mailbox, folder, uids: None };
-        match self.port.call(all).await? {
+        match self.backend.call(all).await? {
             Response::Refused(Refusal::Limit(_)) => {}
             Response::Refused(refusal) => return Err(refusal.into()),
             _ => return Ok(()),
         }
         let query = Query::System(Flags::DELETED);
         let Response::Found { uids, .. } =
-            self.ask(Request::Search { mailbox, folder, query }).await?
+            self.call_store(Request::Search { mailbox, folder, query }).await?
         else {
-            return Err(Fail::unexpected());
+            return Err(CommandError::unexpected_response());
         };
-        self.expunge_portions(mailbox, folder, &uids.into()).await
+        self.expunge_in_batches(mailbox, folder, &uids.into()).await
     }
 
-    async fn expunge_portions(
+    async fn expunge_in_batches(
         &mut self,
         mailbox: MailboxId,
         folder: FolderId,
-        uids: &Ranges,
-    ) -> Result<(), Fail> {
-        for piece in uids.pieces(PORTION) {
-            let uids = Some(piece.into());
-            self.ask(Request::Expunge { mailbox, folder, uids }).await?;
+        uids: &RangeSet,
+    ) -> Result<(), CommandError> {
+        for chunk in uids.chunks(BATCH_SIZE) {
+            let uids = Some(chunk.into());
+            self.call_store(Request::Expunge { mailbox, folder, uids }).await?;
         }
         Ok(())
     }
 
-    pub(super) async fn expunge(&mut self, set: Option<&SequenceSet>) -> Result<Reply, Fail> {
-        self.writable()?;
-        let (mailbox, folder) = self.place()?;
-        self.touch();
+    pub(super) async fn expunge(
+        &mut self,
+        set: Option<&SequenceSet>,
+    ) -> Result<OkResponse, CommandError> {
+        self.require_writable()?;
+        let (mailbox, folder) = self.require_selected()?;
+        self.mark_dirty();
         match set {
             None => self.expunge_all(mailbox, folder).await?,
             Some(set) => {
-                let uids = self.resolve(true, set).await?;
-                self.expunge_portions(mailbox, folder, &uids).await?;
+                let uids = self.resolve_uids(true, set).await?;
+                self.expunge_in_batches(mailbox, folder, &uids).await?;
             }
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 }
 
@@ -179,7 +190,7 @@ mod tests {
     use super::copy_uid;
 
     #[test]
-    fn copyuid_ranges_run_in_step() {
+    fn copyuid_source_and_target_ranges_correspond() {
         for (uids, text) in [
             (vec![(1, 11), (2, 12), (3, 13)], Some("COPYUID 7 1:3 11:13")),
             (vec![(1, 11), (2, 13), (4, 14)], Some("COPYUID 7 1,2,4 11,13,14")),

@@ -2,30 +2,30 @@
 
 use posthouse_store::Query;
 
-use super::{Fail, Port, Session};
-use crate::codec::{Code, SearchKey};
+use super::{CommandError, ImapSession, SessionBackend};
+use crate::codec::{ResponseCode, SearchKey};
 
-impl<P: Port> Session<P> {
+impl<P: SessionBackend> ImapSession<P> {
     /// Builds the query for a search key and checks it against the store's limits.
-    pub(super) async fn query(&mut self, key: &SearchKey) -> Result<Query, Fail> {
-        if has_sequence(key) {
-            self.number().await?;
+    pub(super) async fn build_query(&mut self, key: &SearchKey) -> Result<Query, CommandError> {
+        if needs_seq_map(key) {
+            self.load_seq_map().await?;
         }
-        let query = self.convert(key)?;
+        let query = self.convert_key(key)?;
         let mut nodes = 0;
         if depth(&query, &mut nodes) > Query::MAX_DEPTH || nodes > Query::MAX_NODES {
-            return Err(Fail::no(Code::Limit, "the search is too complex"));
+            return Err(CommandError::no(ResponseCode::Limit, "the search is too complex"));
         }
         Ok(query)
     }
 
-    fn convert(&mut self, key: &SearchKey) -> Result<Query, Fail> {
+    fn convert_key(&mut self, key: &SearchKey) -> Result<Query, CommandError> {
         Ok(match key {
             SearchKey::All => Query::All,
             SearchKey::And(keys) => {
                 let mut all = Vec::new();
                 for key in keys {
-                    match self.convert(key)? {
+                    match self.convert_key(key)? {
                         Query::And(inner) => all.extend(inner),
                         query => all.push(query),
                     }
@@ -35,29 +35,30 @@ impl<P: Port> Session<P> {
             SearchKey::Or(keys) => {
                 let mut any = Vec::new();
                 for key in keys {
-                    match self.convert(key)? {
+                    match self.convert_key(key)? {
                         Query::Or(inner) => any.extend(inner),
                         query => any.push(query),
                     }
                 }
                 Query::Or(any)
             }
-            SearchKey::Not(key) => match self.convert(key)? {
+            SearchKey::Not(key) => match self.convert_key(key)? {
                 Query::Not(inner) => *inner,
                 query => Query::Not(Box::new(query)),
             },
             SearchKey::Sequence(set) => {
                 let view = self.view()?;
-                let uids = match (&view.numbering, set.resolve(view.exists)) {
-                    (Some(numbering), Some(seqs)) => numbering.uids_of(&seqs),
-                    _ => view.saved.clone(),
+                let uids = match (&view.seq_map, set.resolve(view.exists)) {
+                    (Some(seq_map), Some(seqs)) => seq_map.uids_of(&seqs),
+                    _ => view.saved_search.clone(),
                 };
                 Query::Uids(uids.into())
             }
             SearchKey::Uid(set) => {
                 let view = self.view()?;
-                let last = view.numbering.as_ref().and_then(|numbering| numbering.uids().last());
-                let uids = set.resolve(last.unwrap_or(0)).unwrap_or_else(|| view.saved.clone());
+                let last = view.seq_map.as_ref().and_then(|seq_map| seq_map.uids().last());
+                let uids =
+                    set.resolve(last.unwrap_or(0)).unwrap_or_else(|| view.saved_search.clone());
                 Query::Uids(uids.into())
             }
             SearchKey::System(bits) => Query::System(*bits),
@@ -78,12 +79,13 @@ impl<P: Port> Session<P> {
 
 /// Returns whether the query must read message content. The store keeps only the envelope fields in
 /// memory.
-pub(super) fn reads_messages(query: &Query) -> bool {
-    const ENVELOPE: [&str; 7] = ["subject", "from", "to", "cc", "bcc", "message-id", "in-reply-to"];
+pub(super) fn needs_message_content(query: &Query) -> bool {
+    const ENVELOPE_FIELDS: [&str; 7] =
+        ["subject", "from", "to", "cc", "bcc", "message-id", "in-reply-to"];
     match query {
-        Query::And(all) | Query::Or(all) => all.iter().any(reads_messages),
-        Query::Not(query) => reads_messages(query),
-        Query::Header(name, _) => !ENVELOPE.contains(&name.as_str()),
+        Query::And(all) | Query::Or(all) => all.iter().any(needs_message_content),
+        Query::Not(query) => needs_message_content(query),
+        Query::Header(name, _) => !ENVELOPE_FIELDS.contains(&name.as_str()),
         Query::Body(_) | Query::Text(_) => true,
         _ => false,
     }
@@ -91,19 +93,19 @@ pub(super) fn reads_messages(query: &Query) -> bool {
 
 /// Returns whether evaluating the query on a large folder would take long enough to delay other
 /// users.
-pub(super) fn is_long(query: &Query) -> bool {
-    const MANY: usize = 64;
+pub(super) fn is_expensive(query: &Query) -> bool {
+    const MAX_CHEAP_NODES: usize = 64;
     let mut nodes = 0;
     depth(query, &mut nodes);
-    nodes > MANY
+    nodes > MAX_CHEAP_NODES
 }
 
 /// Returns whether the key needs sequence numbers or the highest UID.
-fn has_sequence(key: &SearchKey) -> bool {
+fn needs_seq_map(key: &SearchKey) -> bool {
     match key {
         SearchKey::Sequence(_) | SearchKey::Uid(_) => true,
-        SearchKey::And(keys) | SearchKey::Or(keys) => keys.iter().any(has_sequence),
-        SearchKey::Not(key) => has_sequence(key),
+        SearchKey::And(keys) | SearchKey::Or(keys) => keys.iter().any(needs_seq_map),
+        SearchKey::Not(key) => needs_seq_map(key),
         _ => false,
     }
 }

@@ -4,17 +4,17 @@ use std::borrow::Cow;
 
 use posthouse_store::{Refusal, StoreError};
 
-use super::out::Closed;
-use crate::codec::{Code, Writer};
+use super::output::ClosedError;
+use crate::codec::{ResponseCode, ResponseWriter};
 
 /// The tagged response of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reply {
+pub(crate) struct OkResponse {
     pub(crate) code: Option<String>,
     pub(crate) text: String,
 }
 
-impl Reply {
+impl OkResponse {
     pub(crate) fn ok() -> Self {
         Self::text("done")
     }
@@ -30,9 +30,9 @@ impl Reply {
 
 /// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fail {
+pub(crate) enum CommandError {
     /// The command is refused with NO, and the session continues.
-    No(Option<Code>, String),
+    No(Option<ResponseCode>, String),
     /// The command is invalid and gets BAD, and the session continues.
     Bad(Cow<'static, str>),
     /// The session must end with BYE.
@@ -41,80 +41,86 @@ pub(crate) enum Fail {
     Closed,
 }
 
-impl Fail {
+impl CommandError {
     pub(crate) const fn bad(text: &'static str) -> Self {
         Self::Bad(Cow::Borrowed(text))
     }
 
-    pub(crate) fn no(code: Code, text: &str) -> Self {
+    pub(crate) fn no(code: ResponseCode, text: &str) -> Self {
         Self::No(Some(code), text.to_owned())
     }
 
     /// Replaces NONEXISTENT with TRYCREATE, for commands whose target folder is missing.
-    pub(crate) fn try_create(self) -> Self {
+    pub(crate) fn into_trycreate(self) -> Self {
         match self {
-            Self::No(Some(Code::NonExistent), text) => Self::No(Some(Code::TryCreate), text),
+            Self::No(Some(ResponseCode::NonExistent), text) => {
+                Self::No(Some(ResponseCode::TryCreate), text)
+            }
             other => other,
         }
     }
 
     /// Logs and returns the error for a store response that does not match the request.
-    pub(crate) fn unexpected() -> Self {
+    pub(crate) fn unexpected_response() -> Self {
         tracing::error!(target: "error", "the store gave an answer that does not fit the question");
-        Self::no(Code::ServerBug, "internal error")
+        Self::no(ResponseCode::ServerBug, "internal error")
     }
 
     /// Writes the error response. Returns whether the session continues.
-    pub(crate) fn answer(&self, tag: &str, out: &mut Writer) -> Result<bool, Closed> {
+    pub(crate) fn write_response(
+        &self,
+        tag: &str,
+        out: &mut ResponseWriter,
+    ) -> Result<bool, ClosedError> {
         match self {
-            Self::No(code, text) => out.status(tag, "NO", code.map(Code::text), text),
+            Self::No(code, text) => out.status(tag, "NO", code.map(ResponseCode::as_str), text),
             Self::Bad(text) => out.status(tag, "BAD", None, text),
             Self::Bye(text) => {
                 out.untagged(format_args!("BYE {text}"));
                 return Ok(false);
             }
-            Self::Closed => return Err(Closed),
+            Self::Closed => return Err(ClosedError),
         }
         Ok(true)
     }
 }
 
-impl From<Closed> for Fail {
-    fn from(_: Closed) -> Self {
+impl From<ClosedError> for CommandError {
+    fn from(_: ClosedError) -> Self {
         Self::Closed
     }
 }
 
-impl From<Refusal> for Fail {
+impl From<Refusal> for CommandError {
     fn from(refusal: Refusal) -> Self {
         let code = match &refusal {
-            Refusal::NoSuchFolder | Refusal::NotFound => Code::NonExistent,
-            Refusal::FolderExists => Code::AlreadyExists,
-            Refusal::FolderInUse | Refusal::BadName => Code::Cannot,
-            Refusal::OverQuota(_) => Code::OverQuota,
-            Refusal::Limit(_) => Code::Limit,
+            Refusal::NoSuchFolder | Refusal::NotFound => ResponseCode::NonExistent,
+            Refusal::FolderExists => ResponseCode::AlreadyExists,
+            Refusal::FolderInUse | Refusal::BadName => ResponseCode::Cannot,
+            Refusal::OverQuota(_) => ResponseCode::OverQuota,
+            Refusal::Limit(_) => ResponseCode::Limit,
             Refusal::NoSuchMailbox(_)
             | Refusal::Moving(_)
             | Refusal::Moved { .. }
-            | Refusal::OutOfStep(_)
-            | Refusal::MoveOver
-            | Refusal::Changed
-            | Refusal::SameIdent(_)
-            | Refusal::Forgotten => Code::Unavailable,
+            | Refusal::OutOfSequence(_)
+            | Refusal::MoveFinished
+            | Refusal::PreconditionFailed
+            | Refusal::UidConflict(_)
+            | Refusal::StateTooOld => ResponseCode::Unavailable,
         };
         Self::No(Some(code), refusal.to_string())
     }
 }
 
-impl From<StoreError> for Fail {
+impl From<StoreError> for CommandError {
     fn from(error: StoreError) -> Self {
         tracing::error!(target: "error", %error, "the store did not answer");
         match error {
-            StoreError::Unavailable(text) | StoreError::OutOfReach(text) => {
-                Self::No(Some(Code::Unavailable), format!("{text}; try again later"))
+            StoreError::Unavailable(text) | StoreError::Unreachable(text) => {
+                Self::No(Some(ResponseCode::Unavailable), format!("{text}; try again later"))
             }
-            StoreError::Storage(_) => Self::no(Code::Unavailable, "storage failed"),
-            StoreError::Damaged(_) => Self::no(Code::Corruption, "stored data is damaged"),
+            StoreError::Storage(_) => Self::no(ResponseCode::Unavailable, "storage failed"),
+            StoreError::Damaged(_) => Self::no(ResponseCode::Corruption, "stored data is damaged"),
         }
     }
 }

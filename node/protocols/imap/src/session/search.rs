@@ -1,123 +1,130 @@
 //! The SEARCH command, with plain, extended (RFC 4731) and saved (RFC 5182) results.
 
-use posthouse_store::{Parts, Query, Refusal, Request, Response};
+use posthouse_store::{ItemParts, Query, Refusal, Request, Response};
 
-use super::{Fail, Out, Port, Reply, Session, Wire, query};
-use crate::codec::{Ranges, Search, SearchOptions};
+use super::{
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend, query,
+};
+use crate::codec::{RangeSet, SearchArgs, SearchOptions};
 
 /// The number of messages in the first batch of a search that reads message content.
-const PIECE: u32 = 250;
+const INITIAL_BATCH_SIZE: u32 = 250;
 /// The target duration of one batch. Longer batches delay this client and other users.
-const PIECE_TIME: u64 = 1_000;
+const TARGET_BATCH_MILLIS: u64 = 1_000;
 /// The interval between progress responses to the client.
-const WORD: u64 = 10_000;
+const PROGRESS_INTERVAL_MILLIS: u64 = 10_000;
 
-pub(super) struct Found {
-    pub(super) uids: Ranges,
+pub(super) struct SearchMatches {
+    pub(super) uids: RangeSet,
     /// The highest modseq of the matches, if the criteria contain a MODSEQ key.
     pub(super) modseq: Option<u64>,
 }
 
-impl<P: Port> Session<P> {
-    pub(super) async fn search<W: Wire>(
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) async fn search<W: ResponseStream>(
         &mut self,
         tag: &str,
         uid: bool,
-        search: Search,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        let Found { uids, modseq } = self.find(uid, &search, out).await?;
+        search: SearchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let SearchMatches { uids, modseq } = self.find(uid, &search, out).await?;
         let options = search.options.unwrap_or_default();
-        let ends = [uids.first(), uids.last()];
-        let modseq = self.told_modseq(modseq, options, ends).await?;
-        let shown = if uid { uids.clone() } else { self.number().await?.seqs_of(&uids) };
+        let min_max = [uids.first(), uids.last()];
+        let modseq = self.result_modseq(modseq, options, min_max).await?;
+        let result_numbers =
+            if uid { uids.clone() } else { self.load_seq_map().await?.seqs_of(&uids) };
         match search.options {
             None if !self.enabled.rev2 => {
                 out.writer.text("* SEARCH");
-                numbers(shown.iter(), modseq, out).await?;
+                write_numbers(result_numbers.iter(), modseq, out).await?;
             }
             options => {
                 let all = SearchOptions { all: true, ..SearchOptions::default() };
-                let ends = [shown.first(), shown.last()];
-                let result = Extended { tag, uid, ends, count: shown.count(), modseq };
-                result.write(&shown, options.unwrap_or(all), out);
+                let min_max = [result_numbers.first(), result_numbers.last()];
+                let result =
+                    EsearchResponse { tag, uid, min_max, count: result_numbers.count(), modseq };
+                result.write(&result_numbers, options.unwrap_or(all), out);
             }
         }
         if options.save {
-            self.view()?.saved = kept(&uids, options, ends);
+            self.view()?.saved_search = saved_result(&uids, options, min_max);
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
     /// Returns the matching UIDs. A failed search with SAVE clears the saved result
     /// (RFC 5182 §2.1).
-    pub(super) async fn find<W: Wire>(
+    pub(super) async fn find<W: ResponseStream>(
         &mut self,
         uid: bool,
-        search: &Search,
-        out: &mut Out<W>,
-    ) -> Result<Found, Fail> {
+        search: &SearchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<SearchMatches, CommandError> {
         self.enabled.condstore |= search.uses_modseq;
-        let found = self.matching(search, out).await;
+        let found = self.run_search(search, out).await;
         if found.is_err() && search.options.is_some_and(|options| options.save) {
-            self.view()?.saved = Ranges::default();
+            self.view()?.saved_search = RangeSet::default();
         }
         let (mut uids, modseq) = found?;
         if !uid {
             // Messages that the client does not know yet have no sequence number.
-            uids = uids.intersect(self.number().await?.uids());
+            uids = uids.intersect(self.load_seq_map().await?.uids());
         }
-        Ok(Found { uids, modseq: Some(modseq).filter(|modseq| search.uses_modseq && *modseq > 0) })
+        Ok(SearchMatches {
+            uids,
+            modseq: Some(modseq).filter(|modseq| search.uses_modseq && *modseq > 0),
+        })
     }
 
-    async fn matching<W: Wire>(
+    async fn run_search<W: ResponseStream>(
         &mut self,
-        search: &Search,
-        out: &mut Out<W>,
-    ) -> Result<(Ranges, u64), Fail> {
-        let query = self.query(&search.key).await?;
-        if query::reads_messages(&query) || query::is_long(&query) {
-            return self.read_through(query, out).await;
+        search: &SearchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(RangeSet, u64), CommandError> {
+        let query = self.build_query(&search.key).await?;
+        if query::needs_message_content(&query) || query::is_expensive(&query) {
+            return self.search_in_batches(query, out).await;
         }
-        let (mailbox, folder) = self.place()?;
+        let (mailbox, folder) = self.require_selected()?;
         let request = Request::Search { mailbox, folder, query: query.clone() };
-        match self.ask_patiently(&request, out).await? {
+        match self.call_until_complete(&request, out).await? {
             Response::Found { uids, modseq } => Ok((uids.into(), modseq)),
             // The store would have to read too many messages for one request.
-            Response::Refused(Refusal::Limit(_)) => self.read_through(query, out).await,
+            Response::Refused(Refusal::Limit(_)) => self.search_in_batches(query, out).await,
             Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(Fail::unexpected()),
+            _ => Err(CommandError::unexpected_response()),
         }
     }
 
     /// Searches the folder in batches until the search completes or the client disconnects.
-    async fn read_through<W: Wire>(
+    async fn search_in_batches<W: ResponseStream>(
         &mut self,
         query: Query,
-        out: &mut Out<W>,
-    ) -> Result<(Ranges, u64), Fail> {
-        let (mailbox, folder) = self.place()?;
-        let known = self.number().await?.uids().clone();
+        out: &mut ResponseOutput<W>,
+    ) -> Result<(RangeSet, u64), CommandError> {
+        let (mailbox, folder) = self.require_selected()?;
+        let known = self.load_seq_map().await?.uids().clone();
         let all = known.count().max(1);
-        let (mut found, mut highest, mut size) = (Ranges::default(), 0, PIECE);
-        let (mut from, mut told) = (1, self.port.now().0);
+        let (mut found, mut highest, mut size) = (RangeSet::default(), 0, INITIAL_BATCH_SIZE);
+        let (mut from, mut last_progress) = (1, self.backend.now().0);
         loop {
-            if out.wire.is_gone().await {
-                return Err(Fail::Closed);
+            if out.stream.is_disconnected().await {
+                return Err(CommandError::Closed);
             }
-            let begun = self.port.now().0;
-            if begun.saturating_sub(told) >= WORD {
-                let done = known.intersect(&Ranges::span(1, from - 1)).count() * 100 / all;
+            let started = self.backend.now().0;
+            if started.saturating_sub(last_progress) >= PROGRESS_INTERVAL_MILLIS {
+                let done = known.intersect(&RangeSet::span(1, from - 1)).count() * 100 / all;
                 out.writer.untagged(format_args!("OK still searching, {done} % done"));
                 out.flush().await?;
-                told = begun;
+                last_progress = started;
             }
             // The last batch also covers the messages that the client does not know yet.
-            let last = nth(&known, from, size);
-            let piece = Query::Uids(Ranges::span(from, last.unwrap_or(u32::MAX)).into());
-            let piece = Query::And(vec![piece, query.clone()]);
-            let request = Request::Search { mailbox, folder, query: piece };
-            let (uids, modseq) = match self.ask_patiently(&request, out).await? {
+            let last = batch_end_uid(&known, from, size);
+            let batch_query = Query::Uids(RangeSet::span(from, last.unwrap_or(u32::MAX)).into());
+            let batch_query = Query::And(vec![batch_query, query.clone()]);
+            let request = Request::Search { mailbox, folder, query: batch_query };
+            let (uids, modseq) = match self.call_until_complete(&request, out).await? {
                 Response::Found { uids, modseq } => (uids, modseq),
                 // The batch exceeded the store's time limit.
                 Response::Refused(Refusal::Limit(_)) if size > 1 => {
@@ -125,15 +132,15 @@ impl<P: Port> Session<P> {
                     continue;
                 }
                 Response::Refused(refusal) => return Err(refusal.into()),
-                _ => return Err(Fail::unexpected()),
+                _ => return Err(CommandError::unexpected_response()),
             };
             found = found.union(&uids.into());
             highest = highest.max(modseq);
             let Some(next) = last.and_then(|last| last.checked_add(1)) else { break };
             from = next;
-            size = match self.port.now().0.saturating_sub(begun) {
-                took if took < PIECE_TIME / 2 => size.saturating_mul(2),
-                took if took > PIECE_TIME * 2 => (size / 2).max(1),
+            size = match self.backend.now().0.saturating_sub(started) {
+                elapsed if elapsed < TARGET_BATCH_MILLIS / 2 => size.saturating_mul(2),
+                elapsed if elapsed > TARGET_BATCH_MILLIS * 2 => (size / 2).max(1),
                 _ => size,
             };
         }
@@ -142,58 +149,63 @@ impl<P: Port> Session<P> {
 
     /// Returns the MODSEQ value of a result. With only MIN or MAX, it is the highest modseq of the
     /// returned messages (RFC 4731 §3.2).
-    pub(super) async fn told_modseq(
+    pub(super) async fn result_modseq(
         &mut self,
         highest: Option<u64>,
         options: SearchOptions,
         [first, last]: [Option<u32>; 2],
-    ) -> Result<Option<u64>, Fail> {
+    ) -> Result<Option<u64>, CommandError> {
         if highest.is_none() || options.all || options.count || !(options.min || options.max) {
             return Ok(highest);
         }
-        let named = [first.filter(|_| options.min), last.filter(|_| options.max)];
-        let mut named: Vec<u32> = named.into_iter().flatten().collect();
-        named.sort_unstable();
-        let (items, _) = self.items(named.into_iter().collect(), Parts::default(), 0).await?;
+        let returned = [first.filter(|_| options.min), last.filter(|_| options.max)];
+        let mut returned: Vec<u32> = returned.into_iter().flatten().collect();
+        returned.sort_unstable();
+        let (items, _) =
+            self.load_items(returned.into_iter().collect(), ItemParts::default(), 0).await?;
         Ok(items.iter().map(|item| item.modseq).max())
     }
 }
 
 /// Returns the UID at which a batch of `size` messages that starts at `from` ends. Returns `None`
 /// for the last batch.
-fn nth(known: &Ranges, from: u32, size: u32) -> Option<u32> {
-    let rest = known.intersect(&Ranges::span(from, u32::MAX));
-    let mut left = size.max(1);
+fn batch_end_uid(known: &RangeSet, from: u32, size: u32) -> Option<u32> {
+    let rest = known.intersect(&RangeSet::span(from, u32::MAX));
+    let mut remaining = size.max(1);
     for (first, last) in rest.as_slice() {
         let count = last - first + 1;
-        if count >= left {
-            let end = first + left - 1;
+        if count >= remaining {
+            let end = first + remaining - 1;
             return rest.last().filter(|last| *last > end).map(|_| end);
         }
-        left -= count;
+        remaining -= count;
     }
     None
 }
 
 /// Returns the new value of `$` (RFC 5182 §2.4).
-pub(super) fn kept(uids: &Ranges, options: SearchOptions, ends: [Option<u32>; 2]) -> Ranges {
+pub(super) fn saved_result(
+    uids: &RangeSet,
+    options: SearchOptions,
+    min_max: [Option<u32>; 2],
+) -> RangeSet {
     if options.all || options.count || !(options.min || options.max) {
         return uids.clone();
     }
-    let [first, last] = ends;
-    let ends = [first.filter(|_| options.min), last.filter(|_| options.max)];
-    Ranges::new(ends.into_iter().flatten().map(|uid| (uid, uid)).collect())
+    let [first, last] = min_max;
+    let min_max = [first.filter(|_| options.min), last.filter(|_| options.max)];
+    RangeSet::new(min_max.into_iter().flatten().map(|uid| (uid, uid)).collect())
 }
 
 /// Writes the numbers, the MODSEQ and the line ending of a plain SEARCH or SORT response.
-pub(super) async fn numbers<W: Wire>(
+pub(super) async fn write_numbers<W: ResponseStream>(
     found: impl Iterator<Item = u32>,
     modseq: Option<u64>,
-    out: &mut Out<W>,
-) -> Result<(), Fail> {
+    out: &mut ResponseOutput<W>,
+) -> Result<(), CommandError> {
     for number in found {
         out.writer.bytes(b" ").number(number);
-        out.flush_full().await?;
+        out.flush_if_full().await?;
     }
     if let Some(modseq) = modseq {
         out.writer.text(format_args!(" (MODSEQ {modseq})"));
@@ -203,21 +215,21 @@ pub(super) async fn numbers<W: Wire>(
 }
 
 /// The data of an ESEARCH response, except for the list of all matches.
-pub(super) struct Extended<'a> {
+pub(super) struct EsearchResponse<'a> {
     pub(super) tag: &'a str,
     pub(super) uid: bool,
     /// The first and the last match.
-    pub(super) ends: [Option<u32>; 2],
+    pub(super) min_max: [Option<u32>; 2],
     pub(super) count: u64,
     pub(super) modseq: Option<u64>,
 }
 
-impl Extended<'_> {
-    pub(super) fn write<W: Wire>(
+impl EsearchResponse<'_> {
+    pub(super) fn write<W: ResponseStream>(
         &self,
         all: impl std::fmt::Display,
         options: SearchOptions,
-        out: &mut Out<W>,
+        out: &mut ResponseOutput<W>,
     ) {
         if !(options.min || options.max || options.all || options.count) {
             // SAVE alone produces no ESEARCH response.
@@ -227,7 +239,7 @@ impl Extended<'_> {
         w.text("* ESEARCH (TAG ");
         w.string(self.tag);
         w.text(if self.uid { ") UID" } else { ")" });
-        if let [Some(first), Some(last)] = self.ends {
+        if let [Some(first), Some(last)] = self.min_max {
             if options.min {
                 w.text(" MIN ").text(first);
             }

@@ -4,12 +4,12 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use posthouse_mime::{Fields, Header, base64};
-use posthouse_store::{Part, Structure};
+use posthouse_store::{BodyPart, MessageStructure};
 
-use crate::codec::{Partial, Section, SectionText};
+use crate::codec::{PartialRange, Section, SectionText};
 
 /// Returns the part with this part number (RFC 9051 §6.4.5.1).
-pub(super) fn find<'a>(structure: &'a Structure, path: &[u32]) -> Option<&'a Part> {
+pub(super) fn find_part<'a>(structure: &'a MessageStructure, path: &[u32]) -> Option<&'a BodyPart> {
     let mut part = &structure.root;
     let mut is_message = true;
     for number in path {
@@ -37,19 +37,19 @@ fn slice(message: &Bytes, from: u32, to: u32) -> Option<Bytes> {
 }
 
 /// Returns the bytes of a section, or `None` if the message has no such part.
-pub(super) fn bytes(
+pub(super) fn extract(
     message: &Bytes,
-    structure: Option<&Structure>,
+    structure: Option<&MessageStructure>,
     section: &Section,
 ) -> Option<Bytes> {
     let (header, text) = if section.part.is_empty() {
         if section.text == SectionText::All {
             return Some(message.clone());
         }
-        let end = Header::of(message).bytes().len();
+        let end = Header::parse(message).bytes().len();
         (message.slice(..end), message.slice(end..))
     } else {
-        let part = find(structure?, &section.part)?;
+        let part = find_part(structure?, &section.part)?;
         match section.text {
             SectionText::All => return slice(message, part.body, part.end),
             SectionText::Mime => return slice(message, part.header, part.body),
@@ -60,7 +60,7 @@ pub(super) fn bytes(
         }
     };
     Some(match &section.text {
-        SectionText::HeaderFields { names, not } => fields(&header, names, *not),
+        SectionText::HeaderFields { names, not } => filter_header_fields(&header, names, *not),
         SectionText::Text => text,
         _ => header,
     })
@@ -68,10 +68,10 @@ pub(super) fn bytes(
 
 /// Returns the header fields with (or, if `not` is set, without) these names, followed by a blank
 /// line.
-fn fields(header: &[u8], names: &[String], not: bool) -> Bytes {
+fn filter_header_fields(header: &[u8], names: &[String], not: bool) -> Bytes {
     let names: HashSet<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
     let mut out = Vec::new();
-    for line in Fields::of(header).lines() {
+    for line in Fields::new(header).lines() {
         let (raw, is_named) = match line {
             Ok(field) => (field.raw, names.contains(&field.name.to_ascii_lowercase())),
             Err(line) => (line, false),
@@ -85,7 +85,7 @@ fn fields(header: &[u8], names: &[String], not: bool) -> Bytes {
 }
 
 /// Returns the requested byte range of a section.
-pub(super) fn cut(bytes: &Bytes, partial: Option<Partial>) -> Bytes {
+pub(super) fn apply_partial(bytes: &Bytes, partial: Option<PartialRange>) -> Bytes {
     let Some(partial) = partial else { return bytes.clone() };
     let from = (partial.offset as usize).min(bytes.len());
     let to = from.saturating_add(partial.length as usize).min(bytes.len());
@@ -93,30 +93,32 @@ pub(super) fn cut(bytes: &Bytes, partial: Option<Partial>) -> Bytes {
 }
 
 /// Decodes the content transfer encoding of a part (RFC 3516). Fails if the encoding is unknown.
-pub(super) fn decoded(
+pub(super) fn decode_part(
     message: &Bytes,
-    structure: Option<&Structure>,
+    structure: Option<&MessageStructure>,
     path: &[u32],
-) -> Result<Option<Bytes>, UnknownCte> {
+) -> Result<Option<Bytes>, UnknownCteError> {
     if path.is_empty() {
         return Ok(Some(message.clone()));
     }
-    let Some(part) = structure.and_then(|structure| find(structure, path)) else { return Ok(None) };
+    let Some(part) = structure.and_then(|structure| find_part(structure, path)) else {
+        return Ok(None);
+    };
     let Some(raw) = slice(message, part.body, part.end) else { return Ok(None) };
     match part.encoding.as_str() {
         "" | "7bit" | "8bit" | "binary" => Ok(Some(raw)),
         "base64" => Ok(Some(base64(&raw).into())),
-        "quoted-printable" => Ok(Some(quoted_printable(&raw).into())),
-        _ => Err(UnknownCte),
+        "quoted-printable" => Ok(Some(decode_quoted_printable(&raw).into())),
+        _ => Err(UnknownCteError),
     }
 }
 
 /// The content transfer encoding of a part is not supported.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct UnknownCte;
+pub(super) struct UnknownCteError;
 
 /// Decodes quoted-printable (RFC 2045 §6.7). Malformed sequences are left unchanged.
-fn quoted_printable(raw: &[u8]) -> Vec<u8> {
+fn decode_quoted_printable(raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(raw.len());
     for line in raw.split_inclusive(|byte| *byte == b'\n') {
         let (text, end) = match line {
@@ -153,29 +155,31 @@ fn quoted_printable(raw: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn part(kind: &str, body: u32, end: u32, children: Vec<Part>) -> Part {
-        Part { kind: kind.into(), header: body, body, end, children, ..Part::default() }
+    fn part(kind: &str, body: u32, end: u32, children: Vec<BodyPart>) -> BodyPart {
+        BodyPart { kind: kind.into(), header: body, body, end, children, ..BodyPart::default() }
     }
 
     #[test]
     fn part_numbers_of_rfc9051_section_6_4_5_1() {
-        let inner = Structure {
+        let inner = MessageStructure {
             root: part(
                 "multipart",
                 30,
                 50,
                 vec![part("text", 31, 40, vec![]), part("x", 41, 50, vec![])],
             ),
-            ..Structure::default()
+            ..MessageStructure::default()
         };
-        let alone = Structure { root: part("text", 60, 70, vec![]), ..Structure::default() };
+        let single_part =
+            MessageStructure { root: part("text", 60, 70, vec![]), ..MessageStructure::default() };
         let mut message = part("message", 25, 50, vec![]);
         message.message = Some(Box::new(inner));
         let mut simple = part("message", 55, 70, vec![]);
-        simple.message = Some(Box::new(alone));
+        simple.message = Some(Box::new(single_part));
         let root = part("multipart", 10, 80, vec![part("text", 11, 20, vec![]), message, simple]);
-        let mixed = Structure { root, ..Structure::default() };
-        let plain = Structure { root: part("text", 5, 9, vec![]), ..Structure::default() };
+        let mixed = MessageStructure { root, ..MessageStructure::default() };
+        let plain =
+            MessageStructure { root: part("text", 5, 9, vec![]), ..MessageStructure::default() };
         for (structure, path, body) in [
             (&mixed, &[][..], Some(10)),
             (&mixed, &[1], Some(11)),
@@ -192,7 +196,7 @@ mod tests {
             (&plain, &[2], None),
             (&plain, &[1, 1], None),
         ] {
-            assert_eq!(find(structure, path).map(|part| part.body), body, "{path:?}");
+            assert_eq!(find_part(structure, path).map(|part| part.body), body, "{path:?}");
         }
     }
 
@@ -207,12 +211,12 @@ mod tests {
             let names = names.iter().map(|name| (*name).to_owned()).collect();
             let text = SectionText::HeaderFields { names, not };
             let section = Section { part: vec![], text };
-            assert_eq!(bytes(&message, None, &section).unwrap(), expected);
+            assert_eq!(extract(&message, None, &section).unwrap(), expected);
         }
     }
 
     #[test]
-    fn the_text_is_the_same_for_each_way_to_ask() {
+    fn text_section_equals_part_1_of_a_single_part_message() {
         for (message, header) in [
             ("Subject: x\r\n\r\ntext\r\n", "Subject: x\r\n\r\n"),
             ("Subject: x\r\ntext\r\n\r\nmore\r\n", "Subject: x\r\n"),
@@ -221,23 +225,23 @@ mod tests {
             ("\r\nonly text\r\n", "\r\n"),
             ("Subject: x\r\n", "Subject: x\r\n"),
         ] {
-            let structure = Structure::parse(message.as_bytes());
+            let structure = MessageStructure::parse(message.as_bytes());
             let message = Bytes::from_static(message.as_bytes());
-            let ask = |part: &[u32], text| {
+            let fetch = |part: &[u32], text| {
                 let section = Section { part: part.to_vec(), text };
-                bytes(&message, Some(&structure), &section).unwrap()
+                extract(&message, Some(&structure), &section).unwrap()
             };
             let text = message.slice(header.len()..);
-            assert_eq!(ask(&[], SectionText::Header), header);
+            assert_eq!(fetch(&[], SectionText::Header), header);
             assert_eq!(
-                (ask(&[], SectionText::Text), ask(&[1], SectionText::All)),
+                (fetch(&[], SectionText::Text), fetch(&[1], SectionText::All)),
                 (text.clone(), text)
             );
         }
     }
 
     #[test]
-    fn transfer_encodings_are_undone() {
+    fn transfer_encodings_are_decoded() {
         for (raw, out) in [("aGVs\r\nbG8=\r\n", "hello"), ("aGk=", "hi"), ("", ""), ("!!", "")] {
             assert_eq!(base64(raw.as_bytes()), out.as_bytes(), "{raw:?}");
         }
@@ -247,7 +251,7 @@ mod tests {
             ("100=%\n", "100=%\n"),
             ("=", ""),
         ] {
-            assert_eq!(quoted_printable(raw.as_bytes()), out.as_bytes(), "{raw:?}");
+            assert_eq!(decode_quoted_printable(raw.as_bytes()), out.as_bytes(), "{raw:?}");
         }
     }
 }

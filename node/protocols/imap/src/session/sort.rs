@@ -3,90 +3,99 @@
 
 use std::fmt;
 
-use posthouse_store::{Request, Response, SortKey, Threading, Uid};
+use posthouse_store::{Request, Response, SortKey, ThreadAlgorithm, Uid};
 
 use super::{
-    Fail, Out, Port, Reply, Session, Wire, answered,
-    search::{Extended, Found, kept, numbers},
-    view::Numbering,
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    check_refusal,
+    search::{EsearchResponse, SearchMatches, saved_result, write_numbers},
+    view::SequenceMap,
 };
-use crate::codec::{Code, Search};
+use crate::codec::{ResponseCode, SearchArgs};
 
-impl<P: Port> Session<P> {
-    pub(super) async fn sort<W: Wire>(
+impl<P: SessionBackend> ImapSession<P> {
+    pub(super) async fn sort<W: ResponseStream>(
         &mut self,
         tag: &str,
         uid: bool,
         keys: Vec<SortKey>,
-        search: Search,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        self.can_sort()?;
-        let Found { uids, modseq } = self.find(uid, &search, out).await?;
-        let (mailbox, folder) = self.place()?;
-        let asked = uids.clone().into();
-        let request = Request::Sort { mailbox, folder, uids: asked, keys };
-        let Response::Sorted(sorted) = answered(self.ask_patiently(&request, out).await?)? else {
-            return Err(Fail::unexpected());
+        search: SearchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        self.require_sort_support()?;
+        let SearchMatches { uids, modseq } = self.find(uid, &search, out).await?;
+        let (mailbox, folder) = self.require_selected()?;
+        let uid_set = uids.clone().into();
+        let request = Request::Sort { mailbox, folder, uids: uid_set, keys };
+        let Response::Sorted(sorted) =
+            check_refusal(self.call_until_complete(&request, out).await?)?
+        else {
+            return Err(CommandError::unexpected_response());
         };
         let options = search.options.unwrap_or_default();
         // MIN and MAX are the first and the last message in sort order (RFC 5267 §3.1).
-        let ends = [sorted.first().copied(), sorted.last().copied()];
-        let modseq = self.told_modseq(modseq, options, ends).await?;
+        let min_max = [sorted.first().copied(), sorted.last().copied()];
+        let modseq = self.result_modseq(modseq, options, min_max).await?;
         if options.save {
-            self.view()?.saved = kept(&uids, options, ends);
+            self.view()?.saved_search = saved_result(&uids, options, min_max);
         }
-        let shown = if uid {
+        let result_numbers = if uid {
             sorted
         } else {
-            let numbering = self.number().await?;
-            sorted.into_iter().filter_map(|uid| numbering.seq(uid)).collect()
+            let seq_map = self.load_seq_map().await?;
+            sorted.into_iter().filter_map(|uid| seq_map.seq(uid)).collect()
         };
         if search.options.is_none() {
             out.writer.text("* SORT");
-            numbers(shown.into_iter(), modseq, out).await?;
+            write_numbers(result_numbers.into_iter(), modseq, out).await?;
         } else {
-            let ends = [shown.first().copied(), shown.last().copied()];
-            let result = Extended { tag, uid, ends, count: shown.len() as u64, modseq };
-            result.write(Ordered(&shown), options, out);
+            let min_max = [result_numbers.first().copied(), result_numbers.last().copied()];
+            let result =
+                EsearchResponse { tag, uid, min_max, count: result_numbers.len() as u64, modseq };
+            result.write(OrderedSequenceSet(&result_numbers), options, out);
         }
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    pub(super) async fn thread<W: Wire>(
+    pub(super) async fn thread<W: ResponseStream>(
         &mut self,
         uid: bool,
-        how: Threading,
-        search: &Search,
-        out: &mut Out<W>,
-    ) -> Result<Reply, Fail> {
-        self.can_sort()?;
+        algorithm: ThreadAlgorithm,
+        search: &SearchArgs,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        self.require_sort_support()?;
         let uids = self.find(uid, search, out).await?.uids.into();
-        let (mailbox, folder) = self.place()?;
-        let request = Request::Thread { mailbox, folder, uids, how };
-        let Response::Threads(threads) = answered(self.ask_patiently(&request, out).await?)? else {
-            return Err(Fail::unexpected());
+        let (mailbox, folder) = self.require_selected()?;
+        let request = Request::Thread { mailbox, folder, uids, algorithm };
+        let Response::Threads(threads) =
+            check_refusal(self.call_until_complete(&request, out).await?)?
+        else {
+            return Err(CommandError::unexpected_response());
         };
-        let numbering = if uid { None } else { Some(self.number().await?) };
+        let seq_map = if uid { None } else { Some(self.load_seq_map().await?) };
         out.writer.text("* THREAD");
-        write_threads(&threads, numbering, out).await?;
+        write_threads(&threads, seq_map, out).await?;
         out.writer.text("\r\n");
-        Ok(Reply::ok())
+        Ok(OkResponse::ok())
     }
 
-    fn can_sort(&self) -> Result<(), Fail> {
-        match self.facts.capabilities.sorts {
+    fn require_sort_support(&self) -> Result<(), CommandError> {
+        match self.server_info.capabilities.supports_sort {
             true => Ok(()),
-            false => Err(Fail::no(Code::Unavailable, "not before all nodes have this release")),
+            false => Err(CommandError::no(
+                ResponseCode::Unavailable,
+                "not before all nodes have this release",
+            )),
         }
     }
 }
 
 /// Formats numbers as a sequence set that preserves their order. Only ascending runs become ranges,
 /// because clients read `5:3` as `3:5`.
-struct Ordered<'a>(&'a [u32]);
+struct OrderedSequenceSet<'a>(&'a [u32]);
 
-impl fmt::Display for Ordered<'_> {
+impl fmt::Display for OrderedSequenceSet<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let runs = self.0.chunk_by(|a, b| a.checked_add(1) == Some(*b));
         for (at, run) in runs.enumerate() {
@@ -102,15 +111,15 @@ impl fmt::Display for Ordered<'_> {
 
 /// Writes each thread in parentheses, and likewise each branch where a message has several replies
 /// (RFC 5256 §4).
-async fn write_threads<W: Wire>(
+async fn write_threads<W: ResponseStream>(
     threads: &[(Uid, u32)],
-    numbering: Option<&Numbering>,
-    out: &mut Out<W>,
-) -> Result<(), Fail> {
+    seq_map: Option<&SequenceMap>,
+    out: &mut ResponseOutput<W>,
+) -> Result<(), CommandError> {
     if !threads.is_empty() {
         out.writer.text(" ");
     }
-    let has_siblings = siblings(threads);
+    let has_siblings = find_siblings(threads);
     // The depths at which a parenthesis is open.
     let mut open: Vec<u32> = Vec::new();
     let mut after_number = false;
@@ -129,9 +138,9 @@ async fn write_threads<W: Wire>(
         }
         after_number = *uid != 0;
         if after_number {
-            out.writer.number(numbering.map_or(Some(*uid), |n| n.seq(*uid)).unwrap_or(0));
+            out.writer.number(seq_map.map_or(Some(*uid), |n| n.seq(*uid)).unwrap_or(0));
         }
-        out.flush_full().await?;
+        out.flush_if_full().await?;
     }
     for _ in open {
         out.writer.bytes(b")");
@@ -140,7 +149,7 @@ async fn write_threads<W: Wire>(
 }
 
 /// Returns, for each message, whether another message has the same parent.
-fn siblings(threads: &[(Uid, u32)]) -> Vec<bool> {
+fn find_siblings(threads: &[(Uid, u32)]) -> Vec<bool> {
     let mut has = vec![false; threads.len()];
     // The index of the last message at each depth of the current branch.
     let mut path: Vec<usize> = Vec::new();
@@ -162,10 +171,10 @@ fn siblings(threads: &[(Uid, u32)]) -> Vec<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::Ranges;
+    use crate::codec::RangeSet;
 
     #[tokio::test]
-    async fn conversations_are_written_as_in_the_rfc() {
+    async fn threads_are_encoded_as_in_rfc5256() {
         for (threads, expected) in [
             (vec![], ""),
             (
@@ -176,29 +185,29 @@ mod tests {
             (vec![(0, 0), (3, 1), (4, 2), (5, 1), (9, 0)], " ((3 4)(5))(9)"),
             (vec![(1, 0), (2, 1), (3, 1), (4, 1)], " (1 (2)(3)(4))"),
         ] {
-            let mut out = Out::new(Vec::new());
+            let mut out = ResponseOutput::new(Vec::new());
             write_threads(&threads, None, &mut out).await.unwrap();
             assert_eq!(out.writer.take(), expected, "{threads:?}");
             // With sequence numbers, each value is one less than its UID.
-            let numbering = Numbering::new(Ranges::span(2, 200));
+            let seq_map = SequenceMap::new(RangeSet::span(2, 200));
             let all = threads.iter().all(|(uid, _)| *uid != 1);
-            write_threads(&threads, Some(&numbering), &mut out).await.unwrap();
+            write_threads(&threads, Some(&seq_map), &mut out).await.unwrap();
             let digits = |text: &str| {
                 let numbers = text.split(|c: char| !c.is_ascii_digit()).filter(|n| !n.is_empty());
                 numbers.map(|n| n.parse::<u32>().unwrap()).collect::<Vec<_>>()
             };
             let written = String::from_utf8(out.writer.take().to_vec()).unwrap();
-            let less: Vec<u32> = digits(expected).iter().map(|n| n - 1).collect();
-            assert!(!all || digits(&written) == less, "{written}");
+            let expected_seqs: Vec<u32> = digits(expected).iter().map(|n| n - 1).collect();
+            assert!(!all || digits(&written) == expected_seqs, "{written}");
         }
     }
 
     #[test]
-    fn numbers_keep_their_order_in_a_set() {
+    fn ordered_sequence_set_preserves_order() {
         for (numbers, expected) in
             [(&[][..], ""), (&[5, 4, 3], "5,4,3"), (&[7, 1, 2, 3, 9, 8], "7,1:3,9,8")]
         {
-            assert_eq!(Ordered(numbers).to_string(), expected);
+            assert_eq!(OrderedSequenceSet(numbers).to_string(), expected);
         }
     }
 }

@@ -7,27 +7,27 @@ use posthouse_store::{Flags, Folder, FolderUse, Item, MailboxId, Refusal, UidSet
 use proptest::prelude::*;
 
 use super::*;
-use crate::codec::{Frame, Framer, Limits, Ranges, parse};
+use crate::codec::{CommandLimits, Frame, Framer, RangeSet, parse};
 
 /// A store with one folder, which the tests modify as a second client would.
 #[derive(Default)]
-struct Fake(Mutex<State>);
+struct FakeStore(Mutex<FakeFolder>);
 
 #[derive(Default)]
-struct State {
+struct FakeFolder {
     items: BTreeMap<u32, (u64, Flags)>,
-    gone: Vec<(u32, u64)>,
+    expunged: Vec<(u32, u64)>,
     uid_next: u32,
     modseq: u64,
     /// The requests received, each as the first word of its `Debug` output.
-    asked: Vec<String>,
+    requests: Vec<String>,
     /// The requests that fail as they would on a full disk, named in the same way.
-    broken: Vec<&'static str>,
+    failing: Vec<&'static str>,
     /// Whether the folder has been deleted.
     removed: bool,
 }
 
-impl State {
+impl FakeFolder {
     fn item(&self, uid: u32) -> Option<Item> {
         let (modseq, flags) = self.items.get(&uid)?.clone();
         let body = posthouse_store::BodyHash([0; 32]);
@@ -46,10 +46,10 @@ impl State {
         let Some(uid) = self.items.keys().nth(at).copied() else { return };
         self.modseq += 1;
         self.items.remove(&uid);
-        self.gone.push((uid, self.modseq));
+        self.expunged.push((uid, self.modseq));
     }
 
-    fn flag(&mut self, uids: &Ranges, bit: u8) -> Vec<Item> {
+    fn flag(&mut self, uids: &RangeSet, bit: u8) -> Vec<Item> {
         self.modseq += 1;
         let modseq = self.modseq;
         for (_, item) in self.items.iter_mut().filter(|(uid, _)| uids.contains(**uid)) {
@@ -76,12 +76,12 @@ impl State {
     }
 
     fn uids(&self) -> UidSet {
-        self.items.keys().copied().collect::<Ranges>().into()
+        self.items.keys().copied().collect::<RangeSet>().into()
     }
 
-    fn answer(&mut self, request: Request) -> Response {
+    fn handle(&mut self, request: Request) -> Response {
         let name = format!("{request:?}");
-        self.asked.push(name.split(' ').next().unwrap_or_default().to_owned());
+        self.requests.push(name.split(' ').next().unwrap_or_default().to_owned());
         match request {
             Request::Folder { .. } => Response::Folder(self.folder()),
             Request::Uids { .. } => Response::Uids { uids: self.uids(), modseq: self.modseq },
@@ -89,12 +89,12 @@ impl State {
             Request::Changes { since, .. } => {
                 let changed = self.items.iter().filter(|(_, item)| item.0 > since);
                 let changed = changed.filter_map(|(uid, _)| self.item(*uid)).collect();
-                let gone = self.gone.iter().filter(|(_, modseq)| *modseq > since);
-                let vanished = gone.map(|(uid, _)| *uid).collect::<Ranges>().into();
+                let expunged = self.expunged.iter().filter(|(_, modseq)| *modseq > since);
+                let vanished = expunged.map(|(uid, _)| *uid).collect::<RangeSet>().into();
                 Response::Changes { changed, vanished, modseq: self.modseq }
             }
-            Request::Items { uids, .. } | Request::Marks { uids, .. } => {
-                let uids = Ranges::from(uids);
+            Request::Items { uids, .. } | Request::FetchFlags { uids, .. } => {
+                let uids = RangeSet::from(uids);
                 let items = uids.iter().filter_map(|uid| self.item(uid)).collect();
                 Response::Items { items, more: false }
             }
@@ -103,8 +103,8 @@ impl State {
                     let since = self.items.get(uid).map_or(0, |item| item.0);
                     unchanged_since.is_some_and(|unchanged| since > unchanged)
                 };
-                let uids = Ranges::from(uids);
-                let conflicting: Ranges = uids.iter().filter(changed).collect();
+                let uids = RangeSet::from(uids);
+                let conflicting: RangeSet = uids.iter().filter(changed).collect();
                 let changed = self.flag(&uids.subtract(&conflicting), flags.system);
                 Response::Flagged { changed, conflicting: conflicting.into() }
             }
@@ -127,14 +127,14 @@ impl State {
     }
 }
 
-impl Port for &Fake {
+impl SessionBackend for &FakeStore {
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
         let mut state = self.0.lock();
         let name = format!("{request:?}");
-        if state.broken.iter().any(|broken| name.starts_with(broken)) {
+        if state.failing.iter().any(|failing| name.starts_with(failing)) {
             return Err(StoreError::Storage("the disk is full".into()));
         }
-        Ok(state.answer(request))
+        Ok(state.handle(request))
     }
 
     fn now(&self) -> Timestamp {
@@ -142,44 +142,46 @@ impl Port for &Fake {
     }
 }
 
-fn wait<T>(future: impl Future<Output = T>) -> T {
+fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
-struct Lab<'a> {
-    session: Session<&'a Fake>,
-    out: Out<Vec<u8>>,
+struct TestSession<'a> {
+    session: ImapSession<&'a FakeStore>,
+    out: ResponseOutput<Vec<u8>>,
 }
 
-impl<'a> Lab<'a> {
-    fn new(fake: &'a Fake) -> Self {
-        let mut session = Session::new(fake, Facts::default());
+impl<'a> TestSession<'a> {
+    fn new(store: &'a FakeStore) -> Self {
+        let mut session = ImapSession::new(store, ServerInfo::default());
         session.capabilities().tls = true;
-        Self { session, out: Out::new(Vec::new()) }
+        Self { session, out: ResponseOutput::new(Vec::new()) }
     }
 
-    fn signed_on(fake: &'a Fake) -> Self {
-        let mut lab = Self::new(fake);
-        lab.session.signed_on(MailboxId(uuid::Uuid::from_u128(1)));
-        lab
+    fn authenticated(store: &'a FakeStore) -> Self {
+        let mut test = Self::new(store);
+        test.session.set_authenticated(MailboxId(uuid::Uuid::from_u128(1)));
+        test
     }
 
-    fn command(&mut self, line: &str) -> (Flow, String) {
+    fn command(&mut self, line: &str) -> (NextAction, String) {
         let mut framer = Framer::default();
         framer.input().extend_from_slice(format!("a {line}\r\n").as_bytes());
-        let Frame::Command(raw) = framer.next(Limits::after(1 << 20)) else { panic!("{line}") };
+        let Frame::Command(raw) = framer.next(CommandLimits::authenticated(1 << 20)) else {
+            panic!("{line}")
+        };
         let tagged = parse(&raw).unwrap_or_else(|bad| panic!("{line}: {bad:?}"));
-        self.session.touch();
-        let flow = wait(async {
-            let flow = self.session.run(tagged, &mut self.out).await.unwrap();
+        self.session.mark_dirty();
+        let action = block_on(async {
+            let action = self.session.run(tagged, &mut self.out).await.unwrap();
             self.out.flush().await.unwrap();
-            flow
+            action
         });
-        let text = String::from_utf8(std::mem::take(&mut self.out.wire)).unwrap();
-        (flow, text)
+        let text = String::from_utf8(std::mem::take(&mut self.out.stream)).unwrap();
+        (action, text)
     }
 
-    fn answer(&mut self, line: &str) -> String {
+    fn response(&mut self, line: &str) -> String {
         self.command(line).1
     }
 }
@@ -211,99 +213,106 @@ fn command_order_rfc9051_section_3() {
         (&["!", "SELECT INBOX (QRESYNC (1 1))"], "a BAD"),
         (&["!", "COMPRESS DEFLATE", "COMPRESS DEFLATE"], "a NO [COMPRESSIONACTIVE]"),
     ] {
-        let fake = Fake::default();
-        fake.0.lock().append();
-        let mut lab = if lines[0] == "!" { Lab::signed_on(&fake) } else { Lab::new(&fake) };
-        let mut seen = String::new();
+        let store = FakeStore::default();
+        store.0.lock().append();
+        let mut test = if lines[0] == "!" {
+            TestSession::authenticated(&store)
+        } else {
+            TestSession::new(&store)
+        };
+        let mut response = String::new();
         for line in lines.iter().filter(|line| **line != "!") {
-            seen = lab.answer(line);
+            response = test.response(line);
         }
-        let line = seen.lines().last().unwrap_or_default();
+        let line = response.lines().last().unwrap_or_default();
         assert!(line.starts_with(last), "{lines:?}: {line}");
     }
 }
 
 #[test]
-fn without_tls_a_password_is_refused_and_never_handed_on() {
-    let fake = Fake::default();
-    let mut lab = Lab::new(&fake);
-    lab.session.capabilities().tls = false;
-    let (flow, text) = lab.command("LOGIN ada secret");
-    assert!(matches!(flow, Flow::Next) && text.starts_with("a NO [PRIVACYREQUIRED]"), "{text}");
-    assert!(matches!(lab.command("STARTTLS").0, Flow::StartTls));
+fn login_without_tls_is_refused_before_authentication() {
+    let store = FakeStore::default();
+    let mut test = TestSession::new(&store);
+    test.session.capabilities().tls = false;
+    let (action, text) = test.command("LOGIN ada secret");
+    assert!(
+        matches!(action, NextAction::ReadCommand) && text.starts_with("a NO [PRIVACYREQUIRED]"),
+        "{text}"
+    );
+    assert!(matches!(test.command("STARTTLS").0, NextAction::StartTls));
 }
 
 #[test]
-fn a_select_reads_no_message_and_numbers_are_loaded_once_when_first_needed() {
-    let fake = Fake::default();
-    (0..1_000).for_each(|_| fake.0.lock().append());
-    let mut lab = Lab::signed_on(&fake);
-    assert!(lab.answer("SELECT INBOX").contains("* 1000 EXISTS"));
-    lab.answer("NOOP");
-    assert!(!fake.0.lock().asked.iter().any(|name| name == "Uids" || name == "Items"));
+fn select_reads_no_items_and_seq_map_is_loaded_once_on_demand() {
+    let store = FakeStore::default();
+    (0..1_000).for_each(|_| store.0.lock().append());
+    let mut test = TestSession::authenticated(&store);
+    assert!(test.response("SELECT INBOX").contains("* 1000 EXISTS"));
+    test.response("NOOP");
+    assert!(!store.0.lock().requests.iter().any(|name| name == "Uids" || name == "Items"));
     for _ in 0..3 {
-        assert!(lab.answer("FETCH 1000 UID").contains("* 1000 FETCH (UID 1000)"));
+        assert!(test.response("FETCH 1000 UID").contains("* 1000 FETCH (UID 1000)"));
     }
-    assert_eq!(fake.0.lock().asked.iter().filter(|name| *name == "Uids").count(), 1);
+    assert_eq!(store.0.lock().requests.iter().filter(|name| *name == "Uids").count(), 1);
 }
 
 #[test]
-fn a_silent_store_hides_only_what_the_client_did_itself() {
-    let fake = Fake::default();
-    (0..6).for_each(|_| fake.0.lock().append());
-    let mut lab = Lab::signed_on(&fake);
-    lab.answer("SELECT INBOX");
-    lab.answer("FETCH 1:* FLAGS");
-    for quiet in [
+fn silent_store_still_reports_changes_by_other_sessions() {
+    let store = FakeStore::default();
+    (0..6).for_each(|_| store.0.lock().append());
+    let mut test = TestSession::authenticated(&store);
+    test.response("SELECT INBOX");
+    test.response("FETCH 1:* FLAGS");
+    for silent_store in [
         "UID STORE 5 +FLAGS.SILENT (\\Answered)",
         "STORE 5 +FLAGS.SILENT (\\Draft)",
         "STORE 5 +FLAGS.SILENT (\\Deleted)",
     ] {
-        let told = lab.answer(quiet);
-        assert!(!told.contains("FETCH"), "{told}");
+        let response = test.response(silent_store);
+        assert!(!response.contains("FETCH"), "{response}");
     }
-    fake.0.lock().flag(&Ranges::span(5, 5), Flags::FLAGGED);
-    let told = lab.answer("UID STORE 4:5 +FLAGS.SILENT (\\Seen)");
-    let line = told.lines().find(|line| line.starts_with("* 5 FETCH")).unwrap_or(&told);
+    store.0.lock().flag(&RangeSet::span(5, 5), Flags::FLAGGED);
+    let response = test.response("UID STORE 4:5 +FLAGS.SILENT (\\Seen)");
+    let line = response.lines().find(|line| line.starts_with("* 5 FETCH")).unwrap_or(&response);
     for flag in ["\\Answered", "\\Draft", "\\Deleted", "\\Flagged", "\\Seen"] {
-        assert!(line.contains(flag), "{told}");
+        assert!(line.contains(flag), "{response}");
     }
-    assert_eq!(told.matches("FETCH").count(), 1, "{told}");
-    assert!(!lab.answer("NOOP").contains("FETCH"));
+    assert_eq!(response.matches("FETCH").count(), 1, "{response}");
+    assert!(!test.response("NOOP").contains("FETCH"));
 }
 
 #[test]
-fn what_took_effect_is_answered_ok_though_changes_cannot_be_told() {
-    let fake = Fake::default();
-    fake.0.lock().append();
-    let mut lab = Lab::signed_on(&fake);
-    lab.answer("SELECT INBOX");
-    fake.0.lock().broken.push("Changes");
-    let saved = lab.answer("APPEND INBOX {1+}\r\nx");
+fn successful_command_gets_ok_even_if_sync_fails() {
+    let store = FakeStore::default();
+    store.0.lock().append();
+    let mut test = TestSession::authenticated(&store);
+    test.response("SELECT INBOX");
+    store.0.lock().failing.push("Changes");
+    let saved = test.response("APPEND INBOX {1+}\r\nx");
     assert!(saved.starts_with("a OK [APPENDUID 1 2]"), "{saved}");
-    fake.0.lock().broken.clear();
-    assert!(lab.answer("NOOP").contains("* 2 EXISTS"), "it is told later");
-    fake.0.lock().removed = true;
-    let (flow, saved) = lab.command("APPEND INBOX {1+}\r\nx");
+    store.0.lock().failing.clear();
+    assert!(test.response("NOOP").contains("* 2 EXISTS"), "it is told later");
+    store.0.lock().removed = true;
+    let (action, saved) = test.command("APPEND INBOX {1+}\r\nx");
     assert!(saved.starts_with("a OK [APPENDUID 1 3]") && saved.contains("\r\n* BYE"), "{saved}");
-    assert!(matches!(flow, Flow::Close));
+    assert!(matches!(action, NextAction::Close));
 }
 
 #[test]
-fn what_cannot_be_marked_as_read_can_be_read() {
-    let fake = Fake::default();
-    fake.0.lock().append();
-    fake.0.lock().broken.push("SetFlags");
-    let mut lab = Lab::signed_on(&fake);
-    lab.answer("SELECT INBOX");
-    let read = lab.answer("FETCH 1 BODY[]");
+fn fetch_succeeds_when_setting_seen_fails() {
+    let store = FakeStore::default();
+    store.0.lock().append();
+    store.0.lock().failing.push("SetFlags");
+    let mut test = TestSession::authenticated(&store);
+    test.response("SELECT INBOX");
+    let read = test.response("FETCH 1 BODY[]");
     assert!(read.contains("BODY[] {5}\r\nhello") && read.contains("a OK"), "{read}");
-    let marked = lab.answer("STORE 1 +FLAGS (\\Seen)");
+    let marked = test.response("STORE 1 +FLAGS (\\Seen)");
     assert!(marked.contains("a NO"), "{marked}");
 }
 
 #[test]
-fn who_synchronises_by_qresync_hears_up_to_where_after_messages_went() {
+fn qresync_reports_highestmodseq_after_expunge_and_move() {
     for (enable, line, code) in [
         ("ENABLE QRESYNC", "EXPUNGE", "a OK [HIGHESTMODSEQ 4]"),
         ("ENABLE QRESYNC", "UID EXPUNGE 1", "a OK [HIGHESTMODSEQ 4]"),
@@ -311,13 +320,13 @@ fn who_synchronises_by_qresync_hears_up_to_where_after_messages_went() {
         ("ENABLE QRESYNC", "NOOP", "a OK done"),
         ("ENABLE CONDSTORE", "EXPUNGE", "a OK done"),
     ] {
-        let fake = Fake::default();
-        (0..3).for_each(|_| fake.0.lock().append());
-        let mut lab = Lab::signed_on(&fake);
-        lab.answer(enable);
-        lab.answer("SELECT INBOX");
-        let told = lab.answer(line);
-        assert!(told.contains(code), "{line}: {told}");
+        let store = FakeStore::default();
+        (0..3).for_each(|_| store.0.lock().append());
+        let mut test = TestSession::authenticated(&store);
+        test.response(enable);
+        test.response("SELECT INBOX");
+        let response = test.response(line);
+        assert!(response.contains(code), "{line}: {response}");
     }
 }
 
@@ -343,10 +352,10 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// The client's state: the UID of each sequence number, if a response has reported it.
 #[derive(Default)]
-struct Client(Vec<Option<u32>>);
+struct ClientModel(Vec<Option<u32>>);
 
-impl Client {
-    fn read(&mut self, text: &str, counts: bool) {
+impl ClientModel {
+    fn read(&mut self, text: &str, uses_seq_numbers: bool) {
         for line in text.lines() {
             let words: Vec<&str> = line.split([' ', '(', ')']).collect();
             let Some(Ok(number)) = words.get(1).map(|word| word.parse::<usize>()) else { continue };
@@ -356,7 +365,7 @@ impl Client {
                     self.0.resize(number, None);
                 }
                 Some("EXPUNGE") => {
-                    assert!(!counts, "{line}: an EXPUNGE while the client counts");
+                    assert!(!uses_seq_numbers, "{line}: an EXPUNGE while the client counts");
                     self.0.remove(number - 1);
                 }
                 Some("FETCH") => {
@@ -375,33 +384,33 @@ impl Client {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
     #[test]
-    fn a_client_that_follows_the_responses_always_knows_which_message_has_which_number(
+    fn client_sequence_numbers_always_match_the_server(
         before in 0usize..10, steps in prop::collection::vec(step(), 0..40),
     ) {
-        let fake = Fake::default();
-        (0..before).for_each(|_| fake.0.lock().append());
-        let mut lab = Lab::signed_on(&fake);
-        let mut client = Client::default();
-        client.read(&lab.answer("SELECT INBOX"), false);
+        let store = FakeStore::default();
+        (0..before).for_each(|_| store.0.lock().append());
+        let mut test = TestSession::authenticated(&store);
+        let mut client = ClientModel::default();
+        client.read(&test.response("SELECT INBOX"), false);
         for step in steps {
             match step {
-                Step::Append => fake.0.lock().append(),
-                Step::Remove(at) => fake.0.lock().remove(at),
+                Step::Append => store.0.lock().append(),
+                Step::Remove(at) => store.0.lock().remove(at),
                 Step::Flag(at) => {
-                    let uid = fake.0.lock().items.keys().nth(at).copied().unwrap_or(1);
-                    fake.0.lock().flag(&Ranges::span(uid, uid), Flags::ANSWERED);
+                    let uid = store.0.lock().items.keys().nth(at).copied().unwrap_or(1);
+                    store.0.lock().flag(&RangeSet::span(uid, uid), Flags::ANSWERED);
                 }
                 Step::Command(line) => {
-                    let counts = line.starts_with("FETCH") || line.starts_with("STORE");
-                    let text = lab.answer(line);
+                    let uses_seq_numbers = line.starts_with("FETCH") || line.starts_with("STORE");
+                    let text = test.response(line);
                     prop_assert!(!text.contains("BYE"), "{}", text);
-                    client.read(&text, counts);
+                    client.read(&text, uses_seq_numbers);
                 }
             }
         }
-        client.read(&lab.answer("NOOP"), false);
-        client.read(&lab.answer("FETCH 1:* UID"), true);
-        let uids: Vec<_> = fake.0.lock().items.keys().map(|uid| Some(*uid)).collect();
+        client.read(&test.response("NOOP"), false);
+        client.read(&test.response("FETCH 1:* UID"), true);
+        let uids: Vec<_> = store.0.lock().items.keys().map(|uid| Some(*uid)).collect();
         prop_assert_eq!(client.0, uids);
     }
 }

@@ -5,18 +5,18 @@ use std::collections::HashSet;
 
 use posthouse_store::{Folder, MailboxId, ModSeq, Uid};
 
-use crate::codec::Ranges;
+use crate::codec::RangeSet;
 
 /// Maps between sequence numbers and UIDs. It stores the UIDs as ranges, each with the count of
 /// preceding UIDs, so that both directions use binary search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Numbering {
-    uids: Ranges,
+pub(crate) struct SequenceMap {
+    uids: RangeSet,
     before: Vec<u32>,
 }
 
-impl Numbering {
-    pub(crate) fn new(uids: Ranges) -> Self {
+impl SequenceMap {
+    pub(crate) fn new(uids: RangeSet) -> Self {
         let mut count = 0u32;
         let before = uids.as_slice().iter().map(|(first, last)| {
             let before = count;
@@ -26,7 +26,7 @@ impl Numbering {
         Self { before: before.collect(), uids }
     }
 
-    pub(crate) fn uids(&self) -> &Ranges {
+    pub(crate) fn uids(&self) -> &RangeSet {
         &self.uids
     }
 
@@ -47,11 +47,11 @@ impl Numbering {
     /// Returns the UID of a sequence number.
     #[cfg(test)]
     pub(crate) fn uid(&self, seq: u32) -> Option<Uid> {
-        self.uids_of(&Ranges::span(seq, seq)).first()
+        self.uids_of(&RangeSet::span(seq, seq)).first()
     }
 
     /// Returns the UIDs of these sequence numbers, ignoring numbers beyond the last message.
-    pub(crate) fn uids_of(&self, seqs: &Ranges) -> Ranges {
+    pub(crate) fn uids_of(&self, seqs: &RangeSet) -> RangeSet {
         let mut found = Vec::new();
         for (first, last) in seqs.as_slice() {
             let mut at = self.before.partition_point(|before| *before < *first).saturating_sub(1);
@@ -71,37 +71,37 @@ impl Numbering {
                 at += 1;
             }
         }
-        Ranges::new(found)
+        RangeSet::new(found)
     }
 
     /// Returns the sequence numbers of these UIDs, ignoring unknown UIDs.
-    pub(crate) fn seqs_of(&self, uids: &Ranges) -> Ranges {
+    pub(crate) fn seqs_of(&self, uids: &RangeSet) -> RangeSet {
         let both = self.uids.intersect(uids);
         let seqs = both.as_slice().iter().filter_map(|(first, last)| {
             let seq = self.seq(*first)?;
             Some((seq, seq + (last - first)))
         });
-        Ranges::new(seqs.collect())
+        RangeSet::new(seqs.collect())
     }
 
     /// Removes UIDs and returns their sequence numbers in descending order, so that each number is
     /// still valid when its EXPUNGE response is sent.
-    pub(crate) fn remove(&mut self, uids: &Ranges) -> Vec<u32> {
-        let gone: Vec<u32> = self.seqs_of(uids).iter().rev().collect();
-        if !gone.is_empty() {
+    pub(crate) fn remove(&mut self, uids: &RangeSet) -> Vec<u32> {
+        let expunged: Vec<u32> = self.seqs_of(uids).iter().rev().collect();
+        if !expunged.is_empty() {
             *self = Self::new(self.uids.subtract(uids));
         }
-        gone
+        expunged
     }
 
-    pub(crate) fn add(&mut self, uids: &Ranges) {
+    pub(crate) fn add(&mut self, uids: &RangeSet) {
         *self = Self::new(self.uids.union(uids));
     }
 }
 
 /// The selected folder as the client knows it.
 #[derive(Clone, Debug)]
-pub(crate) struct View {
+pub(crate) struct FolderView {
     /// The mailbox that contains the folder.
     pub(crate) mailbox: MailboxId,
     /// The folder as it was when it was selected.
@@ -114,18 +114,18 @@ pub(crate) struct View {
     /// The number of messages that the client knows.
     pub(crate) exists: u32,
     /// Loaded on first use, so that SELECT reads no items.
-    pub(crate) numbering: Option<Numbering>,
+    pub(crate) seq_map: Option<SequenceMap>,
     /// The modseqs of the changes that this session made and has already reported.
-    pub(crate) own: HashSet<ModSeq>,
+    pub(crate) own_modseqs: HashSet<ModSeq>,
     /// The value of `$` (RFC 5182).
-    pub(crate) saved: Ranges,
+    pub(crate) saved_search: RangeSet,
     /// Whether the folder may have unreported changes.
     pub(crate) dirty: bool,
     /// The keywords that have been reported to the client.
     pub(crate) keywords: Vec<String>,
 }
 
-impl View {
+impl FolderView {
     pub(crate) fn new(
         mailbox: MailboxId,
         folder: Folder,
@@ -139,9 +139,9 @@ impl View {
             modseq: folder.highest_modseq,
             uid_next: folder.uid_next,
             exists: folder.exists,
-            numbering: None,
-            own: HashSet::new(),
-            saved: Ranges::default(),
+            seq_map: None,
+            own_modseqs: HashSet::new(),
+            saved_search: RangeSet::default(),
             // The folder may have changed between reading its counters and starting the watch.
             dirty: true,
             folder,
@@ -151,15 +151,15 @@ impl View {
     /// Reconstructs the UIDs that the client knows from the current ones, by excluding later
     /// arrivals and adding the messages expunged since. Returns whether the count matches the last
     /// EXISTS response.
-    pub(crate) fn load(&mut self, now: Ranges, vanished: &Ranges) -> bool {
-        let told = match self.uid_next.checked_sub(1) {
-            None | Some(0) => Ranges::default(),
-            Some(last) => now.union(vanished).intersect(&Ranges::span(1, last)),
+    pub(crate) fn init_seq_map(&mut self, current_uids: RangeSet, vanished: &RangeSet) -> bool {
+        let known_uids = match self.uid_next.checked_sub(1) {
+            None | Some(0) => RangeSet::default(),
+            Some(last) => current_uids.union(vanished).intersect(&RangeSet::span(1, last)),
         };
-        let numbering = Numbering::new(told);
-        let fits = numbering.len() == self.exists;
-        self.numbering = Some(numbering);
-        fits
+        let seq_map = SequenceMap::new(known_uids);
+        let count_matches = seq_map.len() == self.exists;
+        self.seq_map = Some(seq_map);
+        count_matches
     }
 }
 
@@ -186,51 +186,51 @@ mod tests {
 
     proptest! {
         #[test]
-        fn numbering_is_a_list_of_uids_with_positions(ops in prop::collection::vec(op(), 0..40)) {
+        fn sequence_map_matches_a_plain_list_of_uids(ops in prop::collection::vec(op(), 0..40)) {
             let (mut naive, mut next) = (Vec::<u32>::new(), 1u32);
-            let mut numbering = Numbering::default();
+            let mut seq_map = SequenceMap::default();
             for op in ops {
                 match op {
                     Op::Gap(by) => next += by,
                     Op::Append(count) => {
                         naive.extend(next..next + count);
-                        numbering.add(&Ranges::span(next, next + count - 1));
+                        seq_map.add(&RangeSet::span(next, next + count - 1));
                         next += count;
                     }
                     Op::Remove(uids) => {
                         // A client that applies the EXPUNGE responses in order ends up with the
                         // same list.
                         let mut client = naive.clone();
-                        for seq in numbering.remove(&uids.iter().copied().collect()) {
+                        for seq in seq_map.remove(&uids.iter().copied().collect()) {
                             client.remove(seq as usize - 1);
                         }
                         naive.retain(|uid| !uids.contains(uid));
                         prop_assert_eq!(&client, &naive);
                     }
                 }
-                prop_assert_eq!(numbering.len() as usize, naive.len());
+                prop_assert_eq!(seq_map.len() as usize, naive.len());
                 for (at, uid) in naive.iter().enumerate() {
-                    prop_assert_eq!(numbering.seq(*uid), Some(at as u32 + 1));
-                    prop_assert_eq!(numbering.uid(at as u32 + 1), Some(*uid));
+                    prop_assert_eq!(seq_map.seq(*uid), Some(at as u32 + 1));
+                    prop_assert_eq!(seq_map.uid(at as u32 + 1), Some(*uid));
                 }
-                prop_assert_eq!(numbering.uid(0), None);
-                prop_assert_eq!(numbering.uid(naive.len() as u32 + 1), None);
-                let seqs = Ranges::new(vec![(2, 5), (9, u32::MAX)]);
+                prop_assert_eq!(seq_map.uid(0), None);
+                prop_assert_eq!(seq_map.uid(naive.len() as u32 + 1), None);
+                let seqs = RangeSet::new(vec![(2, 5), (9, u32::MAX)]);
                 let expected: Vec<u32> = naive.iter().enumerate()
                     .filter(|(at, _)| seqs.contains(*at as u32 + 1)).map(|(_, uid)| *uid).collect();
-                prop_assert_eq!(numbering.uids_of(&seqs).iter().collect::<Vec<_>>(), expected);
+                prop_assert_eq!(seq_map.uids_of(&seqs).iter().collect::<Vec<_>>(), expected);
             }
         }
 
         #[test]
-        fn ranges_are_sets(a in prop::collection::btree_set(1u32..60, 0..40),
+        fn range_set_operations_match_btree_set(a in prop::collection::btree_set(1u32..60, 0..40),
                            b in prop::collection::btree_set(1u32..60, 0..40), size in 1u32..9) {
-            let (x, y): (Ranges, Ranges) = (a.iter().copied().collect(), b.iter().copied().collect());
-            let list = |r: &Ranges| r.iter().collect::<Vec<_>>();
+            let (x, y): (RangeSet, RangeSet) = (a.iter().copied().collect(), b.iter().copied().collect());
+            let list = |r: &RangeSet| r.iter().collect::<Vec<_>>();
             prop_assert_eq!(list(&x.union(&y)), a.union(&b).copied().collect::<Vec<_>>());
             prop_assert_eq!(list(&x.intersect(&y)), a.intersection(&b).copied().collect::<Vec<_>>());
             prop_assert_eq!(list(&x.subtract(&y)), a.difference(&b).copied().collect::<Vec<_>>());
-            let pieces = x.pieces(size);
+            let pieces = x.chunks(size);
             prop_assert!(pieces.iter().all(|piece| piece.count() <= u64::from(size)));
             prop_assert_eq!(pieces.iter().flat_map(|p| p.iter().collect::<Vec<_>>()).collect::<Vec<_>>(), list(&x));
             prop_assert_eq!(x.count() as usize, a.len());
@@ -238,12 +238,12 @@ mod tests {
     }
 
     #[test]
-    fn a_million_messages_with_every_other_one_gone_are_renumbered_at_once() {
+    fn expunging_half_of_a_million_messages_is_fast() {
         let started = std::time::Instant::now();
-        let mut numbering = Numbering::new(Ranges::span(1, 1_000_000));
-        let odd: Ranges = (1..=1_000_000).step_by(2).collect();
-        assert_eq!(numbering.remove(&odd).len(), 500_000);
-        assert_eq!(numbering.seq(1_000_000), Some(500_000));
+        let mut seq_map = SequenceMap::new(RangeSet::span(1, 1_000_000));
+        let odd: RangeSet = (1..=1_000_000).step_by(2).collect();
+        assert_eq!(seq_map.remove(&odd).len(), 500_000);
+        assert_eq!(seq_map.seq(1_000_000), Some(500_000));
         assert!(started.elapsed().as_secs() < 5, "{:?}", started.elapsed());
     }
 }

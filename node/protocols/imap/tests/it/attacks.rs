@@ -2,25 +2,25 @@
 
 use std::time::{Duration, Instant};
 
-use posthouse_imap::codec::limits::Waits;
+use posthouse_imap::codec::limits::Timeouts;
 use tokio::net::TcpStream;
 
-use crate::support::Server;
+use crate::support::TestServer;
 
 /// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_injected_before_tls_close_the_connection() {
-    let server = Server::start().await;
-    let mut c = server.connect_clear().await;
+    let server = TestServer::start().await;
+    let mut c = server.connect_plaintext().await;
     c.send(b"a STARTTLS\r\nb NOOP\r\n").await;
-    let seen = c.end().await;
-    assert!(!seen.contains("b OK") && !seen.contains("a OK"), "{seen}");
+    let output = c.read_to_end().await;
+    assert!(!output.contains("b OK") && !output.contains("a OK"), "{output}");
 }
 
 /// A11, over a socket: The limits apply before login, and other clients are still served.
 #[tokio::test(flavor = "multi_thread")]
-async fn huge_literals_and_lines_end_at_a_stated_limit() {
-    let server = Server::start().await;
+async fn oversized_literals_and_lines_are_rejected() {
+    let server = TestServer::start().await;
     let long = [b"a LOGIN ".to_vec(), vec![b'x'; 1 << 20]].concat();
     for (wire, expected) in [
         (b"a LOGIN {4294967295+}\r\n".to_vec(), "a NO [TOOBIG]"),
@@ -33,27 +33,27 @@ async fn huge_literals_and_lines_end_at_a_stated_limit() {
         // The server may close the connection before the write completes.
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, &wire).await;
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, b"\r\nz LOGOUT\r\n").await;
-        let seen = c.end().await;
-        assert!(seen.contains(expected), "{expected}: {seen}");
+        let output = c.read_to_end().await;
+        assert!(output.contains(expected), "{expected}: {output}");
     }
-    let mut c = server.sign_on("ada").await;
+    let mut c = server.login("ada").await;
     let limit = server.directory.integer(posthouse_directory::key::SMTP_MAX_MESSAGE);
     let refused = c.command(&format!("APPEND INBOX {{{}}}", limit + 1)).await;
-    assert!(refused.has("NO [TOOBIG]") && !refused.has("+ "), "{refused}");
-    assert!(c.command("NOOP").await.ok());
+    assert!(refused.contains("NO [TOOBIG]") && !refused.contains("+ "), "{refused}");
+    assert!(c.command("NOOP").await.is_ok());
 }
 
 /// A12: Each command completes or is rejected within 2 seconds, so that it barely affects other
 /// clients.
 #[tokio::test(flavor = "multi_thread")]
 async fn algorithmic_bombs_take_under_two_seconds() {
-    let server = Server::start().await;
+    let server = TestServer::start().await;
     let addresses = "a@b.c, ".repeat(500_000);
     let message = format!("From: x@y.z\r\nTo: {addresses}x@y.z\r\nSubject: s\r\n\r\nbody\r\n");
-    let mut c = server.sign_on("ada").await;
-    assert!(c.append("INBOX", message.as_bytes()).await.ok());
+    let mut c = server.login("ada").await;
+    assert!(c.append("INBOX", message.as_bytes()).await.is_ok());
     server.fill(server.ada, "INBOX", 1_000).await;
-    assert!(c.command("SELECT INBOX").await.ok());
+    assert!(c.command("SELECT INBOX").await.is_ok());
     let ors = format!("SEARCH {}ALL ALL", "OR ALL ".repeat(8_000));
     let set = format!("FETCH {}1:* UID", "1:*,".repeat(15_000));
     let scattered: Vec<String> = (1..=10_000).rev().map(|n| n.to_string()).collect();
@@ -61,19 +61,19 @@ async fn algorithmic_bombs_take_under_two_seconds() {
     let pattern = format!("LIST \"\" \"{}b\"", "*a".repeat(1_900));
     for command in ["FETCH 1 (ENVELOPE BODYSTRUCTURE)", &ors, &set, &backwards, &pattern] {
         let started = Instant::now();
-        let answer = c.command(command).await;
-        let took = started.elapsed();
+        let response = c.command(command).await;
+        let elapsed = started.elapsed();
         let head = &command[..command.len().min(40)];
-        println!("{head}: {took:?}, {} bytes", answer.0.len());
-        assert!(took < Duration::from_secs(2), "{head}: {took:?}");
+        println!("{head}: {elapsed:?}, {} bytes", response.0.len());
+        assert!(elapsed < Duration::from_secs(2), "{head}: {elapsed:?}");
     }
 }
 
 /// A13: MIME bombs are stored and can be fetched unchanged, and their BODYSTRUCTURE has a bounded
 /// size.
 #[tokio::test(flavor = "multi_thread")]
-async fn mime_bombs_are_kept_and_described_within_bounds() {
-    let server = Server::start().await;
+async fn mime_bombs_are_stored_with_bounded_bodystructure() {
+    let server = TestServer::start().await;
     let mut nested = String::new();
     for level in 0..10_000 {
         nested +=
@@ -84,32 +84,32 @@ async fn mime_bombs_are_kept_and_described_within_bounds() {
         "--b\r\n\r\nx\r\n".repeat(100_000)
     );
     let messages = "Content-Type: message/rfc822\r\n\r\n".repeat(10_000);
-    let mut c = server.sign_on("ada").await;
-    assert!(c.command("SELECT INBOX").await.ok());
+    let mut c = server.login("ada").await;
+    assert!(c.command("SELECT INBOX").await.is_ok());
     for (at, message) in [nested, many, messages].iter().enumerate() {
         let seq = at + 1;
         let started = Instant::now();
-        assert!(c.append("INBOX", message.as_bytes()).await.ok());
+        assert!(c.append("INBOX", message.as_bytes()).await.is_ok());
         let described = c.command(&format!("FETCH {seq} (BODYSTRUCTURE RFC822.SIZE)")).await;
-        assert!(described.ok() && described.has(&format!("RFC822.SIZE {}", message.len())));
+        assert!(described.is_ok() && described.contains(&format!("RFC822.SIZE {}", message.len())));
         assert!(described.0.len() < 1 << 20, "{} bytes", described.0.len());
-        let took = started.elapsed();
-        println!("{} bytes: {took:?}, described in {}", message.len(), described.0.len());
-        assert!(took < Duration::from_secs(5), "{took:?}");
+        let elapsed = started.elapsed();
+        println!("{} bytes: {elapsed:?}, described in {}", message.len(), described.0.len());
+        assert!(elapsed < Duration::from_secs(5), "{elapsed:?}");
         let whole = c.command(&format!("FETCH {seq} BODY.PEEK[]")).await;
-        assert!(whole.has(message));
+        assert!(whole.contains(message));
     }
 }
 
 /// A30: No mailbox name gives access to another user's folders.
 #[tokio::test(flavor = "multi_thread")]
-async fn another_users_folders_do_not_exist() {
-    let server = Server::start().await;
-    let mut ada = server.sign_on("ada").await;
-    assert!(ada.command("CREATE Secret").await.ok());
-    assert!(ada.append("Secret", b"Subject: s\r\n\r\nsecret\r\n").await.ok());
-    let mut bob = server.sign_on("bob").await;
-    assert!(!bob.command("LIST \"\" *").await.has("Secret"));
+async fn other_users_folders_are_inaccessible() {
+    let server = TestServer::start().await;
+    let mut ada = server.login("ada").await;
+    assert!(ada.command("CREATE Secret").await.is_ok());
+    assert!(ada.append("Secret", b"Subject: s\r\n\r\nsecret\r\n").await.is_ok());
+    let mut bob = server.login("bob").await;
+    assert!(!bob.command("LIST \"\" *").await.contains("Secret"));
     let id = server.ada.0;
     for name in [
         "Secret",
@@ -122,18 +122,18 @@ async fn another_users_folders_do_not_exist() {
         &format!("{id}/Secret"),
     ] {
         for command in ["SELECT", "EXAMINE", "DELETE", "SUBSCRIBE"] {
-            let answer = bob.command(&format!("{command} \"{name}\"")).await;
-            assert!(answer.has(" NO "), "{command} {name}: {answer}");
+            let response = bob.command(&format!("{command} \"{name}\"")).await;
+            assert!(response.contains(" NO "), "{command} {name}: {response}");
         }
-        assert!(bob.command(&format!("STATUS \"{name}\" (MESSAGES)")).await.has(" NO "));
+        assert!(bob.command(&format!("STATUS \"{name}\" (MESSAGES)")).await.contains(" NO "));
     }
-    assert!(ada.command("STATUS Secret (MESSAGES)").await.has("MESSAGES 1"));
+    assert!(ada.command("STATUS Secret (MESSAGES)").await.contains("MESSAGES 1"));
 }
 
 /// A50: Many concurrent slow clients use few resources, and other clients are still served.
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_that_never_finish_do_not_disturb_others() {
-    let server = Server::start().await;
+async fn stalled_clients_do_not_delay_other_clients() {
+    let server = TestServer::start().await;
     let mut slow = Vec::new();
     for _ in 0..100 {
         let mut c = server.connect().await;
@@ -142,8 +142,8 @@ async fn clients_that_never_finish_do_not_disturb_others() {
         slow.push(c);
     }
     let started = Instant::now();
-    let mut c = server.sign_on("ada").await;
-    assert!(c.command("NOOP").await.ok());
+    let mut c = server.login("ada").await;
+    assert!(c.command("NOOP").await.is_ok());
     assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
 }
 
@@ -153,48 +153,48 @@ async fn clients_that_never_finish_do_not_disturb_others() {
 async fn clients_that_are_too_slow_are_disconnected() {
     let short = Duration::from_millis(400);
     // Each server shortens only the timeouts under test, so that none expires during an ordinary command.
-    let waits = Waits { before: short, sign_on: short * 10, ..Waits::STANDARD };
-    let server = Server::with_waits(waits).await;
+    let timeouts = Timeouts { pre_login: short, login: short * 10, ..Timeouts::DEFAULT };
+    let server = TestServer::with_timeouts(timeouts).await;
 
     let started = Instant::now();
-    let mut drip = server.connect_clear().await;
+    let mut slow_client = server.connect_plaintext().await;
     for byte in b"a LOGIN ada and so on, without an end" {
-        if tokio::io::AsyncWriteExt::write_all(&mut drip.stream, &[*byte]).await.is_err() {
+        if tokio::io::AsyncWriteExt::write_all(&mut slow_client.stream, &[*byte]).await.is_err() {
             break;
         }
         tokio::time::sleep(short / 10).await;
     }
-    assert!(drip.end().await.contains("* BYE you were silent for too long"));
+    assert!(slow_client.read_to_end().await.contains("* BYE you were silent for too long"));
     let stalled = TcpStream::connect(server.tls).await.unwrap();
-    wait_until_gone(&server).await;
+    wait_until_disconnected(&server).await;
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
     drop(stalled);
 
-    let server = Server::with_waits(Waits { within: short, ..Waits::STANDARD }).await;
-    let mut unfinished = server.sign_on("ada").await;
+    let server = TestServer::with_timeouts(Timeouts { read: short, ..Timeouts::DEFAULT }).await;
+    let mut unfinished = server.login("ada").await;
     unfinished.send(b"a APPEND INBOX {1000+}\r\nSubject").await;
-    assert!(unfinished.end().await.contains("* BYE"));
+    assert!(unfinished.read_to_end().await.contains("* BYE"));
 
-    let server = Server::with_waits(Waits { write: short, ..Waits::STANDARD }).await;
-    let mut c = server.sign_on("ada").await;
+    let server = TestServer::with_timeouts(Timeouts { write: short, ..Timeouts::DEFAULT }).await;
+    let mut c = server.login("ada").await;
     let large = [b"Subject: large\r\n\r\n".to_vec(), vec![b'x'; 12 << 20]].concat();
-    assert!(c.append("INBOX", &large).await.ok());
-    assert!(c.command("SELECT INBOX").await.ok());
+    assert!(c.append("INBOX", &large).await.is_ok());
+    assert!(c.command("SELECT INBOX").await.is_ok());
     c.send(b"a FETCH 1 BODY.PEEK[]\r\n").await;
     // The client never reads the response.
-    wait_until_gone(&server).await;
+    wait_until_disconnected(&server).await;
 }
 
-async fn wait_until_gone(server: &Server) {
+async fn wait_until_disconnected(server: &TestServer) {
     let deadline = Instant::now() + Duration::from_secs(15);
-    while server.gate.connections() > 0 {
-        assert!(Instant::now() < deadline, "{} connections", server.gate.connections());
+    while server.limiter.connections() > 0 {
+        assert!(Instant::now() < deadline, "{} connections", server.limiter.connections());
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 /// Returns the resident memory of this process in bytes.
-fn resident() -> usize {
+fn resident_bytes() -> usize {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
     statm.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
 }
@@ -203,60 +203,60 @@ fn resident() -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_connection_costs_a_fixed_amount_of_memory() {
     const CONNECTIONS: usize = 400;
-    let server = Server::start().await;
+    let server = TestServer::start().await;
     server.set(posthouse_directory::key::SESSIONS_PER_ADDRESS, "5000").await;
-    let mut open = vec![server.connect_clear().await];
-    let before = resident();
+    let mut open = vec![server.connect_plaintext().await];
+    let before = resident_bytes();
     for _ in 0..CONNECTIONS {
-        let mut c = server.connect_clear().await;
+        let mut c = server.connect_plaintext().await;
         c.send(&[b"a NOOP ".to_vec(), vec![b'x'; 7_000]].concat()).await;
         open.push(c);
     }
     // The response arrives after the server has read all earlier input.
-    assert!(open[0].command("NOOP").await.ok());
-    let each = resident().saturating_sub(before) / CONNECTIONS;
-    println!("{each} bytes for each connection, client and server");
+    assert!(open[0].command("NOOP").await.is_ok());
+    let per_connection = resident_bytes().saturating_sub(before) / CONNECTIONS;
+    println!("{per_connection} bytes for each connection, client and server");
     // The limit includes the buffer of the test client.
-    assert!(each < 96 * 1024, "{each}");
+    assert!(per_connection < 96 * 1024, "{per_connection}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_address_gets_only_so_many_connections() {
-    let server = Server::start().await;
+async fn connections_per_address_are_limited() {
+    let server = TestServer::start().await;
     server.set(posthouse_directory::key::SESSIONS_PER_ADDRESS, "2").await;
-    let (_a, _b) = (server.connect_clear().await, server.connect_clear().await);
-    let third = server.connect_clear().await;
+    let (_a, _b) = (server.connect_plaintext().await, server.connect_plaintext().await);
+    let third = server.connect_plaintext().await;
     assert!(third.greeting.starts_with("* BYE [UNAVAILABLE]"), "{}", third.greeting);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_leaves_the_company_is_signed_out_within_seconds_also_in_idle() {
-    let server = Server::start().await;
-    let (mut idle, mut silent) = (server.sign_on("ada").await, server.sign_on("ada").await);
-    let mut other = server.sign_on("bob").await;
+async fn disabled_account_is_disconnected_promptly_even_in_idle() {
+    let server = TestServer::start().await;
+    let (mut idle, mut silent) = (server.login("ada").await, server.login("ada").await);
+    let mut other = server.login("bob").await;
     idle.command("SELECT INBOX").await;
     idle.send(b"i IDLE\r\n").await;
-    idle.line().await;
+    idle.read_line().await;
     let started = Instant::now();
     server.disable(server.ada).await;
     for client in [&mut idle, &mut silent] {
-        let seen = client.end().await;
-        assert!(seen.contains("* BYE the account is no longer enabled"), "{seen}");
+        let output = client.read_to_end().await;
+        assert!(output.contains("* BYE the account is no longer enabled"), "{output}");
     }
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
-    assert!(other.command("NOOP").await.ok());
+    assert!(other.command("NOOP").await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn guessing_passwords_ends_the_connection_and_stopping_says_good_bye() {
-    let server = Server::start().await;
+async fn repeated_login_failures_and_shutdown_send_bye() {
+    let server = TestServer::start().await;
     let mut c = server.connect().await;
     for _ in 0..4 {
-        assert!(c.command("LOGIN ada wrong").await.has("NO [AUTHENTICATIONFAILED]"));
+        assert!(c.command("LOGIN ada wrong").await.contains("NO [AUTHENTICATIONFAILED]"));
     }
-    assert!(c.command("LOGIN ada wrong").await.has(" NO "));
-    assert!(c.end().await.contains("* BYE"));
+    assert!(c.command("LOGIN ada wrong").await.contains(" NO "));
+    assert!(c.read_to_end().await.contains("* BYE"));
     let mut c = server.connect().await;
     server.stop.cancel();
-    assert!(c.end().await.contains("* BYE the server is going down"));
+    assert!(c.read_to_end().await.contains("* BYE the server is going down"));
 }

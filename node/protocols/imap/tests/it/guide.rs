@@ -3,11 +3,11 @@
 use std::{fs, path::Path};
 
 use posthouse_imap::{
-    capability::{CAPABILITIES, When},
+    capability::{Availability, CAPABILITIES},
     codec::limits::LIMITS,
 };
 
-fn replaced(text: &str, name: &str, table: &str) -> String {
+fn replace_table(text: &str, name: &str, table: &str) -> String {
     let (head, rest) = text.split_once(&format!("<!-- {name} -->\n")).unwrap();
     let (_, tail) = rest.split_once("<!-- end -->").unwrap();
     format!("{head}<!-- {name} -->\n{table}<!-- end -->{tail}")
@@ -20,19 +20,20 @@ fn the_guide_lists_every_capability_and_every_limit() {
     let mut capabilities =
         String::from("| capability | told | defined in |\n| --- | --- | --- |\n");
     for spec in CAPABILITIES {
-        let when = match spec.when {
-            When::Always => "always",
-            When::Clear => "before TLS",
-            When::Before => "before sign-on",
-            When::After => "after sign-on",
+        let when = match spec.availability {
+            Availability::Always => "always",
+            Availability::Plaintext => "before TLS",
+            Availability::BeforeLogin => "before sign-on",
+            Availability::AfterLogin => "after sign-on",
         };
         capabilities += &format!("| {} | {when} | {} |\n", spec.name, spec.rfc);
     }
     let mut limits = String::from("| limit | value | beyond it |\n| --- | --- | --- |\n");
     for spec in LIMITS {
-        limits += &format!("| {} | {} | {} |\n", spec.what, spec.value, spec.beyond);
+        limits += &format!("| {} | {} | {} |\n", spec.description, spec.value, spec.when_exceeded);
     }
-    let expected = replaced(&replaced(&text, "capabilities", &capabilities), "limits", &limits);
+    let expected =
+        replace_table(&replace_table(&text, "capabilities", &capabilities), "limits", &limits);
     if std::env::var_os("UPDATE_GUIDE").is_some() {
         fs::write(&path, &expected).unwrap();
     }

@@ -2,33 +2,36 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Client, Server};
+use crate::support::{TestClient, TestServer};
 
 /// Builds a message from header fields and a body.
 fn message(fields: &[&str], body: &str) -> Vec<u8> {
     format!("{}\r\n\r\n{body}\r\n", fields.join("\r\n")).into_bytes()
 }
 
-async fn filled(server: &Server, messages: &[Vec<u8>]) -> Client {
-    let mut c = server.sign_on("ada").await;
+async fn client_with_messages(server: &TestServer, messages: &[Vec<u8>]) -> TestClient {
+    let mut c = server.login("ada").await;
     for message in messages {
-        assert!(c.append("INBOX", message).await.ok());
+        assert!(c.append("INBOX", message).await.is_ok());
     }
-    assert!(c.command("SELECT INBOX").await.ok());
+    assert!(c.command("SELECT INBOX").await.is_ok());
     c
 }
 
-async fn answers(c: &mut Client, expected: &[(&str, &str)]) {
+async fn assert_responses(c: &mut TestClient, expected: &[(&str, &str)]) {
     for (command, line) in expected {
-        let answer = c.command(command).await;
-        assert!(answer.ok() && answer.has(&format!("{line}\r\n")), "{command}: {answer}");
+        let response = c.command(command).await;
+        assert!(
+            response.is_ok() && response.contains(&format!("{line}\r\n")),
+            "{command}: {response}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn webmail_sorts_and_shows_conversations() {
-    let server = Server::start().await;
-    let mut c = filled(
+async fn sort_and_thread_handle_webmail_client_commands() {
+    let server = TestServer::start().await;
+    let mut c = client_with_messages(
         &server,
         &[
             message(
@@ -78,9 +81,9 @@ async fn webmail_sorts_and_shows_conversations() {
     .await;
     let capability = c.command("CAPABILITY").await;
     for name in [" SORT ", " SORT=DISPLAY ", " ESORT ", " THREAD=REFERENCES ", "=ORDEREDSUBJECT "] {
-        assert!(capability.has(name), "{name}: {capability}");
+        assert!(capability.contains(name), "{name}: {capability}");
     }
-    answers(
+    assert_responses(
         &mut c,
         &[
             // Commands that Roundcube sends.
@@ -115,17 +118,17 @@ async fn webmail_sorts_and_shows_conversations() {
         "THREAD JWZ UTF-8 ALL",
         "SORT (DATE) UTF-8",
     ] {
-        assert!(!c.command(command).await.ok(), "{command}");
+        assert!(!c.command(command).await.is_ok(), "{command}");
     }
-    assert!(c.command("SORT (DATE) KOI8-R ALL").await.has("NO [BADCHARSET"));
+    assert!(c.command("SORT (DATE) KOI8-R ALL").await.contains("NO [BADCHARSET"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn modseqs_of_a_search_are_those_of_what_it_names() {
-    let server = Server::start().await;
+async fn search_modseq_covers_only_the_returned_messages() {
+    let server = TestServer::start().await;
     let one = message(&["Subject: x"], "x");
-    let mut c = filled(&server, &[one.clone(), one.clone(), one]).await;
-    assert!(c.command("STORE 2 +FLAGS.SILENT (\\Flagged)").await.ok());
+    let mut c = client_with_messages(&server, &[one.clone(), one.clone(), one]).await;
+    assert!(c.command("STORE 2 +FLAGS.SILENT (\\Flagged)").await.is_ok());
     let fetched = c.command("FETCH 1:3 MODSEQ").await;
     let modseqs: Vec<u64> = fetched
         .0
@@ -143,20 +146,23 @@ async fn modseqs_of_a_search_are_those_of_what_it_names() {
         ("", highest),
     ] {
         let command = format!("SEARCH RETURN ({options}) MODSEQ 1");
-        let answer = c.command(&command).await;
-        assert!(answer.has(&format!(" MODSEQ {modseq}\r\n")), "{command}: {answer}");
+        let response = c.command(&command).await;
+        assert!(response.contains(&format!(" MODSEQ {modseq}\r\n")), "{command}: {response}");
         let command = format!("SORT RETURN ({options}) (ARRIVAL) UTF-8 MODSEQ 1");
-        let answer = c.command(&command).await;
-        assert!(answer.has(&format!(" MODSEQ {modseq}\r\n")), "{command}: {answer}");
+        let response = c.command(&command).await;
+        assert!(response.contains(&format!(" MODSEQ {modseq}\r\n")), "{command}: {response}");
     }
     let plain = format!("* SEARCH 1 2 3 (MODSEQ {highest})");
-    answers(&mut c, &[("SEARCH MODSEQ 1", &plain), ("SEARCH RETURN (MIN) MODSEQ 999999", ")")])
-        .await;
+    assert_responses(
+        &mut c,
+        &[("SEARCH MODSEQ 1", &plain), ("SEARCH RETURN (MIN) MODSEQ 999999", ")")],
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_people_look_for_is_found() {
-    let server = Server::start().await;
+async fn search_matches_decoded_headers_bodies_and_dates() {
+    let server = TestServer::start().await;
     let attached = message(
         &[
             "From: \"Berg, Anna\" <anna@example.net>",
@@ -170,12 +176,12 @@ async fn what_people_look_for_is_found() {
          Content-Disposition: attachment; filename=\"Rechnung 17.pdf\"\r\n\r\nxx\r\n--b--",
     );
     let other = message(&["Subject: other", "Date: Fri, 01 Jan 2027 09:00:00 +1300"], "nothing");
-    let mut c = filled(&server, &[attached, other]).await;
-    assert!(c.command("STORE 2 +FLAGS.SILENT (\\Seen)").await.ok());
+    let mut c = client_with_messages(&server, &[attached, other]).await;
+    assert!(c.command("STORE 2 +FLAGS.SILENT (\\Seen)").await.is_ok());
     let chain = (0..800).map(|n| format!("OR FROM a{n}@example.net ")).collect::<String>();
     let chain = format!("SEARCH {chain}FROM anna");
     let left = format!("SEARCH {}FROM anna{}", "OR ".repeat(800), " TO x@x".repeat(800));
-    answers(
+    assert_responses(
         &mut c,
         &[
             ("SEARCH TEXT \"rechnung 17.pdf\"", "* SEARCH 1"),
@@ -206,18 +212,18 @@ async fn what_people_look_for_is_found() {
     .await;
     let nested = format!("{}SEEN{}", "NOT (SEEN ".repeat(90), ")".repeat(90));
     for deep in [nested, "(".repeat(3_000)] {
-        let answer = c.command(&format!("SEARCH {deep}")).await;
-        assert!(answer.last().contains(" BAD "), "{answer}");
+        let response = c.command(&format!("SEARCH {deep}")).await;
+        assert!(response.last_line().contains(" BAD "), "{response}");
     }
 }
 
 /// Clients request a sorted page of a large folder every time the user opens it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_folder_is_sorted_at_once() {
-    let server = Server::start().await;
-    let mut c = server.sign_on("ada").await;
+async fn large_folder_is_sorted_quickly() {
+    let server = TestServer::start().await;
+    let mut c = server.login("ada").await;
     server.fill(server.ada, "INBOX", 5_000).await;
-    assert!(c.command("SELECT INBOX").await.ok());
+    assert!(c.command("SELECT INBOX").await.is_ok());
     for command in [
         "UID SORT (REVERSE DATE) UTF-8 ALL",
         "UID SORT (SUBJECT) UTF-8 ALL",
@@ -226,9 +232,9 @@ async fn a_large_folder_is_sorted_at_once() {
         "SEARCH SUBJECT y",
     ] {
         let started = Instant::now();
-        assert!(c.command(command).await.ok());
-        let took = started.elapsed();
-        println!("{command}: {took:?}");
-        assert!(took < Duration::from_secs(10), "{command}: {took:?}");
+        assert!(c.command(command).await.is_ok());
+        let elapsed = started.elapsed();
+        println!("{command}: {elapsed:?}");
+        assert!(elapsed < Duration::from_secs(10), "{command}: {elapsed:?}");
     }
 }

@@ -1,23 +1,24 @@
 //! Tests folders shared by other users, shared mailboxes and public folders.
 
 use posthouse_directory::{
-    Access, Account, AccountId, Actor, Change, Deputy, Kind, Share, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountState, Actor, Change, Delegate, Share, ShareAccess,
+    User, new_id,
 };
 use posthouse_store::{MailboxId, Quota, Request};
 
-use crate::support::{Client, Server};
+use crate::support::{TestClient, TestServer};
 
 const OFFER: &[u8] = b"Subject: =?utf-8?q?Angebot_f=C3=BCr_Sie?=\r\n\r\nsecret text\r\n";
 
-async fn change(server: &Server, change: Change) {
+async fn change(server: &TestServer, change: Change) {
     server.directory.change(Actor::System("test".into()), change).await.unwrap();
 }
 
 /// Creates an account that cannot log in, together with its mailbox.
-async fn mailbox(server: &Server, name: &str, cause: &str) -> AccountId {
+async fn create_disabled_account(server: &TestServer, name: &str, reason: &str) -> AccountId {
     let ada = server.directory.account(AccountId(server.ada.0)).unwrap();
-    let (id, kind) = (AccountId(fresh_id()), Kind::User(User::default()));
-    let (name, state) = (name.to_owned(), State::Disabled(cause.into()));
+    let (id, kind) = (AccountId(new_id()), AccountKind::User(User::default()));
+    let (name, state) = (name.to_owned(), AccountState::Disabled(reason.into()));
     let account = Account { id, name, state, kind, ..Account::clone(&ada) };
     change(server, Change::PutAccount(Box::new(account))).await;
     let request = Request::CreateMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
@@ -27,28 +28,30 @@ async fn mailbox(server: &Server, name: &str, cause: &str) -> AccountId {
 
 /// Asserts that each response contains the given text, or that it does not if the text has a `!`
 /// prefix.
-async fn play(client: &mut Client, steps: &[(&str, &str)]) {
+async fn run_script(client: &mut TestClient, steps: &[(&str, &str)]) {
     for (command, text) in steps {
-        let answer = client.command(command).await;
+        let response = client.command(command).await;
         match text.strip_prefix('!') {
-            Some(text) => assert!(answer.ok() && !answer.has(text), "{command}: {answer}"),
-            None => assert!(answer.has(text), "{command}: {text} is not in {answer}"),
+            Some(text) => {
+                assert!(response.is_ok() && !response.contains(text), "{command}: {response}")
+            }
+            None => assert!(response.contains(text), "{command}: {text} is not in {response}"),
         }
     }
 }
 
 /// Starts a server on which Ada has one message in `Team`, and logs in Ada and Bob.
-async fn team() -> (Server, Client, Client) {
-    let server = Server::start().await;
-    let (mut ada, bob) = (server.sign_on("ada").await, server.sign_on("bob").await);
-    assert!(ada.command("CREATE Team").await.ok() && ada.append("Team", OFFER).await.ok());
+async fn setup_team_folder() -> (TestServer, TestClient, TestClient) {
+    let server = TestServer::start().await;
+    let (mut ada, bob) = (server.login("ada").await, server.login("bob").await);
+    assert!(ada.command("CREATE Team").await.is_ok() && ada.append("Team", OFFER).await.is_ok());
     (server, ada, bob)
 }
 
 #[tokio::test]
-async fn each_command_needs_its_right_and_what_is_not_shared_is_not_there() {
-    let (_server, mut ada, mut bob) = team().await;
-    play(&mut ada, &[("SETACL Drafts bob lr", " OK")]).await;
+async fn commands_require_rights_and_unshared_folders_are_hidden() {
+    let (_server, mut ada, mut bob) = setup_team_folder().await;
+    run_script(&mut ada, &[("SETACL Drafts bob lr", " OK")]).await;
     bob.append("INBOX", OFFER).await;
     let commands = [
         ("STATUS Shared/ada/{} (MESSAGES)", 1),
@@ -66,21 +69,28 @@ async fn each_command_needs_its_right_and_what_is_not_shared_is_not_there() {
         ("DELETE Shared/ada/{}/Old", 3),
     ];
     for (level, rights) in ["\"\"", "lr", "lrswite", "lrswitekxa"].into_iter().enumerate() {
-        play(&mut ada, &[(&format!("SETACL Team bob@example.test {rights}"), " OK")]).await;
-        for (command, needs) in commands {
+        run_script(&mut ada, &[(&format!("SETACL Team bob@example.test {rights}"), " OK")]).await;
+        for (command, required_level) in commands {
             bob.command("SELECT INBOX").await;
-            let answer = bob.command(&command.replace("{}", "Team")).await;
-            assert_eq!(answer.ok(), level >= needs, "{rights} {command}: {answer}");
+            let response = bob.command(&command.replace("{}", "Team")).await;
+            assert_eq!(response.is_ok(), level >= required_level, "{rights} {command}: {response}");
             if level == 0 {
                 let missing = bob.command(&command.replace("{}", "Nothing")).await;
-                let words = |answer: &str| answer.split_once(' ').unwrap().1.to_owned();
-                assert_eq!(words(answer.last()), words(missing.last()), "{command}");
+                let without_tag = |response: &str| response.split_once(' ').unwrap().1.to_owned();
+                assert_eq!(
+                    without_tag(response.last_line()),
+                    without_tag(missing.last_line()),
+                    "{command}"
+                );
             }
         }
     }
-    play(&mut ada, &[("CREATE Team/Below/Own", " OK"), ("DELETEACL Team/Below/Own bob", " OK")])
-        .await;
-    play(
+    run_script(
+        &mut ada,
+        &[("CREATE Team/Below/Own", " OK"), ("DELETEACL Team/Below/Own bob", " OK")],
+    )
+    .await;
+    run_script(
         &mut bob,
         &[
             ("RENAME Shared/ada/Team/Below Shared/ada/Team/Away", "[NOPERM]"),
@@ -106,11 +116,11 @@ async fn each_command_needs_its_right_and_what_is_not_shared_is_not_there() {
 }
 
 #[tokio::test]
-async fn a_reader_sees_news_changes_nothing_and_is_put_out_when_the_right_goes() {
-    let (server, mut ada, mut bob) = team().await;
-    play(&mut bob, &[("CAPABILITY", " ACL RIGHTS=texk"), ("LIST \"\" *", "!Shared")]).await;
-    play(&mut ada, &[("SETACL Team bob lr", " OK"), ("SETACL Sent bob lr", " OK")]).await;
-    play(
+async fn reader_gets_updates_cannot_write_and_gets_bye_on_revocation() {
+    let (server, mut ada, mut bob) = setup_team_folder().await;
+    run_script(&mut bob, &[("CAPABILITY", " ACL RIGHTS=texk"), ("LIST \"\" *", "!Shared")]).await;
+    run_script(&mut ada, &[("SETACL Team bob lr", " OK"), ("SETACL Sent bob lr", " OK")]).await;
+    run_script(
         &mut bob,
         &[
             ("NAMESPACE", r#"(("" "/")) (("Shared/" "/")) (("Public/" "/"))"#),
@@ -131,16 +141,19 @@ async fn a_reader_sees_news_changes_nothing_and_is_put_out_when_the_right_goes()
     )
     .await;
     bob.send(b"i IDLE\r\n").await;
-    assert_eq!(bob.line().await.unwrap(), "+ idling");
+    assert_eq!(bob.read_line().await.unwrap(), "+ idling");
     ada.append("Team", OFFER).await;
-    assert_eq!(bob.line().await.unwrap(), "* 2 EXISTS");
-    play(&mut ada, &[("DELETEACL Team bob", " OK")]).await;
+    assert_eq!(bob.read_line().await.unwrap(), "* 2 EXISTS");
+    run_script(&mut ada, &[("DELETEACL Team bob", " OK")]).await;
     ada.append("Team", OFFER).await;
-    assert_eq!(bob.end().await, "* BYE the selected mailbox is no longer shared with you\n");
+    assert_eq!(
+        bob.read_to_end().await,
+        "* BYE the selected mailbox is no longer shared with you\n"
+    );
 
-    play(&mut ada, &[("SETACL Team bob lrswite", " OK"), ("CREATE Team/A/B", " OK")]).await;
-    let mut bob = server.sign_on("bob").await;
-    play(
+    run_script(&mut ada, &[("SETACL Team bob lrswite", " OK"), ("CREATE Team/A/B", " OK")]).await;
+    let mut bob = server.login("bob").await;
+    run_script(
         &mut bob,
         &[
             ("MYRIGHTS Shared/ada/Team/A", "lrswited"),
@@ -149,20 +162,20 @@ async fn a_reader_sees_news_changes_nothing_and_is_put_out_when_the_right_goes()
         ],
     )
     .await;
-    play(&mut ada, &[("SETACL Team bob -w", " OK"), ("DELETE Team/A/B", " OK")]).await;
-    play(&mut bob, &[("STORE 1 +FLAGS (\\Deleted)", "[READ-ONLY]")]).await;
+    run_script(&mut ada, &[("SETACL Team bob -w", " OK"), ("DELETE Team/A/B", " OK")]).await;
+    run_script(&mut bob, &[("STORE 1 +FLAGS (\\Deleted)", "[READ-ONLY]")]).await;
     assert_eq!(server.directory.shares_of(AccountId(server.ada.0)).len(), 3);
 }
 
 #[tokio::test]
-async fn messages_move_between_mailboxes_whole_and_a_failed_copy_leaves_nothing() {
-    let (server, mut ada, mut bob) = team().await;
+async fn cross_mailbox_move_is_complete_and_failed_copy_rolls_back() {
+    let (server, mut ada, mut bob) = setup_team_folder().await;
     server.fill(server.ada, "Team", 1_200).await;
-    play(&mut ada, &[("SETACL Team bob lrswite", " OK")]).await;
+    run_script(&mut ada, &[("SETACL Team bob lrswite", " OK")]).await;
     let limit =
         |items| Request::CreateMailbox { mailbox: server.bob, quota: Quota { bytes: None, items } };
     server.stores.request(limit(Some(1_100))).await.unwrap();
-    play(
+    run_script(
         &mut bob,
         &[
             ("SELECT Shared/ada/Team", "1201 EXISTS"),
@@ -174,7 +187,7 @@ async fn messages_move_between_mailboxes_whole_and_a_failed_copy_leaves_nothing(
     )
     .await;
     server.stores.request(limit(None)).await.unwrap();
-    play(
+    run_script(
         &mut bob,
         &[
             ("MOVE 1:* INBOX", "1:1201 1:1201] moved"),
@@ -188,15 +201,15 @@ async fn messages_move_between_mailboxes_whole_and_a_failed_copy_leaves_nothing(
 }
 
 #[tokio::test]
-async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
-    let server = Server::start().await;
-    let info = mailbox(&server, "info", State::SHARED).await;
-    for who in [server.ada, server.bob] {
-        change(&server, Deputy { owner: info, who: AccountId(who.0) }.set(true)).await;
+async fn shared_mailbox_audit_folder_is_visible_and_read_only() {
+    let server = TestServer::start().await;
+    let info = create_disabled_account(&server, "info", AccountState::SHARED).await;
+    for member in [server.ada, server.bob] {
+        change(&server, Delegate { owner: info, delegate: AccountId(member.0) }.set(true)).await;
     }
     server.deliver(MailboxId(info.0), OFFER).await;
-    let mut ada = server.sign_on("ada").await;
-    play(
+    let mut ada = server.login("ada").await;
+    run_script(
         &mut ada,
         &[
             ("SELECT Shared/info/INBOX", "[READ-WRITE]"),
@@ -208,8 +221,8 @@ async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
     )
     .await;
     // Bob logs in to the shared mailbox directly, as in Exchange.
-    let mut bob = server.sign_on("bob/info").await;
-    play(
+    let mut bob = server.login("bob/info").await;
+    run_script(
         &mut bob,
         &[
             ("SELECT INBOX", " OK"),
@@ -224,7 +237,7 @@ async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
         ],
     )
     .await;
-    play(
+    run_script(
         &mut ada,
         &[
             ("SELECT \"Shared/info/Who did what\"", "[READ-ONLY]"),
@@ -236,15 +249,18 @@ async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
 }
 
 #[tokio::test]
-async fn public_folders_are_made_by_who_manages_them_and_hide_no_own_folder() {
-    let server = Server::start().await;
-    let public = mailbox(&server, "public-folders", State::PUBLIC).await;
-    let (mut ada, mut bob) = (server.sign_on("ada").await, server.sign_on("bob").await);
-    play(&mut bob, &[("CREATE Public/Archive", " OK")]).await;
+async fn managers_create_public_folders_without_hiding_personal_ones() {
+    let server = TestServer::start().await;
+    let public = create_disabled_account(&server, "public-folders", AccountState::PUBLIC).await;
+    let (mut ada, mut bob) = (server.login("ada").await, server.login("bob").await);
+    run_script(&mut bob, &[("CREATE Public/Archive", " OK")]).await;
     bob.append("Public/Archive", b"Subject: mine\r\n\r\n").await;
-    change(&server, Share::set(public, Share::ALL, AccountId(server.ada.0), Some(Access::Own)))
-        .await;
-    play(
+    change(
+        &server,
+        Share::set(public, Share::ALL, AccountId(server.ada.0), Some(ShareAccess::Own)),
+    )
+    .await;
+    run_script(
         &mut ada,
         &[
             ("CREATE Public/News", " OK"),
@@ -258,7 +274,7 @@ async fn public_folders_are_made_by_who_manages_them_and_hide_no_own_folder() {
     )
     .await;
     ada.append("Public/News", OFFER).await;
-    play(
+    run_script(
         &mut bob,
         &[
             ("LIST \"\" Public/%", "Public/News"),

@@ -4,15 +4,15 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_auth::{AuthOptions, Authenticator, Gate, ServerTls};
+use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    SettingChange, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, SettingChange, User, new_id,
 };
 use posthouse_imap::{
-    Context, Mode, Services,
-    codec::limits::{STILL_HERE, Waits},
+    ImapContext, ImapServices, TlsMode,
+    codec::limits::{IDLE_KEEPALIVE_INTERVAL, Timeouts},
     serve,
 };
 use posthouse_store::{
@@ -31,52 +31,52 @@ use tokio_util::sync::CancellationToken;
 pub const HOST: &str = "mail.example.test";
 pub const PASSWORD: &str = "correct horse";
 /// A timeout that is longer than any operation in these tests.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub struct Server {
+pub struct TestServer {
     pub directory: Directory,
     pub stores: Stores,
     pub auth: Authenticator,
     pub ada: MailboxId,
     pub bob: MailboxId,
-    pub clear: SocketAddr,
+    pub plaintext: SocketAddr,
     pub tls: SocketAddr,
     pub stop: CancellationToken,
-    pub gate: Gate,
+    pub limiter: ConnectionLimiter,
     connector: TlsConnector,
     _node: Node,
-    folder: tempfile::TempDir,
+    temp_dir: tempfile::TempDir,
 }
 
 fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-impl Server {
+impl TestServer {
     pub async fn start() -> Self {
-        Self::with_waits(Waits::STANDARD).await
+        Self::with_timeouts(Timeouts::DEFAULT).await
     }
 
-    pub async fn with_waits(waits: Waits) -> Self {
-        Self::with_rounds(waits, STILL_HERE).await
+    pub async fn with_timeouts(timeouts: Timeouts) -> Self {
+        Self::with_keepalive(timeouts, IDLE_KEEPALIVE_INTERVAL).await
     }
 
     /// Starts a server with a custom IDLE keepalive interval.
-    pub async fn with_rounds(waits: Waits, still_here: Duration) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+    pub async fn with_keepalive(timeouts: Timeouts, keepalive_interval: Duration) -> Self {
+        let temp_dir = tempfile::tempdir().unwrap();
         let env = Environment::real();
-        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let options = NodeOptions::standalone(NodeId(1), temp_dir.path().join("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
-        let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
+        let options = DirectoryOptions { folder: temp_dir.path().join("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let options = StoreOptions {
             group: GroupId(1),
-            folder: folder.path().join("store"),
+            folder: temp_dir.path().join("store"),
             bootstrap: true,
             readers: 2,
         };
         let stores = Stores::single(Store::open(&node, options).await.unwrap());
-        let options = AuthOptions { folder: folder.path().join("auth"), host: HOST.into() };
+        let options = AuthOptions { folder: temp_dir.path().join("auth"), host: HOST.into() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
 
         let key = rcgen::KeyPair::generate().unwrap();
@@ -92,7 +92,7 @@ impl Server {
             .with_root_certificates(roots)
             .with_no_client_auth();
 
-        let domain = DomainId(fresh_id());
+        let domain = DomainId(new_id());
         let change = Change::PutDomain(Domain {
             id: domain,
             name: "example.test".into(),
@@ -105,16 +105,19 @@ impl Server {
         let mut ids = Vec::new();
         for name in ["ada", "bob"] {
             let account = Account {
-                id: AccountId(fresh_id()),
+                id: AccountId(new_id()),
                 domain,
                 name: name.into(),
                 display_name: name.into(),
                 addresses: vec![],
-                origin: Origin::Local,
-                state: State::Enabled,
+                origin: AccountOrigin::Local,
+                state: AccountState::Enabled,
                 published: true,
                 description: String::new(),
-                kind: Kind::User(User { password: Some(verifier.clone()), ..User::default() }),
+                kind: AccountKind::User(User {
+                    password: Some(verifier.clone()),
+                    ..User::default()
+                }),
                 created: Timestamp(0),
                 changed: Timestamp(0),
             };
@@ -122,21 +125,21 @@ impl Server {
             directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
         }
 
-        let gate = Gate::new();
-        let services = Services {
+        let limiter = ConnectionLimiter::new();
+        let services = ImapServices {
             directory: directory.clone(),
             auth: auth.clone(),
             stores: stores.clone(),
             tls: tls.unwrap(),
-            gate: gate.clone(),
+            limiter: limiter.clone(),
             env,
             host: HOST.into(),
-            source: "https://mail.example.test/source".into(),
+            source_url: "https://mail.example.test/source".into(),
         };
-        let context = Context::with_rounds(services, waits, still_here);
+        let context = ImapContext::with_keepalive(services, timeouts, keepalive_interval);
         let stop = CancellationToken::new();
         let mut addresses = Vec::new();
-        for mode in [Mode::StartTls, Mode::Tls] {
+        for mode in [TlsMode::StartTls, TlsMode::Implicit] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.push(listener.local_addr().unwrap());
             tokio::spawn(serve(listener, mode, context.clone(), stop.clone()));
@@ -147,13 +150,13 @@ impl Server {
             auth,
             ada: ids[0],
             bob: ids[1],
-            clear: addresses[0],
+            plaintext: addresses[0],
             tls: addresses[1],
             stop,
-            gate,
+            limiter,
             connector: TlsConnector::from(Arc::new(config)),
             _node: node,
-            folder,
+            temp_dir,
         }
     }
 
@@ -163,7 +166,7 @@ impl Server {
     }
 
     pub async fn disable(&self, mailbox: MailboxId) {
-        let state = State::Disabled("left the company".into());
+        let state = AccountState::Disabled("left the company".into());
         let change = Change::SetState { account: AccountId(mailbox.0), state };
         self.directory.change(actor(), change).await.unwrap();
     }
@@ -190,98 +193,98 @@ impl Server {
     pub async fn fill(&self, mailbox: MailboxId, folder: &str, count: usize) {
         let message = Message(Bytes::from_static(b"Subject: x\r\n\r\nhello\r\n"));
         let item = NewItem { message, flags: Flags::default(), received: Timestamp(1_000_000) };
-        let mut left = count;
-        while left > 0 {
-            let step = left.min(1_000);
+        let mut remaining = count;
+        while remaining > 0 {
+            let step = remaining.min(1_000);
             let messages = vec![item.clone(); step];
             let request = Request::Append { mailbox, folder: folder.into(), messages };
             let response = self.stores.request(request).await.unwrap();
             assert!(matches!(response, Response::Appended { .. }), "{response:?}");
-            left -= step;
+            remaining -= step;
         }
     }
 
     /// Overwrites the stored MIME structure as an older release wrote it, without a parser version.
     /// The store must contain exactly one message.
-    pub fn set_structure(&self, structure: &posthouse_store::Structure) {
-        let db = rusqlite::Connection::open(self.folder.path().join("store/store.db")).unwrap();
+    pub fn set_structure(&self, structure: &posthouse_store::MessageStructure) {
+        let db = rusqlite::Connection::open(self.temp_dir.path().join("store/store.db")).unwrap();
         let bytes = postcard::to_stdvec(structure).unwrap();
         assert_eq!(db.execute("UPDATE structures SET bytes = ?", [bytes]).unwrap(), 1);
     }
 
-    pub async fn connect_clear(&self) -> Client {
-        let stream = TcpStream::connect(self.clear).await.unwrap();
-        Client::new(stream).await
+    pub async fn connect_plaintext(&self) -> TestClient {
+        let stream = TcpStream::connect(self.plaintext).await.unwrap();
+        TestClient::new(stream).await
     }
 
-    pub async fn connect(&self) -> Client {
+    pub async fn connect(&self) -> TestClient {
         let stream = TcpStream::connect(self.tls).await.unwrap();
         stream.set_nodelay(true).unwrap();
         let name = ServerName::try_from(HOST).unwrap();
-        Client::new(self.connector.connect(name, stream).await.unwrap()).await
+        TestClient::new(self.connector.connect(name, stream).await.unwrap()).await
     }
 
-    pub async fn sign_on(&self, name: &str) -> Client {
+    pub async fn login(&self, name: &str) -> TestClient {
         let mut client = self.connect().await;
-        let answer = client.command(&format!("LOGIN {name} \"{PASSWORD}\"")).await;
-        assert!(answer.ok(), "{answer}");
+        let response = client.command(&format!("LOGIN {name} \"{PASSWORD}\"")).await;
+        assert!(response.is_ok(), "{response}");
         client
     }
 
     /// Performs the TLS handshake after STARTTLS has succeeded.
-    pub async fn upgrade(&self, client: Client) -> Client {
+    pub async fn upgrade(&self, client: TestClient) -> TestClient {
         let name = ServerName::try_from(HOST).unwrap();
         let stream = self.connector.connect(name, client.stream).await.unwrap();
-        Client { stream: Box::new(stream), ..Client::empty() }
+        TestClient { stream: Box::new(stream), ..TestClient::empty() }
     }
 }
 
 pub trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
-pub struct Client {
+pub struct TestClient {
     pub stream: Box<dyn Io>,
     pub greeting: String,
     buffer: Vec<u8>,
-    next: u32,
+    tag_counter: u32,
 }
 
 /// All response lines up to and including the tagged one.
-pub struct Answer(pub String);
+pub struct TaggedResponse(pub String);
 
-impl std::fmt::Display for Answer {
+impl std::fmt::Display for TaggedResponse {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl Answer {
-    pub fn last(&self) -> &str {
+impl TaggedResponse {
+    pub fn last_line(&self) -> &str {
         self.0.trim_end().rsplit("\r\n").next().unwrap_or_default()
     }
 
-    pub fn ok(&self) -> bool {
-        self.last().split(' ').nth(1) == Some("OK")
+    pub fn is_ok(&self) -> bool {
+        self.last_line().split(' ').nth(1) == Some("OK")
     }
 
-    pub fn has(&self, text: &str) -> bool {
+    pub fn contains(&self, text: &str) -> bool {
         self.0.contains(text)
     }
 }
 
-impl Client {
+impl TestClient {
     fn empty() -> Self {
         Self {
             stream: Box::new(tokio::io::empty()),
             greeting: String::new(),
             buffer: vec![],
-            next: 0,
+            tag_counter: 0,
         }
     }
 
     async fn new(stream: impl Io + 'static) -> Self {
         let mut client = Self { stream: Box::new(stream), ..Self::empty() };
-        client.greeting = client.line().await.unwrap_or_default();
+        client.greeting = client.read_line().await.unwrap_or_default();
         client
     }
 
@@ -291,14 +294,14 @@ impl Client {
     }
 
     /// Returns the next line without its CRLF, or `None` when the connection is closed.
-    pub async fn line(&mut self) -> Option<String> {
+    pub async fn read_line(&mut self) -> Option<String> {
         loop {
             if let Some(at) = self.buffer.windows(2).position(|pair| pair == b"\r\n") {
                 let line: Vec<u8> = self.buffer.drain(..at + 2).collect();
                 return Some(String::from_utf8_lossy(&line[..at]).into_owned());
             }
             let mut chunk = vec![0; 64 * 1024];
-            let read = timeout(PATIENCE, self.stream.read(&mut chunk)).await;
+            let read = timeout(TEST_TIMEOUT, self.stream.read(&mut chunk)).await;
             match read.expect("the server says nothing") {
                 Ok(count) if count > 0 => self.buffer.extend_from_slice(&chunk[..count]),
                 _ => return None,
@@ -307,16 +310,16 @@ impl Client {
     }
 
     /// Sends a command and reads its complete response.
-    pub async fn command(&mut self, command: &str) -> Answer {
-        self.next += 1;
-        let tag = format!("t{}", self.next);
+    pub async fn command(&mut self, command: &str) -> TaggedResponse {
+        self.tag_counter += 1;
+        let tag = format!("t{}", self.tag_counter);
         self.send(format!("{tag} {command}\r\n").as_bytes()).await;
-        self.answer(&tag).await
+        self.read_response(&tag).await
     }
 
-    pub async fn answer(&mut self, tag: &str) -> Answer {
+    pub async fn read_response(&mut self, tag: &str) -> TaggedResponse {
         let (mut all, start) = (String::new(), format!("{tag} "));
-        while let Some(line) = self.line().await {
+        while let Some(line) = self.read_line().await {
             let last = line.starts_with(&start);
             all.push_str(&line);
             all.push_str("\r\n");
@@ -324,22 +327,22 @@ impl Client {
                 break;
             }
         }
-        Answer(all)
+        TaggedResponse(all)
     }
 
-    pub async fn append(&mut self, folder: &str, message: &[u8]) -> Answer {
-        self.next += 1;
-        let tag = format!("t{}", self.next);
+    pub async fn append(&mut self, folder: &str, message: &[u8]) -> TaggedResponse {
+        self.tag_counter += 1;
+        let tag = format!("t{}", self.tag_counter);
         self.send(format!("{tag} APPEND {folder} {{{}+}}\r\n", message.len()).as_bytes()).await;
         self.send(message).await;
         self.send(b"\r\n").await;
-        self.answer(&tag).await
+        self.read_response(&tag).await
     }
 
     /// Reads until the connection is closed.
-    pub async fn end(&mut self) -> String {
+    pub async fn read_to_end(&mut self) -> String {
         let mut all = String::new();
-        while let Some(line) = self.line().await {
+        while let Some(line) = self.read_line().await {
             all.push_str(&line);
             all.push('\n');
         }

@@ -19,10 +19,10 @@ pub enum RequestError {
 
 impl RequestError {
     /// Returns the error as a problem details object (RFC 7807).
-    pub fn problem(&self, status: u16) -> Value {
+    pub fn to_problem_details(&self, status: u16) -> Value {
         let (kind, detail) = match self {
             Self::NotJson => ("notJSON", "the request is not JSON, or not called so".to_owned()),
-            Self::NotRequest(why) => ("notRequest", why.clone()),
+            Self::NotRequest(reason) => ("notRequest", reason.clone()),
             Self::UnknownCapability(name) => ("unknownCapability", format!("{name} is not known")),
             Self::Limit(name) => ("limit", format!("beyond {name}: the session names its value")),
         };
@@ -49,13 +49,13 @@ impl MethodError {
         Self { kind, description: description.into() }
     }
 
-    pub fn invalid(description: impl Into<String>) -> Self {
+    pub fn invalid_arguments(description: impl Into<String>) -> Self {
         Self::new("invalidArguments", description)
     }
 
     /// Returns the arguments of the `error` response.
-    pub fn json(&self) -> Value {
-        described(self.kind, &self.description).into()
+    pub fn to_json(&self) -> Value {
+        error_object(self.kind, &self.description).into()
     }
 }
 
@@ -65,7 +65,7 @@ pub struct SetError(pub Object);
 
 impl SetError {
     pub fn new(kind: &str, description: impl AsRef<str>) -> Self {
-        Self(described(kind, description.as_ref()))
+        Self(error_object(kind, description.as_ref()))
     }
 
     pub fn not_found() -> Self {
@@ -77,7 +77,7 @@ impl SetError {
     }
 
     /// Returns an `invalidProperties` error for one property.
-    pub fn invalid(property: &str, description: impl AsRef<str>) -> Self {
+    pub fn invalid_property(property: &str, description: impl AsRef<str>) -> Self {
         Self::new("invalidProperties", description).with("properties", json!([property]))
     }
 
@@ -96,7 +96,7 @@ impl From<MethodError> for SetError {
     }
 }
 
-fn described(kind: &str, description: &str) -> Object {
+fn error_object(kind: &str, description: &str) -> Object {
     let mut object = Object::from_iter([("type".to_owned(), json!(kind))]);
     if !description.is_empty() {
         object.insert("description".to_owned(), json!(description));

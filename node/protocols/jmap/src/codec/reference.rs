@@ -3,39 +3,39 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{MethodError, Object, limits, pointer::steps};
+use super::{MethodError, Object, limits, pointer::parse_pointer};
 
 /// The estimated memory cost of one JSON value in bytes, excluding its text.
-const VALUE: usize = 32;
+const VALUE_OVERHEAD: usize = 32;
 
 /// The method responses that a request has produced so far.
 #[derive(Default)]
-pub struct Answers {
-    all: Vec<(String, Value, String)>,
+pub struct MethodResponses {
+    responses: Vec<(String, Value, String)>,
     /// The estimated size of the responses in bytes.
     size: usize,
     /// The estimated number of bytes traversed and copied for result references. Each reference can
     /// double the size of the responses.
-    taken: usize,
+    referenced_bytes: usize,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Reference {
+struct ResultReference {
     result_of: String,
     name: String,
     path: String,
 }
 
-impl Answers {
+impl MethodResponses {
     pub fn push(&mut self, name: String, arguments: Value, id: String) {
-        self.size += size(&arguments);
-        self.all.push((name, arguments, id));
+        self.size += estimate_size(&arguments);
+        self.responses.push((name, arguments, id));
     }
 
     /// Returns whether the responses exceed the size limit, in which case no further method is run.
     pub fn is_full(&self) -> bool {
-        self.size > limits::ANSWERS
+        self.size > limits::MAX_RESPONSE_SIZE
     }
 
     /// Returns the value of `methodResponses`.
@@ -43,7 +43,7 @@ impl Answers {
         let one = |(name, arguments, id): (String, Value, String)| {
             Value::Array(vec![name.into(), arguments, id.into()])
         };
-        self.all.into_iter().map(one).collect()
+        self.responses.into_iter().map(one).collect()
     }
 
     /// Replaces each result reference in `arguments` with the value that it refers to.
@@ -54,62 +54,73 @@ impl Answers {
             let reference = arguments.remove(&name).unwrap_or_default();
             let name = &name[1..];
             if arguments.contains_key(name) {
-                return Err(MethodError::invalid(format!("{name} is given twice")));
+                return Err(MethodError::invalid_arguments(format!("{name} is given twice")));
             }
-            let reference = Reference::deserialize(reference).map_err(|_| wrong("is none"))?;
-            arguments.insert(name.to_owned(), self.follow(&reference)?);
+            let reference = ResultReference::deserialize(reference)
+                .map_err(|_| invalid_reference("is none"))?;
+            arguments.insert(name.to_owned(), self.resolve_reference(&reference)?);
         }
         Ok(arguments)
     }
 
-    fn follow(&mut self, reference: &Reference) -> Result<Value, MethodError> {
-        let first = self.all.iter().find(|(_, _, id)| *id == reference.result_of);
-        let (_, answer, _) = first
+    fn resolve_reference(&mut self, reference: &ResultReference) -> Result<Value, MethodError> {
+        let first = self.responses.iter().find(|(_, _, id)| *id == reference.result_of);
+        let (_, response, _) = first
             .filter(|(name, _, _)| *name == reference.name)
-            .ok_or_else(|| wrong("names no earlier answer"))?;
+            .ok_or_else(|| invalid_reference("names no earlier answer"))?;
         let path = match reference.path.strip_prefix('/') {
-            Some(path) => steps(path),
+            Some(path) => parse_pointer(path),
             None if reference.path.is_empty() => Vec::new(),
-            None => return Err(wrong("has a path without a slash")),
+            None => return Err(invalid_reference("has a path without a slash")),
         };
-        find(answer, &path, &mut self.taken)
+        evaluate_pointer(response, &path, &mut self.referenced_bytes)
     }
 }
 
-fn find(value: &Value, path: &[String], taken: &mut usize) -> Result<Value, MethodError> {
-    *taken += if path.is_empty() { size(value) } else { VALUE };
-    if *taken > limits::REQUEST {
+fn evaluate_pointer(
+    value: &Value,
+    path: &[String],
+    referenced_bytes: &mut usize,
+) -> Result<Value, MethodError> {
+    *referenced_bytes += if path.is_empty() { estimate_size(value) } else { VALUE_OVERHEAD };
+    if *referenced_bytes > limits::MAX_SIZE_REQUEST {
         return Err(MethodError::new("requestTooLarge", "references copy too much"));
     }
-    let Some((step, rest)) = path.split_first() else { return Ok(value.clone()) };
-    let within = match value {
-        Value::Array(all) if step == "*" => {
+    let Some((segment, rest)) = path.split_first() else { return Ok(value.clone()) };
+    let child = match value {
+        Value::Array(all) if segment == "*" => {
             let mut found = Vec::new();
             for one in all {
-                match find(one, rest, taken)? {
+                match evaluate_pointer(one, rest, referenced_bytes)? {
                     Value::Array(several) => found.extend(several),
                     single => found.push(single),
                 }
             }
             return Ok(found.into());
         }
-        Value::Array(all) => step.parse().ok().and_then(|index: usize| all.get(index)),
-        Value::Object(object) => object.get(step),
+        Value::Array(all) => segment.parse().ok().and_then(|index: usize| all.get(index)),
+        Value::Object(object) => object.get(segment),
         _ => None,
     };
-    find(within.ok_or_else(|| wrong("has a path that leads nowhere"))?, rest, taken)
+    evaluate_pointer(
+        child.ok_or_else(|| invalid_reference("has a path that leads nowhere"))?,
+        rest,
+        referenced_bytes,
+    )
 }
 
-fn size(value: &Value) -> usize {
+fn estimate_size(value: &Value) -> usize {
     let within = match value {
         Value::String(text) => text.len(),
-        Value::Array(all) => all.iter().map(size).sum(),
-        Value::Object(all) => all.iter().map(|(name, value)| name.len() + size(value)).sum(),
+        Value::Array(all) => all.iter().map(estimate_size).sum(),
+        Value::Object(all) => {
+            all.iter().map(|(name, value)| name.len() + estimate_size(value)).sum()
+        }
         _ => 0,
     };
-    VALUE + within
+    VALUE_OVERHEAD + within
 }
 
-fn wrong(what: &str) -> MethodError {
+fn invalid_reference(what: &str) -> MethodError {
     MethodError::new("invalidResultReference", format!("the reference {what}"))
 }

@@ -9,19 +9,19 @@ use super::{Object, RequestError};
 /// Request limits. The Session object advertises those that RFC 8620 defines.
 pub mod limits {
     /// The maximum size of a request in bytes.
-    pub const REQUEST: usize = 10_000_000;
-    pub const CALLS: usize = 32;
-    pub const GET: usize = 500;
-    pub const SET: usize = 500;
+    pub const MAX_SIZE_REQUEST: usize = 10_000_000;
+    pub const MAX_CALLS_IN_REQUEST: usize = 32;
+    pub const MAX_OBJECTS_IN_GET: usize = 500;
+    pub const MAX_OBJECTS_IN_SET: usize = 500;
     /// The maximum number of ids in one `/query` or `/changes` response.
-    pub const IDS: usize = 5000;
+    pub const MAX_IDS: usize = 5000;
     /// The maximum number of properties that one call may request.
-    pub const PROPERTIES: usize = 200;
+    pub const MAX_PROPERTIES: usize = 200;
     /// The maximum number of concurrent requests per user on one node. The same limit applies
     /// separately to uploads.
-    pub const AT_ONCE: usize = 8;
+    pub const MAX_CONCURRENT: usize = 8;
     /// The approximate response size, in bytes, at which processing of a request stops.
-    pub const ANSWERS: usize = 64 << 20;
+    pub const MAX_RESPONSE_SIZE: usize = 64 << 20;
 }
 
 /// One method call.
@@ -42,12 +42,12 @@ pub struct Request {
     /// The method calls, in execution order.
     pub calls: Vec<Invocation>,
     /// A map from creation id to record id.
-    pub created: Option<BTreeMap<String, String>>,
+    pub created_ids: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Sent {
+struct RawRequest {
     using: Vec<String>,
     method_calls: Vec<(String, Object, String)>,
     created_ids: Option<BTreeMap<String, String>>,
@@ -55,8 +55,8 @@ struct Sent {
 
 impl Request {
     /// Parses a request body and enforces the size and call limits.
-    pub fn read(bytes: &[u8]) -> Result<Self, RequestError> {
-        if bytes.len() > limits::REQUEST {
+    pub fn parse(bytes: &[u8]) -> Result<Self, RequestError> {
+        if bytes.len() > limits::MAX_SIZE_REQUEST {
             return Err(RequestError::Limit("maxSizeRequest"));
         }
         let value: serde_json::Value =
@@ -64,13 +64,13 @@ impl Request {
         if !value.is_object() {
             return Err(RequestError::NotRequest("a request is an object".to_owned()));
         }
-        let sent =
-            Sent::deserialize(value).map_err(|why| RequestError::NotRequest(why.to_string()))?;
-        if sent.method_calls.len() > limits::CALLS {
+        let raw = RawRequest::deserialize(value)
+            .map_err(|error| RequestError::NotRequest(error.to_string()))?;
+        if raw.method_calls.len() > limits::MAX_CALLS_IN_REQUEST {
             return Err(RequestError::Limit("maxCallsInRequest"));
         }
         let call = |(name, arguments, id)| Invocation { name, arguments, id };
-        let calls = sent.method_calls.into_iter().map(call).collect();
-        Ok(Self { using: sent.using, calls, created: sent.created_ids })
+        let calls = raw.method_calls.into_iter().map(call).collect();
+        Ok(Self { using: raw.using, calls, created_ids: raw.created_ids })
     }
 }

@@ -13,66 +13,68 @@ fn reference(id: &str, path: &str) -> Value {
 
 #[test]
 fn references_follow_paths_and_flatten_lists() {
-    let mut answers = Answers::default();
-    let answer = json!({ "list": [{ "a/b": ["1", "2"] }, { "a/b": ["3"] }] });
-    answers.push("X/get".into(), answer, "0".into());
-    let mut found = |arguments| answers.resolve(object(arguments)).map_err(|error| error.kind);
+    let mut responses = MethodResponses::default();
+    let response = json!({ "list": [{ "a/b": ["1", "2"] }, { "a/b": ["3"] }] });
+    responses.push("X/get".into(), response, "0".into());
+    let mut found = |arguments| responses.resolve(object(arguments)).map_err(|error| error.kind);
     let all = found(json!({ "#ids": reference("0", "/list/*/a~1b") })).unwrap();
     assert_eq!(all["ids"], json!(["1", "2", "3"]));
     assert_eq!(found(json!({ "#x": reference("0", "/list/1/a~1b/0") })).unwrap()["x"], "3");
-    for wrong in [reference("1", "/list"), reference("0", "/no"), reference("0", "list"), json!(1)]
+    for invalid in
+        [reference("1", "/list"), reference("0", "/no"), reference("0", "list"), json!(1)]
     {
-        assert_eq!(found(json!({ "#ids": wrong })), Err("invalidResultReference"));
+        assert_eq!(found(json!({ "#ids": invalid })), Err("invalidResultReference"));
     }
     assert_eq!(found(json!({ "ids": [], "#ids": reference("0", "") })), Err("invalidArguments"));
 }
 
 #[test]
-fn references_that_multiply_an_answer_end_early_a16() {
-    let mut answers = Answers::default();
-    answers.push("X/get".into(), json!({ "text": "x".repeat(1000) }), "0".into());
-    let rounds = (0..limits::CALLS).take_while(|round| {
+fn amplifying_result_references_hit_the_size_limit_a16() {
+    let mut responses = MethodResponses::default();
+    responses.push("X/get".into(), json!({ "text": "x".repeat(1000) }), "0".into());
+    let rounds = (0..limits::MAX_CALLS_IN_REQUEST).take_while(|round| {
         let tenfold = (0..10).map(|n| (format!("#{n}"), reference(&round.to_string(), "")));
-        let resolved = answers.resolve(tenfold.collect());
+        let resolved = responses.resolve(tenfold.collect());
         resolved
-            .map(|all| answers.push("X/get".into(), all.into(), (round + 1).to_string()))
+            .map(|all| responses.push("X/get".into(), all.into(), (round + 1).to_string()))
             .is_ok()
     });
     assert_eq!(rounds.count(), 3);
 }
 
 #[test]
-fn patches_change_only_what_they_name() {
+fn patch_changes_only_the_given_paths() {
     let before = object(json!({ "a": { "x": 1, "y": 2 }, "list": [1] }));
     let patched = |with| {
         let mut record = before.clone();
-        patch(&mut record, &object(with)).map(|()| Value::from(record))
+        apply_patch(&mut record, &object(with)).map(|()| Value::from(record))
     };
     let after = patched(json!({ "a/x": null, "a/z~1": 3, "list": [2] }));
     assert_eq!(after, Ok(json!({ "a": { "y": 2, "z/": 3 }, "list": [2] })));
-    for wrong in [json!({ "list/0": 2 }), json!({ "b/c": 1 }), json!({ "a": {}, "a/x": 1 })] {
-        assert_eq!(patched(wrong).unwrap_err().0["type"], "invalidPatch");
+    for invalid in [json!({ "list/0": 2 }), json!({ "b/c": 1 }), json!({ "a": {}, "a/x": 1 })] {
+        assert_eq!(patched(invalid).unwrap_err().0["type"], "invalidPatch");
     }
 }
 
 #[test]
-fn windows_count_from_either_end_or_an_anchor() {
+fn query_window_counts_from_either_end_or_an_anchor() {
     let all = ["a", "b", "c", "d"].map(String::from);
-    for (asked, position, ids) in [
+    for (requested, position, ids) in [
         (json!({ "position": 1, "limit": 2 }), 1, json!(["b", "c"])),
         (json!({ "position": -1 }), 3, json!(["d"])),
         (json!({ "position": -9, "limit": 1 }), 0, json!(["a"])),
         (json!({ "position": 9 }), 4, json!([])),
         (json!({ "anchor": "c", "anchorOffset": -1, "position": 3, "limit": 1 }), 1, json!(["b"])),
     ] {
-        let answer = Query::read(&object(asked)).unwrap().window.cut("1", &all).unwrap();
-        assert_eq!((&answer["position"], &answer["ids"]), (&json!(position), &ids));
+        let response =
+            QueryRequest::parse(&object(requested)).unwrap().window.paginate("1", &all).unwrap();
+        assert_eq!((&response["position"], &response["ids"]), (&json!(position), &ids));
     }
-    assert!(Query::read(&object(json!({ "limit": -1 }))).is_err());
+    assert!(QueryRequest::parse(&object(json!({ "limit": -1 }))).is_err());
 }
 
 #[test]
-fn a_changed_request_is_read_as_it_stands_or_refused() {
+fn mutated_request_is_parsed_exactly_or_rejected() {
     let sample = json!({ "using": ["a"], "methodCalls": [
         ["X/get", { "ids": ["1"], "list": [{ "k": [1] }], "list/0": 1 }, "0"],
         ["X/set", { "#destroy": reference("0", "/list/*/k"), "create": { "n": {} } }, "1"],
@@ -84,7 +86,7 @@ fn a_changed_request_is_read_as_it_stands_or_refused() {
         let at = random.random_range(0..bytes.len());
         bytes[at] = sample[random.random_range(0..sample.len())];
         fuzz(&bytes);
-        if let Ok(request) = Request::read(&bytes) {
+        if let Ok(request) = Request::parse(&bytes) {
             let sent: Value = serde_json::from_slice(&bytes).unwrap();
             let calls =
                 request.calls.iter().map(|call| json!([call.name, call.arguments, call.id]));

@@ -1,80 +1,80 @@
 //! `ContactCard/query`, including the global address list. The search runs on the calendar
 //! service's cached card listings.
 
-use posthouse_calendar::Fault;
-use posthouse_groupware::js::{Field, Sought, Words};
+use posthouse_calendar::CalendarError;
+use posthouse_groupware::js::{CardField, CardSearchText, SearchTerms};
 use serde_json::Value;
 
 use super::{
-    filter::{Filter, folders},
-    kind::{COMPANY, Id, Kind, colleague_id, folder_id},
+    filter::{Filter, parse_folder_ids},
+    kind::{GAL_ID, RecordId, RecordKind, folder_id, gal_card_id},
 };
 use crate::{
-    codec::{MethodError, Object, Query},
-    serve::{Answer, Call},
+    codec::{MethodError, Object, QueryRequest},
+    server::{MethodCall, MethodResult},
 };
 
-enum Condition {
-    In(Vec<String>),
+enum CardCondition {
+    InAddressBook(Vec<String>),
     Uid(String),
     Member(String),
     Kind(String),
-    Words(Option<Field>, Sought),
+    Text(Option<CardField>, SearchTerms),
 }
 
-fn condition(call: &Call, name: &str, value: &Value) -> Option<Condition> {
+fn parse_condition(call: &MethodCall, name: &str, value: &Value) -> Option<CardCondition> {
     let uid = || Some(value.as_str()?.trim_start_matches("urn:uuid:").to_owned());
     let field = match name {
-        "inAddressBook" => return folders(call, value).map(Condition::In),
-        "uid" => return uid().map(Condition::Uid),
-        "hasMember" => return uid().map(Condition::Member),
-        "kind" => return Some(Condition::Kind(value.as_str()?.to_owned())),
+        "inAddressBook" => return parse_folder_ids(call, value).map(CardCondition::InAddressBook),
+        "uid" => return uid().map(CardCondition::Uid),
+        "hasMember" => return uid().map(CardCondition::Member),
+        "kind" => return Some(CardCondition::Kind(value.as_str()?.to_owned())),
         "text" => None,
-        "name" | "name/given" | "name/surname" | "nickname" => Some(Field::Name),
-        "email" => Some(Field::Email),
-        "phone" => Some(Field::Phone),
-        "organization" => Some(Field::Organization),
-        "note" | "address" => Some(Field::Note),
+        "name" | "name/given" | "name/surname" | "nickname" => Some(CardField::Name),
+        "email" => Some(CardField::Email),
+        "phone" => Some(CardField::Phone),
+        "organization" => Some(CardField::Organization),
+        "note" | "address" => Some(CardField::Note),
         _ => return None,
     };
-    Some(Condition::Words(field, Sought::new(value.as_str()?)))
+    Some(CardCondition::Text(field, SearchTerms::new(value.as_str()?)))
 }
 
-fn fits(filter: &Filter<Condition>, folder: &str, card: &Words) -> bool {
-    filter.holds(&|condition| match condition {
-        Condition::In(ids) => ids.iter().any(|id| id == folder),
-        Condition::Uid(uid) => card.uid == *uid,
-        Condition::Member(uid) => card.members.contains(uid),
-        Condition::Kind(kind) => card.kind == *kind,
-        Condition::Words(field, sought) => card.has(*field, sought),
+fn card_matches(filter: &Filter<CardCondition>, folder: &str, card: &CardSearchText) -> bool {
+    filter.matches(&|condition| match condition {
+        CardCondition::InAddressBook(ids) => ids.iter().any(|id| id == folder),
+        CardCondition::Uid(uid) => card.uid == *uid,
+        CardCondition::Member(uid) => card.members.contains(uid),
+        CardCondition::Kind(kind) => card.kind == *kind,
+        CardCondition::Text(field, terms) => card.matches(*field, terms),
     })
 }
 
-pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
-    let (Query { filter, sort, window }, planner) =
-        (Query::read(&arguments)?, &call.context.planner);
-    let filter = Filter::read(filter.as_ref(), &|name, value| condition(call, name, value))?;
+pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let (QueryRequest { filter, sort, window }, service) =
+        (QueryRequest::parse(&arguments)?, &call.context.calendar_service);
+    let filter = Filter::parse(filter.as_ref(), &|name, value| parse_condition(call, name, value))?;
     if sort
         .iter()
         .any(|by| !by.is_ascending() || !["name", "name/given"].contains(&by.property.as_str()))
     {
         return Err(MethodError::new("unsupportedSort", "cards are in the order of their names"));
     }
-    let places = call.places(Kind::Card).await?;
-    let state = call.state(&places, Kind::Card).await?.to_string();
-    let is_asked = |id: &str| {
-        let leaves_out = |needed: &&Condition| matches!(needed, Condition::In(ids) if !ids.iter().any(|one| one == id));
-        !filter.needed().iter().any(leaves_out)
+    let views = call.folder_views(RecordKind::Card).await?;
+    let state = call.record_state(&views, RecordKind::Card).await?.to_string();
+    let is_searched = |id: &str| {
+        let excludes = |needed: &&CardCondition| matches!(needed, CardCondition::InAddressBook(ids) if !ids.iter().any(|one| one == id));
+        !filter.required_conditions().iter().any(excludes)
     };
     let mut lists = Vec::new();
-    for place in &places {
-        let id = folder_id(place.folder.id);
-        if place.folder.exists > 0 && is_asked(&id) {
-            lists.push((id, planner.listed(place).await?));
+    for view in &views {
+        let id = folder_id(view.folder.id);
+        if view.folder.exists > 0 && is_searched(&id) {
+            lists.push((id, service.card_index(view).await?));
         }
     }
-    let book = match call.has_company(Kind::Card) && is_asked(COMPANY) {
-        true => Some(planner.company(&call.viewer.identity.account).await?),
+    let book = match call.has_gal(RecordKind::Card) && is_searched(GAL_ID) {
+        true => Some(service.address_list(&call.viewer.identity.account).await?),
         false => None,
     };
     let is_light = lists.iter().map(|(_, list)| list.len()).sum::<usize>()
@@ -85,17 +85,22 @@ pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
         // window allows it.
         let first = usize::try_from(window.position.unwrap_or(0)).ok();
         let first = first.filter(|_| window.anchor.is_none() && !window.wants_total());
-        let most = first.map_or(usize::MAX, |first| first.saturating_add(window.most()));
+        let max = first.map_or(usize::MAX, |first| first.saturating_add(window.max_ids()));
         let mut found: Vec<(&str, String)> = Vec::new();
         for (folder, list) in &lists {
-            let own = list.iter().filter(|(_, card)| fits(&filter, folder, card)).take(most);
-            found.extend(own.map(|(id, card)| (card.shown(), Id::whole(*id).to_string())));
+            let own = list.iter().filter(|(_, card)| card_matches(&filter, folder, card)).take(max);
+            found.extend(
+                own.map(|(id, card)| (card.sort_key(), RecordId::from_object(*id).to_string())),
+            );
         }
-        let colleagues = book.iter().flat_map(|book| book.in_order());
-        let colleagues = colleagues.filter(|card| fits(&filter, COMPANY, &card.words)).take(most);
-        found.extend(colleagues.map(|card| (card.words.shown(), colleague_id(card.id))));
+        let colleagues = book.iter().flat_map(|book| book.sorted_cards());
+        let colleagues =
+            colleagues.filter(|card| card_matches(&filter, GAL_ID, &card.search_text)).take(max);
+        found.extend(colleagues.map(|card| (card.search_text.sort_key(), gal_card_id(card.id))));
         found.sort_by_key(|(shown, _)| *shown);
-        Ok::<_, Fault>(window.cut(&state, &found.into_iter().map(|(_, id)| id).collect::<Vec<_>>()))
+        Ok::<_, CalendarError>(
+            window.paginate(&state, &found.into_iter().map(|(_, id)| id).collect::<Vec<_>>()),
+        )
     };
-    planner.work(is_light, search).await?
+    service.compute(is_light, search).await?
 }

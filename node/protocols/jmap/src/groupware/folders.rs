@@ -1,145 +1,175 @@
 //! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
-    Fault, Place,
-    property::{self, Name},
+    CalendarError, CollectionView,
+    property::{self, PropertyName},
 };
-use posthouse_directory::{Access, Share};
+use posthouse_directory::{Share, ShareAccess};
 use posthouse_store::{MailboxId, ObjectChange, Property, Request, Response};
 use serde_json::{Value, json};
 
 use super::{
-    kind::{COMPANY, Kind, folder_id},
-    need,
-    places::digest,
-    rights,
+    kind::{GAL_ID, RecordKind, folder_id},
+    lookup::digest,
+    require_access, rights,
 };
 use crate::{
-    codec::{Changes, Get, Object, Set, SetError, patch},
-    serve::{Account, Answer, Call, Context},
+    codec::{ChangesRequest, GetRequest, Object, SetError, SetRequest, apply_patch},
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult},
 };
 
 /// The maximum length of a folder name in bytes.
-const MAX_NAME: usize = 255;
+const MAX_NAME_LEN: usize = 255;
 
-fn description(kind: Kind) -> Name {
-    if kind == Kind::Card { property::BOOK_DESCRIPTION } else { property::DESCRIPTION }
+fn description_property(kind: RecordKind) -> PropertyName {
+    if kind == RecordKind::Card {
+        property::ADDRESS_BOOK_DESCRIPTION
+    } else {
+        property::DESCRIPTION
+    }
 }
 
 /// Validates and normalises a hexadecimal colour or a CSS colour name. The alpha digits of
 /// `#rrggbbaa` are dropped.
-fn color(text: &str) -> Option<String> {
-    let is_right = match text.strip_prefix('#') {
+fn normalise_color(text: &str) -> Option<String> {
+    let is_valid = match text.strip_prefix('#') {
         Some(digits) => {
             [3, 6, 8].contains(&digits.len()) && digits.bytes().all(|one| one.is_ascii_hexdigit())
         }
         None => (3..=20).contains(&text.len()) && text.bytes().all(|one| one.is_ascii_alphabetic()),
     };
     let length = if text.starts_with('#') { 7 } else { text.len() };
-    is_right.then(|| text.get(..length).unwrap_or(text).to_ascii_lowercase())
+    is_valid.then(|| text.get(..length).unwrap_or(text).to_ascii_lowercase())
 }
 
-fn record(context: &Context, account: &Account, place: &Place, kind: Kind) -> Value {
-    let (folder, said) = (&place.folder, |name| property::text(&place.folder, name));
-    let opened = account.opened.as_ref();
+fn folder_record(
+    context: &JmapContext,
+    account: &JmapAccount,
+    view: &CollectionView,
+    kind: RecordKind,
+) -> Value {
+    let (folder, property_text) = (&view.folder, |name| property::text(&view.folder, name));
+    let shared_access = account.shared_access.as_ref();
     let mut record = json!({
         "id": folder_id(folder.id),
-        "name": folder.property(Property::NAME).unwrap_or(&place.slug),
-        "description": said(description(kind)),
-        "sortOrder": said(property::ORDER).and_then(|order| order.trim().parse::<u32>().ok()).unwrap_or(0),
+        "name": folder.property(Property::NAME).unwrap_or(&view.slug),
+        "description": property_text(description_property(kind)),
+        "sortOrder": property_text(property::ORDER).and_then(|order| order.trim().parse::<u32>().ok()).unwrap_or(0),
         "isDefault": false,
-        "isSubscribed": opened.is_none_or(|one| one.is_subscribed(folder.id.0) && one.is_subscribed(Share::ALL)),
-        "shareWith": rights::share_with(&context.directory, place, kind),
-        "myRights": rights::rights(kind, place.access),
+        "isSubscribed": shared_access.is_none_or(|one| one.is_subscribed(folder.id.0) && one.is_subscribed(Share::ALL)),
+        "shareWith": rights::share_with(&context.directory, view, kind),
+        "myRights": rights::rights(kind, view.access),
     });
-    if folder.purpose != kind.purpose() {
+    if folder.purpose != kind.folder_use() {
         record["myRights"]["mayDelete"] = json!(false);
         record["myRights"]["mayShare"] = json!(false);
     }
-    if kind != Kind::Card {
-        let counts = account.is_own()
-            && folder.purpose == Kind::Event.purpose()
+    if kind != RecordKind::Card {
+        let affects_availability = account.is_own()
+            && folder.purpose == RecordKind::Event.folder_use()
             && !property::is_transparent(folder);
-        let has_zone = said(property::ZONE_NAME).or_else(|| said(property::ZONE));
-        record["color"] = json!(said(property::COLOR).and_then(|text| color(text.trim())));
-        record["isVisible"] = json!(said(property::VISIBLE).is_none_or(|is| is.trim() != "0"));
-        record["includeInAvailability"] = json!(if counts { "all" } else { "none" });
-        record["timeZone"] =
-            json!(has_zone.and_then(|_| context.planner.zones_of(place).home_name()));
+        let has_zone =
+            property_text(property::TIME_ZONE_ID).or_else(|| property_text(property::TIME_ZONE));
+        record["color"] =
+            json!(property_text(property::COLOR).and_then(|text| normalise_color(text.trim())));
+        record["isVisible"] =
+            json!(property_text(property::VISIBLE).is_none_or(|is| is.trim() != "0"));
+        record["includeInAvailability"] = json!(if affects_availability { "all" } else { "none" });
+        record["timeZone"] = json!(
+            has_zone.and_then(|_| context.calendar_service.time_zones(view).default_iana_name())
+        );
     }
     record
 }
 
-pub(super) fn all(
-    context: &Context,
-    account: &Account,
-    places: &[Place],
-    kind: Kind,
+pub(super) fn folder_records(
+    context: &JmapContext,
+    account: &JmapAccount,
+    views: &[CollectionView],
+    kind: RecordKind,
 ) -> Vec<Value> {
     let mut all: Vec<Value> =
-        places.iter().map(|place| record(context, account, place, kind)).collect();
+        views.iter().map(|view| folder_record(context, account, view, kind)).collect();
     if let Some(first) = all.first_mut().filter(|_| account.is_own()) {
         first["isDefault"] = json!(true);
     }
-    if kind == Kind::Card && account.is_own() {
+    if kind == RecordKind::Card && account.is_own() {
         all.push(json!({
-            "id": COMPANY, "name": posthouse_calendar::COMPANY, "description": null, "sortOrder": 0, "isDefault": false,
-            "isSubscribed": true, "shareWith": null, "myRights": rights::rights(kind, Some(Access::Read)),
+            "id": GAL_ID, "name": posthouse_calendar::ADDRESS_LIST_NAME, "description": null, "sortOrder": 0, "isDefault": false,
+            "isSubscribed": true, "shareWith": null, "myRights": rights::rights(kind, Some(ShareAccess::Read)),
         }));
     }
     all
 }
 
-pub(super) fn state(all: &[Value]) -> String {
+pub(super) fn state_of(all: &[Value]) -> String {
     digest(&all.iter().map(Value::to_string).collect::<String>())
 }
 
-async fn present(call: &Call, kind: Kind) -> Result<Vec<Value>, Fault> {
-    Ok(all(&call.context, &call.account, &call.places(kind).await?, kind))
+async fn current_records(call: &MethodCall, kind: RecordKind) -> Result<Vec<Value>, CalendarError> {
+    Ok(folder_records(&call.context, &call.account, &call.folder_views(kind).await?, kind))
 }
 
-pub(super) async fn get(call: &mut Call, arguments: Object, kind: Kind) -> Answer {
-    let (get, all) = (Get::read(&arguments)?, present(call, kind).await?);
-    Ok(get.answer(&state(&all), all))
+pub(super) async fn get(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    let (get, all) = (GetRequest::parse(&arguments)?, current_records(call, kind).await?);
+    Ok(get.response(&state_of(&all), all))
 }
 
-pub(super) async fn changes(call: &mut Call, arguments: Object, kind: Kind) -> Answer {
-    Changes::read(&arguments)?.none_but(&state(&present(call, kind).await?))
+pub(super) async fn changes(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    ChangesRequest::parse(&arguments)?
+        .unchanged_response(&state_of(&current_records(call, kind).await?))
 }
 
-pub(super) async fn set(call: &mut Call, arguments: Object, kind: Kind) -> Answer {
-    let set = Set::read(&arguments)?;
-    let mut answer = set.begin(&state(&present(call, kind).await?))?;
-    for (name, wanted) in &set.create {
-        let made = create(call, kind, wanted.clone().into()).await;
-        if let Some(id) = made.as_ref().ok().and_then(|made| made["id"].as_str()) {
-            call.created.insert(name.clone(), id.to_owned());
+pub(super) async fn set(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    let set = SetRequest::parse(&arguments)?;
+    let mut response = set.begin_response(&state_of(&current_records(call, kind).await?))?;
+    for (creation_id, requested) in &set.create {
+        let created = create(call, kind, requested.clone().into()).await;
+        if let Some(id) = created.as_ref().ok().and_then(|created| created["id"].as_str()) {
+            call.created_ids.insert(creation_id.clone(), id.to_owned());
         }
-        answer.created(name, made);
+        response.created(creation_id, created);
     }
     for (id, changes) in &set.update {
-        answer.updated(id, update(call, kind, id, changes).await.map(|()| Value::Null));
+        response.updated(id, update(call, kind, id, changes).await.map(|()| Value::Null));
     }
-    let with_all = ["onDestroyRemoveEvents", "onDestroyRemoveContents"];
-    let with_all = with_all.iter().any(|name| arguments.get(*name) == Some(&json!(true)));
+    let remove_contents = ["onDestroyRemoveEvents", "onDestroyRemoveContents"];
+    let remove_contents =
+        remove_contents.iter().any(|creation_id| arguments.get(*creation_id) == Some(&json!(true)));
     for id in &set.destroy {
-        answer.destroyed(id, destroy(call, kind, id, with_all).await);
+        response.destroyed(id, destroy(call, kind, id, remove_contents).await);
     }
-    Ok(answer.end(&state(&present(call, kind).await?)))
+    Ok(response.finish(&state_of(&current_records(call, kind).await?)))
 }
 
-async fn find(call: &Call, kind: Kind, id: &str) -> Result<Place, SetError> {
-    if id == COMPANY && call.has_company(kind) {
+async fn find_folder(
+    call: &MethodCall,
+    kind: RecordKind,
+    id: &str,
+) -> Result<CollectionView, SetError> {
+    if id == GAL_ID && call.has_gal(kind) {
         return Err(SetError::forbidden("The company's address book is made of its directory."));
     }
-    call.place(&call.places(kind).await?, id).cloned().ok_or_else(SetError::not_found)
+    call.find_view(&call.folder_views(kind).await?, id).cloned().ok_or_else(SetError::not_found)
 }
 
 /// Returns the property changes that turn the record `old` into `new`. `access` is the viewer's
 /// access if the folder belongs to another user.
-fn properties(
-    call: &Call,
-    (kind, access): (Kind, Option<Access>),
+fn changed_properties(
+    call: &MethodCall,
+    (kind, access): (RecordKind, Option<ShareAccess>),
     (old, new): (&Value, &Value),
 ) -> Result<Vec<Property>, SetError> {
     let names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Object::keys);
@@ -147,60 +177,61 @@ fn properties(
         names.filter(|name| old[*name] != new[*name]).collect();
     let (me, mut all) = (MailboxId(call.viewer.id().0), Vec::new());
     for name in names {
-        let (value, is_calendar) = (&new[name], kind != Kind::Card);
-        let invalid = || SetError::invalid(name, format!("{name} cannot have this value"));
-        let text = |right: Option<String>| match value {
+        let (value, is_calendar) = (&new[name], kind != RecordKind::Card);
+        let invalid = || SetError::invalid_property(name, format!("{name} cannot have this value"));
+        let text = |valid: Option<String>| match value {
             Value::Null => Ok(None),
-            _ => right.map(Some).ok_or_else(invalid),
+            _ => valid.map(Some).ok_or_else(invalid),
         };
-        let mut put = |key: String, value: Option<String>, is_each_ones: bool| {
-            let is_mine = access.is_some_and(|access| access < Access::Own || is_each_ones);
-            all.push(Property { viewer: is_mine.then_some(me), name: key, value });
+        let mut put = |key: String, value: Option<String>, is_per_user: bool| {
+            let is_viewer_override =
+                access.is_some_and(|access| access < ShareAccess::Own || is_per_user);
+            all.push(Property { viewer: is_viewer_override.then_some(me), name: key, value });
         };
-        let mut say = |name: Name, text: Option<String>, is_each_ones: bool| {
-            put(property::key(name), text.map(|text| property::written(name, &text)), is_each_ones);
+        let mut put_text = |name: PropertyName, text: Option<String>, is_per_user: bool| {
+            put(property::key(name), text.map(|text| property::to_xml(name, &text)), is_per_user);
         };
         let written = value.as_str().map(str::to_owned);
         match name.as_str() {
             "name" => {
-                let is_right = |name: &String| {
-                    (1..=MAX_NAME).contains(&name.len()) && !name.contains(char::is_control)
+                let is_valid = |name: &String| {
+                    (1..=MAX_NAME_LEN).contains(&name.len()) && !name.contains(char::is_control)
                 };
                 put(
                     Property::NAME.to_owned(),
-                    Some(written.filter(is_right).ok_or_else(invalid)?),
+                    Some(written.filter(is_valid).ok_or_else(invalid)?),
                     false,
                 );
             }
-            "description" => say(description(kind), text(written)?, false),
+            "description" => put_text(description_property(kind), text(written)?, false),
             "sortOrder" => {
                 let order = value.as_u64().filter(|order| *order < 1 << 31);
-                say(property::ORDER, text(order.map(|order| order.to_string()))?, true);
+                put_text(property::ORDER, text(order.map(|order| order.to_string()))?, true);
             }
             "color" if is_calendar => {
-                say(property::COLOR, text(value.as_str().and_then(color))?, true)
+                put_text(property::COLOR, text(value.as_str().and_then(normalise_color))?, true)
             }
             "isVisible" if is_calendar => {
-                say(
+                put_text(
                     property::VISIBLE,
                     text(value.as_bool().map(|is| u8::from(is).to_string()))?,
                     true,
                 );
             }
             "timeZone" if is_calendar => {
-                let zones = &call.context.planner.zones;
-                say(
-                    property::ZONE_NAME,
-                    text(written.filter(|name| zones.named(name).is_some()))?,
+                let zones = &call.context.calendar_service.zones;
+                put_text(
+                    property::TIME_ZONE_ID,
+                    text(written.filter(|name| zones.by_name(name).is_some()))?,
                     false,
                 );
-                say(property::ZONE, None, false);
+                put_text(property::TIME_ZONE, None, false);
             }
             "includeInAvailability" if is_calendar && access.is_none() => {
                 let is_none = *value == "none";
                 put(
                     property::key(property::TRANSPARENCY),
-                    is_none.then(property::transparent),
+                    is_none.then(property::transparent_xml),
                     true,
                 );
             }
@@ -212,66 +243,86 @@ fn properties(
     Ok(all)
 }
 
-async fn create(call: &Call, kind: Kind, wanted: Value) -> Result<Value, SetError> {
+async fn create(call: &MethodCall, kind: RecordKind, requested: Value) -> Result<Value, SetError> {
     if !call.account.is_own() {
         return Err(SetError::forbidden("Only its owner makes folders in a mailbox."));
     }
-    let mut properties = properties(call, (kind, None), (&json!({ "name": false }), &wanted))?;
+    let mut properties =
+        changed_properties(call, (kind, None), (&json!({ "name": false }), &requested))?;
     properties.retain(|one| one.value.is_some());
-    let shares = rights::changes(call, kind, (&Value::Null, &wanted["shareWith"]))?;
-    let (planner, slug) = (&call.context.planner, posthouse_directory::fresh_id().to_string());
-    let change = ObjectChange::Make { purpose: kind.purpose(), slug, properties };
-    let made =
-        planner.ask(Request::ChangeObjects { mailbox: call.account.mailbox(), change }).await?;
-    let Response::ObjectFolders(made) = made else { return Err(SetError::new("serverFail", "")) };
-    let folder = made.first().ok_or_else(SetError::not_found)?;
+    let shares = rights::share_changes(call, kind, (&Value::Null, &requested["shareWith"]))?;
+    let (service, slug) =
+        (&call.context.calendar_service, posthouse_directory::new_id().to_string());
+    let change = ObjectChange::CreateFolder { purpose: kind.folder_use(), slug, properties };
+    let created =
+        service.request(Request::ChangeObjects { mailbox: call.account.mailbox(), change }).await?;
+    let Response::ObjectFolders(created) = created else {
+        return Err(SetError::new("serverFail", ""));
+    };
+    let folder = created.first().ok_or_else(SetError::not_found)?;
     if !shares.is_empty() {
-        let place = Place::own(call.viewer.id(), folder, &[]);
-        planner.share(&call.viewer.identity.account, &place, &shares).await?;
+        let view = CollectionView::for_owner(call.viewer.id(), folder, &[]);
+        service.share(&call.viewer.identity.account, &view, &shares).await?;
     }
-    let made = present(call, kind).await?.into_iter().find(|one| one["id"] == folder_id(folder.id));
-    Ok(super::setting::besides(made.ok_or_else(SetError::not_found)?, &wanted))
+    let created = current_records(call, kind)
+        .await?
+        .into_iter()
+        .find(|one| one["id"] == folder_id(folder.id));
+    Ok(super::record_set::server_set_properties(
+        created.ok_or_else(SetError::not_found)?,
+        &requested,
+    ))
 }
 
-async fn update(call: &Call, kind: Kind, id: &str, changes: &Object) -> Result<(), SetError> {
-    let (place, context) = (find(call, kind, id).await?, &call.context);
-    let old = present(call, kind).await?.into_iter().find(|one| one["id"] == call.id(id));
+async fn update(
+    call: &MethodCall,
+    kind: RecordKind,
+    id: &str,
+    changes: &Object,
+) -> Result<(), SetError> {
+    let (view, context) = (find_folder(call, kind, id).await?, &call.context);
+    let old =
+        current_records(call, kind).await?.into_iter().find(|one| one["id"] == call.resolve_id(id));
     let old = old.ok_or_else(SetError::not_found)?;
     let mut new = old.as_object().cloned().unwrap_or_default();
-    patch(&mut new, changes)?;
+    apply_patch(&mut new, changes)?;
     let new = Value::from(new);
-    let properties = properties(call, (kind, place.access), (&old, &new))?;
+    let properties = changed_properties(call, (kind, view.access), (&old, &new))?;
     if old["shareWith"] != new["shareWith"] {
-        need(&place, Access::Own)?;
-        is_whole(&place, kind)?;
-        let shares = rights::changes(call, kind, (&old["shareWith"], &new["shareWith"]))?;
+        require_access(&view, ShareAccess::Own)?;
+        require_native_kind(&view, kind)?;
+        let shares = rights::share_changes(call, kind, (&old["shareWith"], &new["shareWith"]))?;
         if !shares.is_empty() {
-            context.planner.share(&call.viewer.identity.account, &place, &shares).await?;
+            context.calendar_service.share(&call.viewer.identity.account, &view, &shares).await?;
         }
     }
     if !properties.is_empty() {
-        let change = ObjectChange::Describe { folder: place.folder.id, properties };
-        context.planner.ask(Request::ChangeObjects { mailbox: place.mailbox(), change }).await?;
+        let change = ObjectChange::SetProperties { folder: view.folder.id, properties };
+        context
+            .calendar_service
+            .request(Request::ChangeObjects { mailbox: view.mailbox(), change })
+            .await?;
     }
-    if let Some(opened) =
-        call.account.opened.as_ref().filter(|_| old["isSubscribed"] != new["isSubscribed"])
+    if let Some(shared_access) =
+        call.account.shared_access.as_ref().filter(|_| old["isSubscribed"] != new["isSubscribed"])
     {
         let is = new["isSubscribed"] == true;
-        let subscribe = |folder, is| Share::subscribe(call.viewer.id(), place.owner, folder, is);
-        let mut all = vec![subscribe(place.folder.id.0, (!is).then_some(false))];
+        let subscribe = |folder, is| Share::subscribe(call.viewer.id(), view.owner, folder, is);
+        let mut all = vec![subscribe(view.folder.id.0, (!is).then_some(false))];
         all.extend(
-            (is && !opened.is_subscribed(Share::ALL)).then(|| subscribe(Share::ALL, Some(true))),
+            (is && !shared_access.is_subscribed(Share::ALL))
+                .then(|| subscribe(Share::ALL, Some(true))),
         );
         let change = posthouse_directory::Change::All(all);
-        context.directory.change(call.viewer.actor(), change).await.map_err(Fault::from)?;
+        context.directory.change(call.viewer.actor(), change).await.map_err(CalendarError::from)?;
     }
     Ok(())
 }
 
 /// Fails if the folder's primary use is not `kind`. A calendar that also accepts tasks appears as a
 /// task list, but deleting or sharing that list would also affect its events.
-fn is_whole(place: &Place, kind: Kind) -> Result<(), SetError> {
-    match place.folder.purpose == kind.purpose() {
+fn require_native_kind(view: &CollectionView, kind: RecordKind) -> Result<(), SetError> {
+    match view.folder.purpose == kind.folder_use() {
         true => Ok(()),
         false => {
             Err(SetError::forbidden("It keeps other things too. Do this where they are shown."))
@@ -279,19 +330,24 @@ fn is_whole(place: &Place, kind: Kind) -> Result<(), SetError> {
     }
 }
 
-async fn destroy(call: &Call, kind: Kind, id: &str, with_all: bool) -> Result<(), SetError> {
-    let place = find(call, kind, id).await?;
-    if place.access.is_some() {
+async fn destroy(
+    call: &MethodCall,
+    kind: RecordKind,
+    id: &str,
+    remove_contents: bool,
+) -> Result<(), SetError> {
+    let view = find_folder(call, kind, id).await?;
+    if view.access.is_some() {
         return Err(SetError::forbidden("Only its owner can remove a folder."));
     }
-    is_whole(&place, kind)?;
-    if place.folder.exists > 0 && !with_all {
+    require_native_kind(&view, kind)?;
+    if view.folder.exists > 0 && !remove_contents {
         let refusal = match kind {
-            Kind::Event => "calendarHasEvent",
-            Kind::Card => "addressBookHasContents",
-            Kind::Task | Kind::Note => "folderHasContents",
+            RecordKind::Event => "calendarHasEvent",
+            RecordKind::Card => "addressBookHasContents",
+            RecordKind::Task | RecordKind::Note => "folderHasContents",
         };
         return Err(SetError::new(refusal, "It is not empty."));
     }
-    Ok(call.context.planner.discard(&call.viewer.identity.account, &place).await?)
+    Ok(call.context.calendar_service.delete_folder(&call.viewer.identity.account, &view).await?)
 }

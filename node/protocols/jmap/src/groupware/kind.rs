@@ -1,28 +1,28 @@
 //! The four kinds of groupware records, and their ids.
 
 use posthouse_directory::AccountId;
-use posthouse_groupware::js::{local_time, written_time};
+use posthouse_groupware::js::{format_local_time, parse_local_time};
 use posthouse_store::{FolderId, FolderUse, ObjectFolder, ObjectId, ObjectKind};
 use serde_json::{Value, json};
 
-use crate::serve::Account;
+use crate::server::JmapAccount;
 
 /// The AddressBook id of the global address list (GAL).
-pub(super) const COMPANY: &str = "company";
+pub(super) const GAL_ID: &str = "company";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RecordKind {
     Event,
     Task,
     Note,
     Card,
 }
 
-impl Kind {
+impl RecordKind {
     pub(super) const ALL: [Self; 4] = [Self::Event, Self::Task, Self::Note, Self::Card];
 
     /// Returns the JMAP type names of the folder and of the record.
-    pub(super) fn names(self) -> (&'static str, &'static str) {
+    pub(super) fn type_names(self) -> (&'static str, &'static str) {
         match self {
             Self::Event => ("Calendar", "CalendarEvent"),
             Self::Task => ("TaskList", "Task"),
@@ -31,7 +31,7 @@ impl Kind {
         }
     }
 
-    pub(super) fn stored(self) -> ObjectKind {
+    pub(super) fn object_kind(self) -> ObjectKind {
         match self {
             Self::Event => ObjectKind::Event,
             Self::Task => ObjectKind::Task,
@@ -40,11 +40,11 @@ impl Kind {
         }
     }
 
-    pub(super) fn is(self, kind: ObjectKind) -> bool {
-        kind == self.stored() || (self, kind) == (Self::Card, ObjectKind::Group)
+    pub(super) fn matches(self, kind: ObjectKind) -> bool {
+        kind == self.object_kind() || (self, kind) == (Self::Card, ObjectKind::Group)
     }
 
-    pub(super) fn purpose(self) -> FolderUse {
+    pub(super) fn folder_use(self) -> FolderUse {
         match self {
             Self::Event => FolderUse::Calendar,
             Self::Task => FolderUse::Tasks,
@@ -53,12 +53,12 @@ impl Kind {
         }
     }
 
-    pub(super) fn is_kept_in(self, folder: &ObjectFolder) -> bool {
-        folder.takes(self.stored())
+    pub(super) fn is_accepted_by(self, folder: &ObjectFolder) -> bool {
+        folder.accepts(self.object_kind())
     }
 
     /// Returns the name of the property that identifies a record's folder.
-    pub(super) fn place(self) -> &'static str {
+    pub(super) fn folder_property(self) -> &'static str {
         match self {
             Self::Event => "calendarIds",
             Self::Task => "taskListId",
@@ -68,7 +68,7 @@ impl Kind {
     }
 
     /// Returns the value of the folder property for the given folder id.
-    pub(super) fn placed(self, folder: &str) -> Value {
+    pub(super) fn folder_value(self, folder: &str) -> Value {
         match self {
             Self::Event | Self::Card => json!({ folder: true }),
             Self::Task | Self::Note => json!(folder),
@@ -76,9 +76,9 @@ impl Kind {
     }
 
     /// Generates a resource name for a new object.
-    pub(super) fn fresh_name(self) -> String {
-        let ending = if self == Self::Card { "vcf" } else { "ics" };
-        format!("{}.{ending}", posthouse_directory::fresh_id())
+    pub(super) fn new_resource_name(self) -> String {
+        let extension = if self == Self::Card { "vcf" } else { "ics" };
+        format!("{}.{extension}", posthouse_directory::new_id())
     }
 }
 
@@ -88,43 +88,49 @@ pub(super) fn folder_id(folder: FolderId) -> String {
 
 /// The id of a stored object, or of one of its occurrences, identified by `recurrenceId`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Id {
+pub(super) struct RecordId {
     pub(super) object: ObjectId,
-    pub(super) date: Option<i64>,
+    pub(super) recurrence_id: Option<i64>,
 }
 
-impl Id {
-    pub(super) fn whole(object: ObjectId) -> Self {
-        Self { object, date: None }
+impl RecordId {
+    pub(super) fn from_object(object: ObjectId) -> Self {
+        Self { object, recurrence_id: None }
     }
 
-    pub(super) fn read(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let rest = text.strip_prefix('o')?;
-        let (object, date) =
-            rest.split_once('_').map_or((rest, None), |(one, date)| (one, Some(date)));
-        let time = |date: &str| {
+        let (object, recurrence_id) = rest
+            .split_once('_')
+            .map_or((rest, None), |(one, recurrence_id)| (one, Some(recurrence_id)));
+        let time = |recurrence_id: &str| {
             let [year, month, day, minute, second] =
-                [0..4, 4..6, 6..11, 11..13, 13..15].map(|at| date.get(at));
-            local_time(&format!("{}-{}-{}:{}:{}", year?, month?, day?, minute?, second?))
+                [0..4, 4..6, 6..11, 11..13, 13..15].map(|at| recurrence_id.get(at));
+            parse_local_time(&format!("{}-{}-{}:{}:{}", year?, month?, day?, minute?, second?))
         };
-        let id = Self { object: ObjectId(object.parse().ok()?), date: date.and_then(time) };
+        let id = Self {
+            object: ObjectId(object.parse().ok()?),
+            recurrence_id: recurrence_id.and_then(time),
+        };
         (id.to_string() == text).then_some(id)
     }
 }
 
-impl std::fmt::Display for Id {
+impl std::fmt::Display for RecordId {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let date = self.date.map(|date| format!("_{}", written_time(date).replace(['-', ':'], "")));
-        write!(out, "o{}{}", self.object.0, date.unwrap_or_default())
+        let recurrence_id = self.recurrence_id.map(|recurrence_id| {
+            format!("_{}", format_local_time(recurrence_id).replace(['-', ':'], ""))
+        });
+        write!(out, "o{}{}", self.object.0, recurrence_id.unwrap_or_default())
     }
 }
 
 /// Returns the id of an account's card in the global address list.
-pub(super) fn colleague_id(account: AccountId) -> String {
-    Account::id_of(account).replacen('a', "c", 1)
+pub(super) fn gal_card_id(account: AccountId) -> String {
+    JmapAccount::format_id(account).replacen('a', "c", 1)
 }
 
 /// Returns the account that a card id from the global address list refers to.
-pub(super) fn colleague_of(id: &str) -> Option<AccountId> {
-    Account::owner_of(&format!("a{}", id.strip_prefix('c')?))
+pub(super) fn parse_gal_card_id(id: &str) -> Option<AccountId> {
+    JmapAccount::parse_id(&format!("a{}", id.strip_prefix('c')?))
 }

@@ -1,57 +1,65 @@
 //! `CalendarEvent/parse`: extracts the events from an invitation or an iCalendar file.
 
-use posthouse_calendar::{Fault, Planner};
-use posthouse_groupware::{Calendar, MAX_SIZE, Zones, files, js::Entry};
+use posthouse_calendar::{CalendarError, CalendarService};
+use posthouse_groupware::{Calendar, MAX_SIZE, TimeZones, ics_file, js::CalendarEntry};
 use posthouse_store::ObjectKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
-    codec::{self, MethodError, Object, limits, utc_date},
-    serve::{Answer, Call},
+    codec::{self, MethodError, Object, format_utc_date, limits},
+    server::{MethodCall, MethodResult},
 };
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Asked {
+struct ParseRequest {
     blob_ids: Vec<String>,
     properties: Option<Vec<String>>,
 }
 
-fn events(text: &[u8], zones: &Zones, properties: Option<&[String]>) -> Option<Vec<Value>> {
+fn parse_events(
+    text: &[u8],
+    zones: &TimeZones,
+    properties: Option<&[String]>,
+) -> Option<Vec<Value>> {
     let method =
-        Calendar::parse(text).ok()?.whole().text("METHOD").map(|is| is.trim().to_lowercase());
-    let objects = files::split(text, zones, || posthouse_directory::fresh_id().to_string()).ok()?;
+        Calendar::parse(text).ok()?.root().text("METHOD").map(|is| is.trim().to_lowercase());
+    let objects =
+        ics_file::split(text, zones, || posthouse_directory::new_id().to_string()).ok()?;
     let event = |text: &Vec<u8>| {
         let calendar = Calendar::parse(text).ok()?;
-        let entry =
-            Entry::new(&calendar, zones).filter(|entry| entry.kind() == ObjectKind::Event)?;
-        let mut record = entry.record();
+        let entry = CalendarEntry::new(&calendar, zones)
+            .filter(|entry| entry.kind() == ObjectKind::Event)?;
+        let mut record = entry.to_json();
         if let Some(method) = &method {
             record["method"] = json!(method);
         }
-        if let Some((properties, span)) = properties.zip(entry.span()) {
+        if let Some((properties, span)) = properties.zip(entry.time_range()) {
             (record["utcStart"], record["utcEnd"]) =
-                (json!(utc_date(span.from)), json!(utc_date(span.to)));
+                (json!(format_utc_date(span.from)), json!(format_utc_date(span.to)));
             record.as_object_mut()?.retain(|name, _| properties.contains(name));
         }
         Some(record)
     };
-    (objects.len() <= limits::IDS).then(|| objects.iter().filter_map(event).collect())
+    (objects.len() <= limits::MAX_IDS).then(|| objects.iter().filter_map(event).collect())
 }
 
-pub(super) async fn parse(call: &mut Call, arguments: Object) -> Answer {
-    let (asked, zones) = (codec::arguments::<Asked>(&arguments)?, call.asked_zones(&arguments)?);
+pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let (request, zones) = (
+        codec::parse_arguments::<ParseRequest>(&arguments)?,
+        call.requested_time_zone(&arguments)?,
+    );
     let too_large = || MethodError::new("requestTooLarge", "too many files, or too large ones");
-    if asked.blob_ids.len() > limits::GET
-        || asked.properties.as_ref().is_some_and(|all| all.len() > limits::PROPERTIES)
+    if request.blob_ids.len() > limits::MAX_OBJECTS_IN_GET
+        || request.properties.as_ref().is_some_and(|all| all.len() > limits::MAX_PROPERTIES)
     {
         return Err(too_large());
     }
-    let (mut parsed, mut missing, mut other, mut bytes) =
+    let (mut parsed, mut missing, mut not_parsable, mut bytes) =
         (Object::new(), Vec::new(), Vec::new(), 0);
-    for id in asked.blob_ids {
-        let Some(text) = super::setting::blob(call, &id).await? else {
+    for id in request.blob_ids {
+        let Some(text) = super::record_set::read_blob(call, &id).await? else {
             missing.push(id);
             continue;
         };
@@ -59,20 +67,22 @@ pub(super) async fn parse(call: &mut Call, arguments: Object) -> Answer {
         if bytes > MAX_SIZE {
             return Err(too_large());
         }
-        let (zones, properties) = (zones.clone(), asked.properties.clone());
-        let read = move |planner: &Planner| {
-            Ok::<_, Fault>(events(
+        let (zones, properties) = (zones.clone(), request.properties.clone());
+        let read = move |service: &CalendarService| {
+            Ok::<_, CalendarError>(parse_events(
                 &text,
-                zones.as_ref().unwrap_or(&planner.zones),
+                zones.as_ref().unwrap_or(&service.zones),
                 properties.as_deref(),
             ))
         };
-        match call.context.planner.work(false, read).await? {
+        match call.context.calendar_service.compute(false, read).await? {
             Some(events) => drop(parsed.insert(id, events.into())),
-            None => other.push(id),
+            None => not_parsable.push(id),
         }
     }
-    let some = |ids: Vec<String>| Some(ids).filter(|ids| !ids.is_empty());
+    let non_empty = |ids: Vec<String>| Some(ids).filter(|ids| !ids.is_empty());
     let parsed = Some(parsed).filter(|all| !all.is_empty());
-    Ok(json!({ "parsed": parsed, "notFound": some(missing), "notParsable": some(other) }))
+    Ok(
+        json!({ "parsed": parsed, "notFound": non_empty(missing), "notParsable": non_empty(not_parsable) }),
+    )
 }

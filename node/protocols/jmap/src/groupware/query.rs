@@ -3,91 +3,100 @@
 
 use std::{cell::LazyCell, cmp::Ordering, sync::Arc};
 
-use posthouse_calendar::{Fault, LONGEST};
+use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
 use posthouse_groupware::{
-    Zones, busy,
-    filter::Span,
-    js::{Dated, Entry, Sought, local_time},
+    TimeZones,
+    filter::TimeRange,
+    free_busy,
+    js::{CalendarEntry, EntryInstance, SearchTerms, parse_local_time},
 };
-use posthouse_store::{Object as Stored, Which};
+use posthouse_store::{Object as StoredObject, ObjectSelector};
 use serde_json::Value;
 
 use super::{
-    filter::{Filter, folders},
-    kind::{Id, Kind, folder_id},
-    records::Sight,
+    filter::{Filter, parse_folder_ids},
+    kind::{RecordId, RecordKind, folder_id},
+    records::RecordReader,
 };
 use crate::{
-    codec::{Comparator, MethodError, Object, Query},
-    serve::{Answer, Call},
+    codec::{Comparator, MethodError, Object, QueryRequest},
+    server::{MethodCall, MethodResult},
 };
 
 /// The maximum number of records that one query may match.
-const MAX_FOUND: usize = 200_000;
+const MAX_RESULTS: usize = 200_000;
 /// A span that contains every date and is small enough not to overflow in arithmetic.
-const EVER: Span = Span { from: -(1 << 40), to: 1 << 40 };
-const TEXTS: &[&str] = &["title", "description", "locations", "participants", "keywords"];
+const UNBOUNDED_SPAN: TimeRange = TimeRange { from: -(1 << 40), to: 1 << 40 };
+const TEXT_PROPERTIES: &[&str] = &["title", "description", "locations", "participants", "keywords"];
 
-enum Condition {
-    In(Vec<String>),
+enum EntryCondition {
+    InFolder(Vec<String>),
     After(i64),
     Before(i64),
     Equals(&'static str, String),
-    Words(&'static [&'static str], Sought),
+    Text(&'static [&'static str], SearchTerms),
     /// Matches text in a participant. The flag selects the organiser (`true`) or the other
     /// participants (`false`).
-    Person(bool, Sought),
+    Participant(bool, SearchTerms),
 }
 
-fn condition(call: &Call, zones: &Zones, name: &str, value: &Value) -> Option<Condition> {
-    let moment = || Some(zones.home().moment(local_time(value.as_str()?)?));
-    let sought = || value.as_str().map(Sought::new);
+fn parse_condition(
+    call: &MethodCall,
+    zones: &TimeZones,
+    name: &str,
+    value: &Value,
+) -> Option<EntryCondition> {
+    let timestamp = || Some(zones.default_zone().to_utc(parse_local_time(value.as_str()?)?));
+    let terms = || value.as_str().map(SearchTerms::new);
     Some(match name {
         "inCalendar" | "inCalendars" | "inTaskList" | "inNotebook" => {
-            Condition::In(folders(call, value)?)
+            EntryCondition::InFolder(parse_folder_ids(call, value)?)
         }
-        "after" => Condition::After(moment()?),
-        "before" => Condition::Before(moment()?),
-        "uid" => Condition::Equals("uid", value.as_str()?.to_owned()),
-        "progress" => Condition::Equals("progress", value.as_str()?.to_owned()),
-        "text" => Condition::Words(TEXTS, sought()?),
-        "title" => Condition::Words(&["title"], sought()?),
-        "description" => Condition::Words(&["description"], sought()?),
-        "location" => Condition::Words(&["locations"], sought()?),
-        "owner" | "attendee" => Condition::Person(name == "owner", sought()?),
+        "after" => EntryCondition::After(timestamp()?),
+        "before" => EntryCondition::Before(timestamp()?),
+        "uid" => EntryCondition::Equals("uid", value.as_str()?.to_owned()),
+        "progress" => EntryCondition::Equals("progress", value.as_str()?.to_owned()),
+        "text" => EntryCondition::Text(TEXT_PROPERTIES, terms()?),
+        "title" => EntryCondition::Text(&["title"], terms()?),
+        "description" => EntryCondition::Text(&["description"], terms()?),
+        "location" => EntryCondition::Text(&["locations"], terms()?),
+        "owner" | "attendee" => EntryCondition::Participant(name == "owner", terms()?),
         _ => return None,
     })
 }
 
 /// Returns the user-entered texts of a property.
-fn texts<'v>(name: &str, value: &'v Value) -> Vec<&'v str> {
+fn searchable_texts<'v>(name: &str, value: &'v Value) -> Vec<&'v str> {
     match value {
         Value::String(text) => vec![text],
         Value::Object(all) if name == "keywords" => all.keys().map(String::as_str).collect(),
-        Value::Object(all) => all.values().flat_map(named).collect(),
+        Value::Object(all) => all.values().flat_map(name_and_address).collect(),
         _ => Vec::new(),
     }
 }
 
-fn named(entry: &Value) -> impl Iterator<Item = &str> {
+fn name_and_address(entry: &Value) -> impl Iterator<Item = &str> {
     ["name", "calendarAddress"].into_iter().filter_map(|name| entry[name].as_str())
 }
 
-fn says(condition: &Condition, record: &Value) -> bool {
+fn record_matches(condition: &EntryCondition, record: &Value) -> bool {
     match condition {
-        Condition::Equals(name, value) => record[*name] == *value,
-        Condition::Words(names, sought) => {
-            let own = names.iter().flat_map(|name| texts(name, &record[*name]));
-            let dates =
+        EntryCondition::Equals(name, value) => record[*name] == *value,
+        EntryCondition::Text(names, terms) => {
+            let own = names.iter().flat_map(|name| searchable_texts(name, &record[*name]));
+            let overrides =
                 record["recurrenceOverrides"].as_object().into_iter().flat_map(Object::values);
-            let patched = dates.filter_map(Value::as_object).flatten();
+            let patched = overrides.filter_map(Value::as_object).flatten();
             let patched =
                 patched.filter(|(path, _)| names.iter().any(|name| path.starts_with(name)));
-            sought.is_in(own.chain(patched.flat_map(|(path, value)| texts(path, value))))
+            terms
+                .matches(own.chain(patched.flat_map(|(path, value)| searchable_texts(path, value))))
         }
-        Condition::Person(is_owner, sought) => {
+        EntryCondition::Participant(is_owner, terms) => {
             let mut all = record["participants"].as_object().into_iter().flat_map(Object::values);
-            all.any(|one| (one["roles"]["owner"] == true) == *is_owner && sought.is_in(named(one)))
+            all.any(|one| {
+                (one["roles"]["owner"] == true) == *is_owner && terms.matches(name_and_address(one))
+            })
         }
         _ => false,
     }
@@ -95,70 +104,87 @@ fn says(condition: &Condition, record: &Value) -> bool {
 
 /// The value by which a record is sorted.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Key {
-    Moment(i64),
+enum SortKey {
+    Time(i64),
     Text(String),
     /// The record has no value for the key. This variant sorts last.
     Missing,
 }
 
-struct Search {
-    filter: Filter<Condition>,
+struct EntrySearch {
+    filter: Filter<EntryCondition>,
     sort: Vec<Comparator>,
     /// The time range in which every result must have an occurrence.
-    span: Option<Span>,
-    expands: bool,
+    span: Option<TimeRange>,
+    expand_recurrences: bool,
 }
 
-type Found = Vec<(Vec<Key>, Id)>;
+type SearchResults = Vec<(Vec<SortKey>, RecordId)>;
 
-impl Search {
-    fn look(&self, sight: &Sight, object: &Stored, entry: &Entry<'_>, found: &mut Found) {
-        let is_told =
-            |one: &Dated<'_>| sight.place.veil.is_none() || busy::kind(&one.date, &[]).is_some();
-        let dates = |span| entry.dates(span).filter(is_told);
-        let folder = folder_id(sight.place.folder.id);
-        let mut check = |dated: Option<Dated<'_>>| {
-            let record =
-                LazyCell::new(|| dated.map_or_else(|| entry.record(), |one| entry.record_of(one)));
-            let is_within = |span: Span| match dated {
-                Some(Dated { date, .. }) => {
-                    date.start < span.to && date.end.max(date.start + 1) > span.from
+impl EntrySearch {
+    fn collect_matches(
+        &self,
+        reader: &RecordReader,
+        object: &StoredObject,
+        entry: &CalendarEntry<'_>,
+        found: &mut SearchResults,
+    ) {
+        let is_visible = |one: &EntryInstance<'_>| {
+            reader.view.masking_key.is_none() || free_busy::busy_type(&one.instance, &[]).is_some()
+        };
+        let occurrences = |span| entry.instances(span).filter(is_visible);
+        let folder = folder_id(reader.view.folder.id);
+        let mut check = |occurrence: Option<EntryInstance<'_>>| {
+            let record = LazyCell::new(|| {
+                occurrence.map_or_else(|| entry.to_json(), |one| entry.instance_to_json(one))
+            });
+            let is_within = |span: TimeRange| match occurrence {
+                Some(EntryInstance { instance, .. }) => {
+                    instance.start < span.to && instance.end.max(instance.start + 1) > span.from
                 }
-                None => dates(span).next().is_some(),
+                None => occurrences(span).next().is_some(),
             };
-            let holds = self.filter.holds(&|condition| match condition {
-                Condition::In(ids) => ids.contains(&folder),
-                Condition::After(from) => {
-                    is_within(Span { from: *from, ..self.span.unwrap_or(EVER) })
+            let is_match = self.filter.matches(&|condition| match condition {
+                EntryCondition::InFolder(ids) => ids.contains(&folder),
+                EntryCondition::After(from) => {
+                    is_within(TimeRange { from: *from, ..self.span.unwrap_or(UNBOUNDED_SPAN) })
                 }
-                Condition::Before(to) => is_within(Span { to: *to, ..self.span.unwrap_or(EVER) }),
-                other => says(other, &record),
+                EntryCondition::Before(to) => {
+                    is_within(TimeRange { to: *to, ..self.span.unwrap_or(UNBOUNDED_SPAN) })
+                }
+                other => record_matches(other, &record),
             });
             let key = |by: &Comparator| match by.property.as_str() {
-                "start" => dated
-                    .map(|one| one.date.start)
-                    .or_else(|| Some(entry.span()?.from))
-                    .map(Key::Moment),
+                "start" => occurrence
+                    .map(|one| one.instance.start)
+                    .or_else(|| Some(entry.time_range()?.from))
+                    .map(SortKey::Time),
                 name => record[name].as_str().map(|text| {
-                    Key::Text(text.chars().take(100).collect::<String>().to_lowercase())
+                    SortKey::Text(text.chars().take(100).collect::<String>().to_lowercase())
                 }),
             };
-            if holds {
-                let keys = self.sort.iter().map(|by| key(by).unwrap_or(Key::Missing)).collect();
+            if is_match {
+                let keys = self.sort.iter().map(|by| key(by).unwrap_or(SortKey::Missing)).collect();
                 found.push((
                     keys,
-                    Id { object: object.row.id, date: dated.and_then(|one| one.key) },
+                    RecordId {
+                        object: object.row.id,
+                        recurrence_id: occurrence.and_then(|one| one.key),
+                    },
                 ));
             }
         };
-        match self.span.filter(|_| self.expands) {
-            Some(span) => dates(span).for_each(|one| check(Some(one))),
+        match self.span.filter(|_| self.expand_recurrences) {
+            Some(span) => occurrences(span).for_each(|one| check(Some(one))),
             None => check(None),
         }
     }
 
-    fn order(&self, one: &(Vec<Key>, Id), other: &(Vec<Key>, Id)) -> Ordering {
+    fn compare(
+        &self,
+        one: &(Vec<SortKey>, RecordId),
+        other: &(Vec<SortKey>, RecordId),
+    ) -> Ordering {
         let keys = self.sort.iter().zip(one.0.iter().zip(&other.0));
         let mut orders = keys.map(
             |(by, (one, other))| if by.is_ascending() { one.cmp(other) } else { other.cmp(one) },
@@ -167,63 +193,72 @@ impl Search {
     }
 }
 
-pub(super) async fn query(call: &mut Call, arguments: Object, kind: Kind) -> Answer {
-    let (Query { filter, sort, window }, planner) =
-        (Query::read(&arguments)?, &call.context.planner);
-    let utc = || planner.zones.at("Etc/UTC").unwrap_or_default();
-    let zones = call.asked_zones(&arguments)?.unwrap_or_else(utc);
+pub(super) async fn query(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    let (QueryRequest { filter, sort, window }, service) =
+        (QueryRequest::parse(&arguments)?, &call.context.calendar_service);
+    let utc = || service.zones.with_default("Etc/UTC").unwrap_or_default();
+    let zones = call.requested_time_zone(&arguments)?.unwrap_or_else(utc);
     let filter =
-        Filter::read(filter.as_ref(), &|name, value| condition(call, &zones, name, value))?;
+        Filter::parse(filter.as_ref(), &|name, value| parse_condition(call, &zones, name, value))?;
     let known = ["start", "uid", "recurrenceId", "created", "updated", "due", "title"];
     if let Some(other) = sort.iter().find(|by| !known.contains(&by.property.as_str())) {
         return Err(MethodError::new("unsupportedSort", other.property.as_str()));
     }
-    let (mut places, mut span, mut uid) = (call.places(kind).await?, EVER, None);
-    let state = call.state(&places, kind).await?;
-    for needed in filter.needed() {
-        match needed {
-            Condition::In(ids) => places.retain(|place| ids.contains(&folder_id(place.folder.id))),
-            Condition::After(from) => span.from = span.from.max(*from),
-            Condition::Before(to) => span.to = span.to.min(*to),
-            Condition::Equals("uid", wanted) => uid = Some(wanted.clone()),
+    let (mut views, mut span, mut uid) = (call.folder_views(kind).await?, UNBOUNDED_SPAN, None);
+    let state = call.record_state(&views, kind).await?;
+    for required in filter.required_conditions() {
+        match required {
+            EntryCondition::InFolder(ids) => {
+                views.retain(|view| ids.contains(&folder_id(view.folder.id)))
+            }
+            EntryCondition::After(from) => span.from = span.from.max(*from),
+            EntryCondition::Before(to) => span.to = span.to.min(*to),
+            EntryCondition::Equals("uid", wanted) => uid = Some(wanted.clone()),
             _ => {}
         }
     }
-    let expands =
-        kind == Kind::Event && arguments.get("expandRecurrences") == Some(&Value::Bool(true));
+    let expand_recurrences =
+        kind == RecordKind::Event && arguments.get("expandRecurrences") == Some(&Value::Bool(true));
     // A daylight saving transition can make a year one hour longer.
-    if expands && span.to - span.from > LONGEST + 3600 {
-        return Err(MethodError::invalid(
+    if expand_recurrences && span.to - span.from > MAX_FREE_BUSY_RANGE + 3600 {
+        return Err(MethodError::invalid_arguments(
             "expandRecurrences needs after and before, at most 366 days apart",
         ));
     }
-    let span = Some(span).filter(|span| *span != EVER);
+    let span = Some(span).filter(|span| *span != UNBOUNDED_SPAN);
     let which = match (uid, span) {
-        (Some(uid), _) => Which::Ident(uid),
-        (None, Some(Span { from, to })) => Which::Span { from, to },
-        (None, None) => Which::All,
+        (Some(uid), _) => ObjectSelector::Uid(uid),
+        (None, Some(TimeRange { from, to })) => ObjectSelector::TimeRange { from, to },
+        (None, None) => ObjectSelector::All,
     };
-    let (search, mut found) = (Arc::new(Search { filter, sort, span, expands }), Found::new());
-    for place in places.iter().filter(|place| place.folder.exists > 0) {
+    let (search, mut found) =
+        (Arc::new(EntrySearch { filter, sort, span, expand_recurrences }), SearchResults::new());
+    for view in views.iter().filter(|view| view.folder.exists > 0) {
         let (state, search) =
-            ((Sight::new(planner, kind, place, Some(&zones)), found), search.clone());
-        let looked = planner.objects(
-            place,
+            ((RecordReader::new(service, kind, view, Some(&zones)), found), search.clone());
+        let scan = service.fold_objects(
+            view,
             (which.clone(), true),
             state,
-            move |_, (sight, found), object| {
-                if kind.is(object.row.facts.kind) {
-                    sight.with_entry(&object, |entry| search.look(sight, &object, entry, found));
+            move |_, (reader, found), object| {
+                if kind.matches(object.row.facts.kind) {
+                    reader.with_entry(&object, |entry| {
+                        search.collect_matches(reader, &object, entry, found)
+                    });
                 }
-                if found.len() > MAX_FOUND { Err(Fault::TooMuch) } else { Ok(()) }
+                if found.len() > MAX_RESULTS { Err(CalendarError::LimitExceeded) } else { Ok(()) }
             },
         );
-        found = looked.await?.1;
+        found = scan.await?.1;
     }
     let is_light = found.len() < 1_000;
-    let ids = planner.work(is_light, move |_| {
-        found.sort_by(|one, other| search.order(one, other));
-        Ok::<_, Fault>(found.iter().map(|(_, id)| id.to_string()).collect::<Vec<_>>())
+    let ids = service.compute(is_light, move |_| {
+        found.sort_by(|one, other| search.compare(one, other));
+        Ok::<_, CalendarError>(found.iter().map(|(_, id)| id.to_string()).collect::<Vec<_>>())
     });
-    window.cut(&state.to_string(), &ids.await?)
+    window.paginate(&state.to_string(), &ids.await?)
 }

@@ -3,200 +3,230 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_calendar::{CompanyCard, Fault, Place, Planner};
+use posthouse_calendar::{CalendarError, CalendarService, CollectionView, DirectoryCard};
 use posthouse_groupware::{
-    Calendar, Card, Zones,
-    filter::Span,
-    js::{self, Entry},
+    Calendar, Card, TimeZones,
+    filter::TimeRange,
+    js::{self, CalendarEntry},
 };
-use posthouse_store::{Object as Stored, ObjectId, Which};
+use posthouse_store::{Object as StoredObject, ObjectId, ObjectSelector};
 use serde_json::{Value, json};
 
 use super::{
-    kind::{COMPANY, Id, Kind, colleague_id, colleague_of, folder_id},
-    places::all_ids,
+    kind::{GAL_ID, RecordId, RecordKind, folder_id, gal_card_id, parse_gal_card_id},
+    lookup::list_object_ids,
 };
 use crate::{
-    codec::{Get, MethodError, Object, limits, utc_date},
-    serve::{Answer, Call},
+    codec::{GetRequest, MethodError, Object, format_utc_date, limits},
+    server::{MethodCall, MethodResult},
 };
 
 /// Converts the objects of one folder to JMAP records.
 #[derive(Clone)]
-pub(super) struct Sight {
-    pub(super) kind: Kind,
-    pub(super) place: Place,
-    pub(super) zones: Zones,
+pub(super) struct RecordReader {
+    pub(super) kind: RecordKind,
+    pub(super) view: CollectionView,
+    pub(super) zones: TimeZones,
 }
 
-impl Sight {
+impl RecordReader {
     /// Creates a reader that uses the requested time zone, or else the calendar's time zone.
-    pub(super) fn new(planner: &Planner, kind: Kind, place: &Place, zones: Option<&Zones>) -> Self {
-        let zones = zones.cloned().unwrap_or_else(|| planner.zones_of(place));
-        Self { kind, place: place.clone(), zones }
+    pub(super) fn new(
+        service: &CalendarService,
+        kind: RecordKind,
+        view: &CollectionView,
+        zones: Option<&TimeZones>,
+    ) -> Self {
+        let zones = zones.cloned().unwrap_or_else(|| service.time_zones(view));
+        Self { kind, view: view.clone(), zones }
     }
 
     /// Parses the object as the viewer may see it and passes it to `action`. Returns `None` if it
     /// cannot be parsed.
     pub(super) fn with_entry<T>(
         &self,
-        object: &Stored,
-        look: impl FnOnce(&Entry<'_>) -> T,
+        object: &StoredObject,
+        action: impl FnOnce(&CalendarEntry<'_>) -> T,
     ) -> Option<T> {
-        let text = self.place.seen(object);
+        let text = self.view.visible_content(object);
         let calendar = Calendar::parse(&text).ok()?;
-        Some(look(&Entry::new(&calendar, &self.zones)?))
+        Some(action(&CalendarEntry::new(&calendar, &self.zones)?))
     }
 
     /// Returns the record of an object or of one occurrence, together with its time span.
-    pub(super) fn of_entry(
+    pub(super) fn entry_record(
         &self,
-        planner: &Planner,
-        entry: &Entry<'_>,
-        id: Id,
-    ) -> Option<(Value, Option<Span>)> {
-        let (mut record, span) = match id.date {
-            None => (entry.record(), entry.span()),
+        service: &CalendarService,
+        entry: &CalendarEntry<'_>,
+        id: RecordId,
+    ) -> Option<(Value, Option<TimeRange>)> {
+        let (mut record, span) = match id.recurrence_id {
+            None => (entry.to_json(), entry.time_range()),
             Some(key) => {
-                let dated = entry.date(key).filter(|_| self.kind == Kind::Event)?;
-                let mut record = entry.record_of(dated);
-                record["baseEventId"] = json!(Id::whole(id.object).to_string());
-                (record, Some(Span { from: dated.date.start, to: dated.date.end }))
+                let occurrence = entry.instance(key).filter(|_| self.kind == RecordKind::Event)?;
+                let mut record = entry.instance_to_json(occurrence);
+                record["baseEventId"] = json!(RecordId::from_object(id.object).to_string());
+                (
+                    record,
+                    Some(TimeRange {
+                        from: occurrence.instance.start,
+                        to: occurrence.instance.end,
+                    }),
+                )
             }
         };
         record.as_object_mut()?.remove("method");
-        if self.place.veil.is_some() {
+        if self.view.masking_key.is_some() {
             record["privacy"] = json!("private");
         }
-        if self.kind == Kind::Event {
+        if self.kind == RecordKind::Event {
             let organizer = record["organizerCalendarAddress"].as_str();
-            let organizer = organizer.map(|who| who.trim_start_matches("mailto:").to_owned());
-            let is_owner = |who: String| {
-                planner
+            let organizer =
+                organizer.map(|address| address.trim_start_matches("mailto:").to_owned());
+            let is_owner = |address: String| {
+                service
                     .directory
-                    .own_among(self.place.owner, std::iter::once(who.clone()))
-                    .contains(&who)
+                    .own_addresses_among(self.view.owner, std::iter::once(address.clone()))
+                    .contains(&address)
             };
             record["isOrigin"] = json!(organizer.is_none_or(is_owner));
             record["isDraft"] = json!(false);
         }
-        Some((self.placed(record, id), span))
+        Some((self.with_ids(record, id), span))
     }
 
-    pub(super) fn of_card(&self, card: &Card<'_>, id: Id) -> Value {
-        self.placed(js::card(card), id)
+    pub(super) fn card_record(&self, card: &Card<'_>, id: RecordId) -> Value {
+        self.with_ids(js::card_to_json(card), id)
     }
 
-    fn placed(&self, mut record: Value, id: Id) -> Value {
+    fn with_ids(&self, mut record: Value, id: RecordId) -> Value {
         record["id"] = json!(id.to_string());
-        record[self.kind.place()] = self.kind.placed(&folder_id(self.place.folder.id));
+        record[self.kind.folder_property()] =
+            self.kind.folder_value(&folder_id(self.view.folder.id));
         record
     }
 
     /// Calls `emit` with the record for each of `ids`, which all refer to the same object.
-    pub(super) fn each(
+    pub(super) fn for_each_record(
         &self,
-        planner: &Planner,
-        (object, ids): (&Stored, &[Id]),
-        mut take: impl FnMut(Value, Option<Span>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
-        if self.kind == Kind::Card {
+        service: &CalendarService,
+        (object, ids): (&StoredObject, &[RecordId]),
+        mut emit: impl FnMut(Value, Option<TimeRange>) -> Result<(), CalendarError>,
+    ) -> Result<(), CalendarError> {
+        if self.kind == RecordKind::Card {
             let card = Card::parse(object.content.as_deref().unwrap_or_default());
-            let wanted = card.ok().zip(ids.iter().find(|id| id.date.is_none()));
-            return wanted.map_or(Ok(()), |(card, id)| take(self.of_card(&card, *id), None));
+            let wanted = card.ok().zip(ids.iter().find(|id| id.recurrence_id.is_none()));
+            return wanted.map_or(Ok(()), |(card, id)| emit(self.card_record(&card, *id), None));
         }
-        let all = |entry: &Entry<'_>| {
-            let mut found = ids.iter().filter_map(|id| self.of_entry(planner, entry, *id));
-            found.try_for_each(|(record, span)| take(record, span))
+        let all = |entry: &CalendarEntry<'_>| {
+            let mut found = ids.iter().filter_map(|id| self.entry_record(service, entry, *id));
+            found.try_for_each(|(record, span)| emit(record, span))
         };
         self.with_entry(object, all).unwrap_or(Ok(()))
     }
 }
 
 /// The results that one `/get` call has collected so far.
-struct Found {
-    get: Get,
-    wanted: BTreeMap<ObjectId, Vec<Id>>,
+struct GetResults {
+    get: GetRequest,
+    pending: BTreeMap<ObjectId, Vec<RecordId>>,
     records: Vec<Value>,
     bytes: usize,
 }
 
-impl Found {
-    fn take(&mut self, mut record: Value, span: Option<Span>) -> Result<(), Fault> {
+impl GetResults {
+    fn push(&mut self, mut record: Value, span: Option<TimeRange>) -> Result<(), CalendarError> {
         if let Some(span) = span.filter(|_| self.get.properties.is_some()) {
             (record["utcStart"], record["utcEnd"]) =
-                (json!(utc_date(span.from)), json!(utc_date(span.to)));
+                (json!(format_utc_date(span.from)), json!(format_utc_date(span.to)));
         }
         if let Some(all) = record.as_object_mut() {
-            all.retain(|name, _| name == "id" || self.get.wants(name));
+            all.retain(|name, _| name == "id" || self.get.wants_property(name));
         }
         self.bytes += record.to_string().len();
         self.records.push(record);
-        if self.bytes > limits::ANSWERS { Err(Fault::TooMuch) } else { Ok(()) }
+        if self.bytes > limits::MAX_RESPONSE_SIZE {
+            Err(CalendarError::LimitExceeded)
+        } else {
+            Ok(())
+        }
     }
 }
 
-fn of_colleague(card: &CompanyCard) -> Option<Value> {
-    let mut record = js::card(&Card::parse(card.text.as_bytes()).ok()?);
-    record["id"] = json!(colleague_id(card.id));
-    record["kind"] = json!(card.words.kind);
-    record[Kind::Card.place()] = Kind::Card.placed(COMPANY);
+fn gal_record(card: &DirectoryCard) -> Option<Value> {
+    let mut record = js::card_to_json(&Card::parse(card.text.as_bytes()).ok()?);
+    record["id"] = json!(gal_card_id(card.id));
+    record["kind"] = json!(card.search_text.kind);
+    record[RecordKind::Card.folder_property()] = RecordKind::Card.folder_value(GAL_ID);
     Some(record)
 }
 
-pub(super) async fn get(call: &mut Call, arguments: Object, kind: Kind) -> Answer {
-    let (mut get, zones) = (Get::read(&arguments)?, call.asked_zones(&arguments)?);
-    let (planner, places) = (&call.context.planner, call.places(kind).await?);
-    let (state, viewer) = (call.state(&places, kind).await?, &call.viewer.identity.account);
+pub(super) async fn get(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    let (mut get, zones) = (GetRequest::parse(&arguments)?, call.requested_time_zone(&arguments)?);
+    let (service, views) = (&call.context.calendar_service, call.folder_views(kind).await?);
+    let (state, viewer) = (call.record_state(&views, kind).await?, &call.viewer.identity.account);
     let ids: Vec<String> = match &get.ids {
-        Some(ids) => ids.iter().map(|id| call.id(id).to_owned()).collect(),
+        Some(ids) => ids.iter().map(|id| call.resolve_id(id).to_owned()).collect(),
         None => {
-            let own = all_ids(planner, (&places, kind), limits::GET).await?.into_iter();
-            let mut ids: Vec<_> = own.map(|id| Id::whole(id).to_string()).collect();
-            if call.has_company(kind) {
-                let book = planner.company(viewer).await?;
+            let own = list_object_ids(service, (&views, kind), limits::MAX_OBJECTS_IN_GET)
+                .await?
+                .into_iter();
+            let mut ids: Vec<_> = own.map(|id| RecordId::from_object(id).to_string()).collect();
+            if call.has_gal(kind) {
+                let book = service.address_list(viewer).await?;
                 ids.extend(
-                    book.cards.iter().take(limits::GET + 1).map(|card| colleague_id(card.id)),
+                    book.cards
+                        .iter()
+                        .take(limits::MAX_OBJECTS_IN_GET + 1)
+                        .map(|card| gal_card_id(card.id)),
                 );
             }
             ids
         }
     };
-    if ids.len() > limits::GET {
+    if ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "there are too many: name their ids"));
     }
-    let mut wanted = BTreeMap::<_, Vec<Id>>::new();
+    let mut pending = BTreeMap::<_, Vec<RecordId>>::new();
     ids.iter()
-        .filter_map(|id| Id::read(id))
-        .for_each(|id| wanted.entry(id.object).or_default().push(id));
-    let colleagues =
-        ids.iter().filter(|_| call.has_company(kind)).filter_map(|id| colleague_of(id));
-    let (colleagues, viewer): (Vec<_>, _) = (colleagues.collect(), viewer.clone());
+        .filter_map(|id| RecordId::parse(id))
+        .for_each(|id| pending.entry(id.object).or_default().push(id));
+    let gal_accounts =
+        ids.iter().filter(|_| call.has_gal(kind)).filter_map(|id| parse_gal_card_id(id));
+    let (gal_accounts, viewer): (Vec<_>, _) = (gal_accounts.collect(), viewer.clone());
     get.ids = Some(ids);
-    let mut found = Found { get, wanted, records: Vec::new(), bytes: 0 };
-    let is_light = colleagues.len() <= 20;
-    let of_company = move |planner: &Planner| {
-        let cards = colleagues.into_iter().filter_map(|id| planner.colleague(&viewer, id));
+    let mut found = GetResults { get, pending, records: Vec::new(), bytes: 0 };
+    let is_light = gal_accounts.len() <= 20;
+    let add_gal_cards = move |service: &CalendarService| {
+        let cards = gal_accounts.into_iter().filter_map(|id| service.directory_card(&viewer, id));
         cards
-            .filter_map(|card| of_colleague(&card))
-            .try_for_each(|record| found.take(record, None))?;
-        Ok::<_, Fault>(found)
+            .filter_map(|card| gal_record(&card))
+            .try_for_each(|record| found.push(record, None))?;
+        Ok::<_, CalendarError>(found)
     };
-    let mut found = planner.work(is_light, of_company).await?;
-    for place in places.iter().filter(|place| place.folder.exists > 0) {
-        if found.wanted.is_empty() {
+    let mut found = service.compute(is_light, add_gal_cards).await?;
+    for view in views.iter().filter(|view| view.folder.exists > 0) {
+        if found.pending.is_empty() {
             break;
         }
-        let which = (Which::Ids(found.wanted.keys().copied().collect()), true);
-        let state = (Sight::new(planner, kind, place, zones.as_ref()), found);
-        let looked =
-            planner.objects(place, which, state, move |planner, (sight, found), object| {
-                let ids =
-                    found.wanted.remove(&object.row.id).filter(|_| kind.is(object.row.facts.kind));
+        let which = (ObjectSelector::Ids(found.pending.keys().copied().collect()), true);
+        let state = (RecordReader::new(service, kind, view, zones.as_ref()), found);
+        let scan =
+            service.fold_objects(view, which, state, move |service, (reader, found), object| {
+                let ids = found
+                    .pending
+                    .remove(&object.row.id)
+                    .filter(|_| kind.matches(object.row.facts.kind));
                 let Some(ids) = ids else { return Ok(()) };
-                sight.each(planner, (&object, &ids), |record, span| found.take(record, span))
+                reader.for_each_record(service, (&object, &ids), |record, span| {
+                    found.push(record, span)
+                })
             });
-        found = looked.await?.1;
+        found = scan.await?.1;
     }
-    Ok(found.get.answer(&state.to_string(), found.records))
+    Ok(found.get.response(&state.to_string(), found.records))
 }

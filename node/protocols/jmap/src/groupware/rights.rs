@@ -1,85 +1,90 @@
 //! Maps between JMAP folder rights (RFC 9670) and the four access levels.
 
-use posthouse_calendar::Place;
-use posthouse_directory::{Access, AccountId, Directory};
+use posthouse_calendar::CollectionView;
+use posthouse_directory::{AccountId, Directory, ShareAccess};
 use serde_json::{Value, json};
 
-use super::kind::Kind;
+use super::kind::RecordKind;
 use crate::{
     codec::{Object, SetError},
-    serve::{Account, Call},
+    server::{JmapAccount, MethodCall},
 };
 
-const OF_CALENDARS: &[(&str, Access)] = &[
-    ("mayReadFreeBusy", Access::Busy),
-    ("mayReadItems", Access::Read),
-    ("mayWriteAll", Access::Write),
-    ("mayWriteOwn", Access::Write),
-    ("mayUpdatePrivate", Access::Write),
-    ("mayRSVP", Access::Write),
-    ("mayShare", Access::Own),
+const CALENDAR_RIGHTS: &[(&str, ShareAccess)] = &[
+    ("mayReadFreeBusy", ShareAccess::Busy),
+    ("mayReadItems", ShareAccess::Read),
+    ("mayWriteAll", ShareAccess::Write),
+    ("mayWriteOwn", ShareAccess::Write),
+    ("mayUpdatePrivate", ShareAccess::Write),
+    ("mayRSVP", ShareAccess::Write),
+    ("mayShare", ShareAccess::Own),
 ];
-const OF_BOOKS: &[(&str, Access)] =
-    &[("mayRead", Access::Read), ("mayWrite", Access::Write), ("mayShare", Access::Own)];
+const ADDRESS_BOOK_RIGHTS: &[(&str, ShareAccess)] = &[
+    ("mayRead", ShareAccess::Read),
+    ("mayWrite", ShareAccess::Write),
+    ("mayShare", ShareAccess::Own),
+];
 
-fn steps(kind: Kind) -> &'static [(&'static str, Access)] {
-    if kind == Kind::Card { OF_BOOKS } else { OF_CALENDARS }
+fn rights_table(kind: RecordKind) -> &'static [(&'static str, ShareAccess)] {
+    if kind == RecordKind::Card { ADDRESS_BOOK_RIGHTS } else { CALENDAR_RIGHTS }
 }
 
 /// Returns the rights object for an access level. `None` stands for the owner.
-pub(super) fn rights(kind: Kind, access: Option<Access>) -> Value {
-    let has = |(name, needed): &(&str, Access)| {
+pub(super) fn rights(kind: RecordKind, access: Option<ShareAccess>) -> Value {
+    let has = |(name, needed): &(&str, ShareAccess)| {
         ((*name).to_owned(), json!(access.is_none_or(|own| own >= *needed)))
     };
-    let mut rights: Value = steps(kind).iter().map(has).collect::<Object>().into();
+    let mut rights: Value = rights_table(kind).iter().map(has).collect::<Object>().into();
     rights["mayDelete"] = json!(access.is_none());
     rights
 }
 
-pub(super) fn share_with(directory: &Directory, place: &Place, kind: Kind) -> Value {
-    let shares = directory.share(place.owner, place.folder.id.0).into_iter();
-    let shares = shares.filter(|_| place.allows(Access::Own));
-    let all: Object =
-        shares.map(|one| (Account::id_of(one.who), rights(kind, Some(one.access)))).collect();
+pub(super) fn share_with(directory: &Directory, view: &CollectionView, kind: RecordKind) -> Value {
+    let shares = directory.folder_shares(view.owner, view.folder.id.0).into_iter();
+    let shares = shares.filter(|_| view.allows(ShareAccess::Own));
+    let all: Object = shares
+        .map(|one| (JmapAccount::format_id(one.grantee), rights(kind, Some(one.access))))
+        .collect();
     if all.is_empty() { Value::Null } else { all.into() }
 }
 
 /// Returns the access level that a rights object grants. A right that covers only part of a level
 /// does not grant that level.
-fn access(kind: Kind, rights: &Value) -> Option<Access> {
-    let is_part = |name: &str| ["mayWriteOwn", "mayUpdatePrivate", "mayRSVP"].contains(&name);
-    let given = steps(kind).iter().filter(|(name, _)| rights[*name] == true && !is_part(name));
-    given.map(|(_, access)| *access).max()
+fn access_level(kind: RecordKind, rights: &Value) -> Option<ShareAccess> {
+    let is_partial = |name: &str| ["mayWriteOwn", "mayUpdatePrivate", "mayRSVP"].contains(&name);
+    let granted =
+        rights_table(kind).iter().filter(|(name, _)| rights[*name] == true && !is_partial(name));
+    granted.map(|(_, access)| *access).max()
 }
 
 /// Returns the share changes between two values of `shareWith`.
-pub(super) fn changes(
-    call: &Call,
-    kind: Kind,
+pub(super) fn share_changes(
+    call: &MethodCall,
+    kind: RecordKind,
     (old, new): (&Value, &Value),
-) -> Result<Vec<(AccountId, Option<Access>)>, SetError> {
-    let invalid = |why| SetError::invalid("shareWith", why);
+) -> Result<Vec<(AccountId, Option<ShareAccess>)>, SetError> {
+    let invalid = |reason| SetError::invalid_property("shareWith", reason);
     if !new.is_null() && !new.is_object() {
         return Err(invalid("shareWith needs an object"));
     }
     let directory = &call.context.directory;
-    let sight = directory.sight(call.viewer.identity.account.domain);
-    let gone = old.as_object().into_iter().flatten().filter(|(id, _)| new.get(id).is_none());
+    let visibility = directory.sharee_scope(call.viewer.identity.account.domain);
+    let removed = old.as_object().into_iter().flatten().filter(|(id, _)| new.get(id).is_none());
     let mut changes = Vec::new();
-    for (id, _) in new.as_object().into_iter().flatten().chain(gone) {
-        let (before, after) = (access(kind, &old[id]), access(kind, &new[id]));
+    for (id, _) in new.as_object().into_iter().flatten().chain(removed) {
+        let (before, after) = (access_level(kind, &old[id]), access_level(kind, &new[id]));
         if before == after {
             continue;
         }
         // An account that is hidden from the address book must not be discoverable through sharing
         // either.
-        let who = Account::owner_of(id).and_then(|who| match before {
-            Some(_) => Some(who),
-            None => directory.sharee(&who.0.to_string(), sight).ok(),
+        let sharee = JmapAccount::parse_id(id).and_then(|sharee| match before {
+            Some(_) => Some(sharee),
+            None => directory.resolve_sharee(&sharee.0.to_string(), visibility).ok(),
         });
-        let who = who.filter(|who| *who != call.account.owner.id);
+        let sharee = sharee.filter(|sharee| *sharee != call.account.owner.id);
         changes.push((
-            who.ok_or_else(|| invalid("It cannot be shared with somebody who is named."))?,
+            sharee.ok_or_else(|| invalid("It cannot be shared with somebody who is named."))?,
             after,
         ));
     }

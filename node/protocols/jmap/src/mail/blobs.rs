@@ -7,45 +7,45 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Bytes;
-use posthouse_store::{Among, BodyHash, EmailError, EmailId};
+use posthouse_store::{BodyHash, EmailError, EmailId, FolderScope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Mail, ids, message::Letter, work::apart};
+use super::{MailAccount, blocking::run_blocking, ids, message::ParsedMessage};
 use crate::{
-    codec::{MethodError, Object, SetError, arguments, limits},
-    serve::{Answer, Call, Context, Viewer},
+    codec::{MethodError, Object, SetError, limits, parse_arguments},
+    server::{JmapContext, MethodCall, MethodResult, Viewer},
 };
 
 /// The maximum nesting depth of messages in a blob id.
 const MAX_DEPTH: usize = 8;
 /// Limits the data read to collect the parts of a new message, as a multiple of the maximum message
 /// size.
-const MAX_SOURCES: usize = 4;
+const MAX_SOURCE_FACTOR: usize = 4;
 
-pub(crate) fn of_email(id: EmailId) -> String {
+pub(crate) fn email_blob_id(id: EmailId) -> String {
     format!("m{}", id.0)
 }
 
 /// Stores an upload for one day and returns its blob id.
 pub(crate) async fn store(
-    context: &Context,
+    context: &JmapContext,
     viewer: &Viewer,
     bytes: Bytes,
 ) -> Result<String, EmailError> {
-    let own = context.stores.emails(context.own_account(viewer).mailbox(), Among::All);
+    let own = context.stores.emails(context.own_account(viewer).mailbox(), FolderScope::All);
     Ok(format!("u{}", blake3::Hash::from(own.upload(bytes).await?.0).to_hex()))
 }
 
 /// Returns the content of a blob if the viewer may read it.
-pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodError> {
-    let mut steps = id.split('-');
-    let first = steps.next().and_then(|first| first.split_at_checked(1));
-    let path: Option<Vec<u64>> = steps.map(ids::number).collect();
+pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, MethodError> {
+    let mut segments = id.split('-');
+    let first = segments.next().and_then(|first| first.split_at_checked(1));
+    let path: Option<Vec<u64>> = segments.map(ids::parse_number).collect();
     let Some(path) = path.filter(|path| path.len() <= MAX_DEPTH) else { return Ok(None) };
     let whole = match first {
         Some(("m", number)) => match mail.email(&format!("e{number}")).await? {
-            Some(email) => mail.bytes(&email).await?,
+            Some(email) => mail.message_bytes(&email).await?,
             None => None,
         },
         Some(("s", _)) if mail.account.is_own() => {
@@ -63,53 +63,55 @@ pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodE
     if path.is_empty() || whole.is_none() {
         return Ok(whole);
     }
-    let cut = move || {
+    let extract = move || {
         path.into_iter().try_fold(whole?, |bytes, number| {
-            let letter = Letter::read(bytes);
-            let leaf = letter.lists().all.into_iter().find(|leaf| leaf.number as u64 == number)?;
-            Some(letter.content(leaf.part))
+            let message = ParsedMessage::parse(bytes);
+            let leaf =
+                message.part_lists().all.into_iter().find(|leaf| leaf.number as u64 == number)?;
+            Some(message.content(leaf.part))
         })
     };
-    apart(&mail.context, &mail.viewer, cut).await
+    run_blocking(&mail.context, &mail.viewer, extract).await
 }
 
 /// Returns those of the given blobs that exist, or `None` if they total more than `max` bytes. A
 /// blob counts once for each reference to it. Each message is read only once for all of its parts.
 pub(super) async fn read_all(
-    mail: &Mail,
+    mail: &MailAccount,
     all: &[String],
-    most: usize,
+    max: usize,
 ) -> Result<Option<BTreeMap<String, Bytes>>, MethodError> {
     let mut wanted: BTreeMap<&str, BTreeSet<(String, Option<u64>)>> = BTreeMap::new();
     for id in all {
-        let part = id.rsplit_once('-').and_then(|(whole, part)| Some((whole, ids::number(part)?)));
+        let part =
+            id.rsplit_once('-').and_then(|(whole, part)| Some((whole, ids::parse_number(part)?)));
         let (whole, part) = part.map_or((id.as_str(), None), |(whole, part)| (whole, Some(part)));
         wanted.entry(whole).or_default().insert((id.clone(), part));
     }
-    let (mut found, mut work) = (BTreeMap::<String, Bytes>::new(), 0);
+    let (mut found, mut bytes_read) = (BTreeMap::<String, Bytes>::new(), 0);
     for (whole, parts) in wanted {
         // Extracting a nested message requires reading the entire outer message.
-        work += if whole.contains('-') { most } else { 0 };
-        if work > MAX_SOURCES * most {
+        bytes_read += if whole.contains('-') { max } else { 0 };
+        if bytes_read > MAX_SOURCE_FACTOR * max {
             return Ok(None);
         }
         let Some(bytes) = read(mail, whole).await? else { continue };
-        work += bytes.len();
-        let cut = move || {
-            let letter = parts.iter().any(|(_, part)| part.is_some());
-            let letter = letter.then(|| Letter::read(bytes.clone()));
-            let leaves = letter.as_ref().map(|letter| letter.lists().all).unwrap_or_default();
+        bytes_read += bytes.len();
+        let extract = move || {
+            let parsed = parts.iter().any(|(_, part)| part.is_some());
+            let parsed = parsed.then(|| ParsedMessage::parse(bytes.clone()));
+            let leaves = parsed.as_ref().map(|parsed| parsed.part_lists().all).unwrap_or_default();
             let one = |(id, part): (String, Option<u64>)| {
                 let Some(number) = part else { return Some((id, bytes.clone())) };
                 let leaf = leaves.iter().find(|leaf| leaf.number as u64 == number)?;
                 // The part is copied, because a slice would keep the whole message in memory.
-                Some((id, Bytes::copy_from_slice(&letter.as_ref()?.content(leaf.part))))
+                Some((id, Bytes::copy_from_slice(&parsed.as_ref()?.content(leaf.part))))
             };
             parts.into_iter().filter_map(one).collect::<Vec<_>>()
         };
-        found.extend(apart(&mail.context, &mail.viewer, cut).await?);
+        found.extend(run_blocking(&mail.context, &mail.viewer, extract).await?);
         let used: usize = all.iter().filter_map(|id| found.get(id)).map(Bytes::len).sum();
-        if used > most || work > MAX_SOURCES * most {
+        if used > max || bytes_read > MAX_SOURCE_FACTOR * max {
             return Ok(None);
         }
     }
@@ -117,13 +119,16 @@ pub(super) async fn read_all(
 }
 
 /// Opens the source account of a `/copy` call.
-pub(super) async fn source(call: &Call, id: &str) -> Result<Mail, MethodError> {
-    match Mail::named(&call.context, &call.viewer, id).await {
+pub(super) async fn open_source_account(
+    call: &MethodCall,
+    id: &str,
+) -> Result<MailAccount, MethodError> {
+    match MailAccount::from_id(&call.context, &call.viewer, id).await {
         Err(error) if error.kind == "accountNotFound" => {
             Err(MethodError::new("fromAccountNotFound", ""))
         }
         Ok(from) if from.account.id() == call.account.id() => {
-            Err(MethodError::invalid("it is the same account"))
+            Err(MethodError::invalid_arguments("it is the same account"))
         }
         found => found,
     }
@@ -131,18 +136,18 @@ pub(super) async fn source(call: &Call, id: &str) -> Result<Mail, MethodError> {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Copy {
+struct BlobCopyRequest {
     from_account_id: String,
     blob_ids: Vec<String>,
 }
 
-pub(super) async fn copy(call: &mut Call, all: Object) -> Answer {
-    let Copy { from_account_id, blob_ids } = arguments(&all)?;
-    if blob_ids.len() > limits::SET {
+pub(super) async fn copy(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let BlobCopyRequest { from_account_id, blob_ids } = parse_arguments(&arguments)?;
+    if blob_ids.len() > limits::MAX_OBJECTS_IN_SET {
         return Err(MethodError::new("requestTooLarge", "too many blobs"));
     }
-    let from = source(call, &from_account_id).await?;
-    let mut answer =
+    let from = open_source_account(call, &from_account_id).await?;
+    let mut response =
         json!({ "fromAccountId": from.account.id(), "copied": null, "notCopied": null });
     for id in blob_ids {
         let copied = match read(&from, &id).await? {
@@ -150,9 +155,9 @@ pub(super) async fn copy(call: &mut Call, all: Object) -> Answer {
             None => Err(SetError::not_found()),
         };
         match copied {
-            Ok(new) => answer["copied"][id] = new.into(),
-            Err(error) => answer["notCopied"][id] = Value::Object(error.0),
+            Ok(new) => response["copied"][id] = new.into(),
+            Err(error) => response["notCopied"][id] = Value::Object(error.0),
         }
     }
-    Ok(answer)
+    Ok(response)
 }

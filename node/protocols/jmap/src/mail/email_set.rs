@@ -2,110 +2,117 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_store::{Edit, Email, EmailId, FlagChange, Flags, FolderId, Unedited};
+use posthouse_store::{EditError, Email, EmailEdit, EmailId, FlagChange, Flags, FolderId};
 use serde_json::Value;
 
 use super::{
-    adding::{Changing, no_folder, one_folder, too_many_folders},
-    deeds, ids, keywords,
+    email_create::{EmailSetOperation, no_such_folder, parse_single_folder, too_many_folders},
+    ids, journal, keywords,
 };
 use crate::{
-    codec::{Object, Set, SetError, patch_paths},
-    serve::{Answer, Call},
+    codec::{Object, SetError, SetRequest, parse_patch},
+    server::{MethodCall, MethodResult},
 };
 
-pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
-    let Set { if_in_state, create, update, destroy } = Set::read(&all)?;
-    let mut changing = Changing::begin(call, if_in_state).await?;
-    for (name, email) in create {
-        let outcome = changing.write(call, &email).await;
+pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let SetRequest { if_in_state, create, update, destroy } = SetRequest::parse(&arguments)?;
+    let mut operation = EmailSetOperation::begin(call, if_in_state).await?;
+    for (creation_id, email) in create {
+        let outcome = operation.compose(call, &email).await;
         if let Some(id) = outcome.as_ref().ok().and_then(|created| created["id"].as_str()) {
-            call.created.insert(name.clone(), id.to_owned());
+            call.created_ids.insert(creation_id.clone(), id.to_owned());
         }
-        changing.tell_created(&name, outcome)?;
+        operation.report_created(&creation_id, outcome)?;
     }
-    let destroy: BTreeSet<_> = destroy.iter().map(|id| call.id(id)).collect();
-    let updates = update.iter().map(|(id, patch)| (call.id(id), Some(patch)));
-    let asked: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
+    let destroy: BTreeSet<_> = destroy.iter().map(|id| call.resolve_id(id)).collect();
+    let updates = update.iter().map(|(id, patch)| (call.resolve_id(id), Some(patch)));
+    let requested: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
 
-    let is_noted = changing.mail.account.owner.is_shared_mailbox();
+    let is_journaled = operation.mail.account.owner.is_shared_mailbox();
     let mut before = Vec::new();
-    if is_noted
+    if is_journaled
         || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
     {
-        let wanted = asked.iter().filter_map(|(id, _)| ids::read_email(id)).collect();
-        before = changing.mail.emails.get(wanted, is_noted).await?.value;
+        let wanted = requested.iter().filter_map(|(id, _)| ids::parse_email(id)).collect();
+        before = operation.mail.emails.get(wanted, is_journaled).await?.value;
     }
     let (mut edits, mut outcomes) = (Vec::new(), Vec::new());
-    for (id, patch) in &asked {
-        let edit = ids::read_email(id).ok_or_else(SetError::not_found).and_then(|id| match patch {
-            Some(patch) => Ok((id, edit(call, id, patch, &before)?)),
-            None => Ok((id, Edit::Destroy)),
-        });
+    for (id, patch) in &requested {
+        let edit =
+            ids::parse_email(id).ok_or_else(SetError::not_found).and_then(|id| match patch {
+                Some(patch) => Ok((id, parse_edit(call, id, patch, &before)?)),
+                None => Ok((id, EmailEdit::Destroy)),
+            });
         outcomes.push(edit.map(|edit| edits.push(edit)));
     }
     if !edits.is_empty() {
-        let mail = &changing.mail;
-        let edited = mail.emails.edit(edits.clone(), changing.only_in, mail.may()).await;
+        let mail = &operation.mail;
+        let edited =
+            mail.emails.edit(edits.clone(), operation.required_state, mail.permissions()).await;
         let pending = outcomes.iter_mut().filter(|outcome| outcome.is_ok());
-        match changing.or_fail(edited.map_err(SetError::from))? {
+        match operation.escalate_error(edited.map_err(SetError::from))? {
             Err(error) => pending.for_each(|outcome| *outcome = Err(error.clone())),
             Ok(edited) => {
                 for (outcome, done) in pending.zip(&edited.value.outcomes) {
-                    *outcome = done.map(drop).map_err(refused);
+                    *outcome = done.map(drop).map_err(to_set_error);
                 }
-                if is_noted {
-                    deeds::note_edits(mail, &before, &edits, &edited.value).await;
+                if is_journaled {
+                    journal::record_edits(mail, &before, &edits, &edited.value).await;
                 }
-                changing.changed(edited.state);
+                operation.record_change(edited.state);
             }
         }
     }
-    for ((id, patch), outcome) in asked.into_iter().zip(outcomes) {
+    for ((id, patch), outcome) in requested.into_iter().zip(outcomes) {
         match patch {
-            Some(_) => changing.answer.updated(id, outcome.map(|()| Value::Null)),
-            None => changing.answer.destroyed(id, outcome),
+            Some(_) => operation.response.updated(id, outcome.map(|()| Value::Null)),
+            None => operation.response.destroyed(id, outcome),
         }
     }
-    Ok(changing.end())
+    Ok(operation.finish())
 }
 
-fn refused(why: Unedited) -> SetError {
-    match why {
-        Unedited::NotFound => SetError::not_found(),
-        Unedited::NoSuchFolder => no_folder(),
-        Unedited::Forbidden => SetError::forbidden("you may only read this folder"),
-        Unedited::Keywords => keywords::too_many(),
-        Unedited::Full => SetError::new("overQuota", "the folder takes no more messages"),
+fn to_set_error(error: EditError) -> SetError {
+    match error {
+        EditError::NotFound => SetError::not_found(),
+        EditError::NoSuchFolder => no_such_folder(),
+        EditError::Forbidden => SetError::forbidden("you may only read this folder"),
+        EditError::InvalidKeywords => keywords::too_many(),
+        EditError::UidsExhausted => SetError::new("overQuota", "the folder takes no more messages"),
     }
 }
 
 /// Converts a patch to a store edit. `before` must contain the email if the patch changes
 /// individual entries of `mailboxIds`.
-fn edit(call: &Call, id: EmailId, patch: &Object, before: &[Email]) -> Result<Edit, SetError> {
+fn parse_edit(
+    call: &MethodCall,
+    id: EmailId,
+    patch: &Object,
+    before: &[Email],
+) -> Result<EmailEdit, SetError> {
     let (mut flags, mut to, mut folders) = (Vec::new(), None, None::<BTreeSet<FolderId>>);
     let (mut added, mut removed) = (Flags::default(), Flags::default());
-    for (path, value) in patch_paths(patch)? {
+    for (path, value) in parse_patch(patch)? {
         let path: Vec<_> = path.iter().map(String::as_str).collect();
         // Some clients send `false` instead of `null`.
-        let is_in = value.as_bool().or(value.is_null().then_some(false));
-        match (path.as_slice(), is_in) {
-            (["keywords"], _) => flags.push((FlagChange::Replace, keywords::flags(value)?)),
-            (["keywords", word], Some(is_in)) => {
-                keywords::add(if is_in { &mut added } else { &mut removed }, word)?
+        let is_set = value.as_bool().or(value.is_null().then_some(false));
+        match (path.as_slice(), is_set) {
+            (["keywords"], _) => flags.push((FlagChange::Replace, keywords::to_flags(value)?)),
+            (["keywords", keyword], Some(is_set)) => {
+                keywords::add(if is_set { &mut added } else { &mut removed }, keyword)?
             }
-            (["mailboxIds"], _) => to = Some(one_folder(call, value)?),
-            (["mailboxIds", folder], Some(is_in)) => {
+            (["mailboxIds"], _) => to = Some(parse_single_folder(call, value)?),
+            (["mailboxIds", folder], Some(is_set)) => {
                 let now = before
                     .iter()
                     .find(|email| email.id == id)
                     .ok_or_else(SetError::not_found)?
                     .folder;
                 let folders = folders.get_or_insert_with(|| BTreeSet::from([now]));
-                match (ids::read_folder(call.id(folder)), is_in) {
+                match (ids::parse_folder(call.resolve_id(folder)), is_set) {
                     (Some(folder), true) => _ = folders.insert(folder),
                     (Some(folder), false) => _ = folders.remove(&folder),
-                    (None, true) => return Err(no_folder()),
+                    (None, true) => return Err(no_such_folder()),
                     (None, false) => {}
                 }
             }
@@ -114,7 +121,7 @@ fn edit(call: &Call, id: EmailId, patch: &Object, before: &[Email]) -> Result<Ed
                 return Err(SetError::new("invalidPatch", "it does not lie in an object"));
             }
             (path, _) => {
-                return Err(SetError::invalid(
+                return Err(SetError::invalid_property(
                     path.first().unwrap_or(&""),
                     "it cannot be changed so",
                 ));
@@ -122,16 +129,15 @@ fn edit(call: &Call, id: EmailId, patch: &Object, before: &[Email]) -> Result<Ed
         }
     }
     if let Some(mut folders) = folders {
-        to = Some(
-            folders
-                .pop_first()
-                .ok_or_else(|| SetError::invalid("mailboxIds", "a message is in a folder"))?,
-        );
+        to =
+            Some(folders.pop_first().ok_or_else(|| {
+                SetError::invalid_property("mailboxIds", "a message is in a folder")
+            })?);
         if !folders.is_empty() {
             return Err(too_many_folders());
         }
     }
     let single = [(FlagChange::Remove, removed), (FlagChange::Add, added)];
     flags.extend(single.into_iter().filter(|(_, flags)| *flags != Flags::default()));
-    Ok(Edit::Update { flags, to })
+    Ok(EmailEdit::Update { flags, to })
 }

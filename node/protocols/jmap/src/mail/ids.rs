@@ -3,7 +3,7 @@
 
 use posthouse_store::{EmailId, FolderId, ThreadId};
 
-pub(super) fn number(digits: &str) -> Option<u64> {
+pub(super) fn parse_number(digits: &str) -> Option<u64> {
     digits
         .parse()
         .ok()
@@ -22,14 +22,14 @@ pub(crate) fn thread(id: ThreadId) -> String {
     format!("t{}", id.0)
 }
 
-pub(crate) fn read_folder(id: &str) -> Option<FolderId> {
-    number(id.strip_prefix('f')?).map(FolderId)
+pub(crate) fn parse_folder(id: &str) -> Option<FolderId> {
+    parse_number(id.strip_prefix('f')?).map(FolderId)
 }
 
-pub(crate) fn read_email(id: &str) -> Option<EmailId> {
-    number(id.strip_prefix('e')?).map(EmailId)
+pub(crate) fn parse_email(id: &str) -> Option<EmailId> {
+    parse_number(id.strip_prefix('e')?).map(EmailId)
 }
 
-pub(crate) fn read_thread(id: &str) -> Option<ThreadId> {
-    number(id.strip_prefix('t')?).map(ThreadId)
+pub(crate) fn parse_thread(id: &str) -> Option<ThreadId> {
+    parse_number(id.strip_prefix('t')?).map(ThreadId)
 }

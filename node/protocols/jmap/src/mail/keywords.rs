@@ -5,26 +5,28 @@ use serde_json::Value;
 
 use crate::codec::{Object, SetError};
 
-const SYSTEM: [(&str, u8); 4] = [
+const SYSTEM_FLAGS: [(&str, u8); 4] = [
     ("$seen", Flags::SEEN),
     ("$answered", Flags::ANSWERED),
     ("$flagged", Flags::FLAGGED),
     ("$draft", Flags::DRAFT),
 ];
 
-pub(super) fn read(word: &str) -> Option<Keyword> {
+pub(super) fn parse(word: &str) -> Option<Keyword> {
     let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"(){]%*\"\\".contains(&byte);
     let word = Some(word.to_ascii_lowercase())
         .filter(|word| !word.is_empty() && word.bytes().all(is_allowed))?;
-    let system = SYSTEM.iter().find(|(name, _)| *name == word);
+    let system = SYSTEM_FLAGS.iter().find(|(name, _)| *name == word);
     Some(system.map_or(Keyword::Word(word), |(_, bit)| Keyword::System(*bit)))
 }
 
 pub(super) fn add(flags: &mut Flags, word: &str) -> Result<(), SetError> {
-    match read(word) {
+    match parse(word) {
         Some(Keyword::System(bit)) => flags.system |= bit,
-        Some(Keyword::Word(word)) if word.len() <= Flags::MAX_KEYWORD => flags.keywords.push(word),
-        _ => return Err(SetError::invalid("keywords", "this keyword is not allowed")),
+        Some(Keyword::Word(word)) if word.len() <= Flags::MAX_KEYWORD_BYTES => {
+            flags.keywords.push(word)
+        }
+        _ => return Err(SetError::invalid_property("keywords", "this keyword is not allowed")),
     }
     match flags.keywords.len() > Flags::MAX_KEYWORDS {
         true => Err(too_many()),
@@ -37,27 +39,28 @@ pub(super) fn too_many() -> SetError {
 }
 
 /// Converts the complete `keywords` property to flags.
-pub(super) fn flags(keywords: &Value) -> Result<Flags, SetError> {
+pub(super) fn to_flags(keywords: &Value) -> Result<Flags, SetError> {
     let mut flags = Flags::default();
     match keywords {
         Value::Null => {}
         Value::Object(all) if all.values().all(|value| *value == true) => {
             all.keys().try_for_each(|word| add(&mut flags, word))?;
         }
-        _ => return Err(SetError::invalid("keywords", "each keyword is true")),
+        _ => return Err(SetError::invalid_property("keywords", "each keyword is true")),
     }
     Ok(flags)
 }
 
-pub(super) fn of(flags: &Flags) -> Value {
-    let system = SYSTEM.iter().filter(|(_, bit)| flags.system & bit != 0).map(|(name, _)| *name);
-    let own = flags
+pub(super) fn from_flags(flags: &Flags) -> Value {
+    let system =
+        SYSTEM_FLAGS.iter().filter(|(_, bit)| flags.system & bit != 0).map(|(name, _)| *name);
+    let custom = flags
         .keywords
         .iter()
         .map(String::as_str)
-        .filter(|word| matches!(read(word), Some(Keyword::Word(_))));
+        .filter(|word| matches!(parse(word), Some(Keyword::Word(_))));
     system
-        .chain(own)
+        .chain(custom)
         .map(|word| (word.to_ascii_lowercase(), Value::Bool(true)))
         .collect::<Object>()
         .into()

@@ -2,14 +2,14 @@
 
 use std::{cmp::Ordering, collections::HashMap};
 
-use posthouse_directory::Access;
+use posthouse_directory::ShareAccess;
 use posthouse_store::{EmailFolder, Folder, FolderUse};
 use serde_json::{Value, json};
 
-use super::{Mail, email, ids, sharing};
+use super::{MailAccount, email, ids, sharing};
 use crate::{
-    codec::{Changes, Comparator, MethodError, Object, Query},
-    serve::{Answer, Call},
+    codec::{ChangesRequest, Comparator, MethodError, Object, QueryRequest},
+    server::{MethodCall, MethodResult},
 };
 
 /// The folder roles, in display order.
@@ -21,25 +21,26 @@ pub(super) const ROLES: [(FolderUse, &str); 6] = [
     (FolderUse::Junk, "junk"),
     (FolderUse::Archive, "archive"),
 ];
-const COUNTS: [&str; 4] = ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
-const OTHERS: [&str; 8] =
+const COUNT_PROPERTIES: [&str; 4] =
+    ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"];
+const OTHER_PROPERTIES: [&str; 8] =
     ["id", "name", "parentId", "role", "sortOrder", "myRights", "isSubscribed", "shareWith"];
 /// The maximum number of operators and conditions in a filter.
 const MAX_CONDITIONS: usize = 200;
 
 /// Returns the names of a folder's ancestors, nearest first.
-pub(super) fn above(name: &str) -> impl Iterator<Item = &str> {
+pub(super) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
     name.rmatch_indices('/').map(|(at, _)| &name[..at])
 }
 
 /// Returns a Mailbox record for each folder that the viewer can see.
-pub(super) fn records(mail: &Mail, all: &[EmailFolder]) -> Vec<Value> {
-    let seen = all.iter().filter_map(|one| Some((one, mail.access(&one.folder)?)));
+pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
+    let visible = all.iter().filter_map(|one| Some((one, mail.access(&one.folder)?)));
     let by_name: HashMap<_, _> =
-        seen.clone().map(|(one, _)| (one.folder.name.as_str(), one.folder.id)).collect();
+        visible.clone().map(|(one, _)| (one.folder.name.as_str(), one.folder.id)).collect();
     let mut roles = ROLES.to_vec();
-    let mut record = |(EmailFolder { folder, counts }, access): (&EmailFolder, Access)| {
-        let place = ROLES.iter().position(|(purpose, _)| *purpose == folder.purpose);
+    let mut record = |(EmailFolder { folder, counts }, access): (&EmailFolder, ShareAccess)| {
+        let role_index = ROLES.iter().position(|(purpose, _)| *purpose == folder.purpose);
         // IMAP allows two folders with the same special use, but JMAP assigns each role only once.
         let role = roles
             .iter()
@@ -49,24 +50,24 @@ pub(super) fn records(mail: &Mail, all: &[EmailFolder]) -> Vec<Value> {
         if folder.purpose == FolderUse::Inbox {
             (rights["mayRename"], rights["mayDelete"]) = (json!(false), json!(false));
         }
-        let shared = (access == Access::Own).then(|| sharing::shared_with(mail, folder.id));
+        let shared = (access == ShareAccess::Own).then(|| sharing::share_with(mail, folder.id));
         json!({
             "id": ids::folder(folder.id),
-            "name": own_name(folder),
-            "parentId": above(&folder.name).find_map(|name| by_name.get(name)).map(|id| ids::folder(*id)),
+            "name": display_name(folder),
+            "parentId": ancestors(&folder.name).find_map(|name| by_name.get(name)).map(|id| ids::folder(*id)),
             "role": role,
-            "sortOrder": place.filter(|_| role.is_some()).map_or(10, |place| place + 1),
+            "sortOrder": role_index.filter(|_| role.is_some()).map_or(10, |role_index| role_index + 1),
             "totalEmails": counts.emails, "unreadEmails": counts.unread,
             "totalThreads": counts.threads, "unreadThreads": counts.unread_threads,
             "myRights": rights,
-            "isSubscribed": mail.account.opened.as_ref().map_or(folder.subscribed, |opened| opened.is_subscribed(folder.id.0)),
+            "isSubscribed": mail.account.shared_access.as_ref().map_or(folder.subscribed, |shared_access| shared_access.is_subscribed(folder.id.0)),
             "shareWith": shared.filter(|all| !all.is_empty()),
         })
     };
-    seen.map(&mut record).collect()
+    visible.map(&mut record).collect()
 }
 
-fn own_name(folder: &Folder) -> &str {
+fn display_name(folder: &Folder) -> &str {
     if folder.name == "INBOX" {
         "Inbox"
     } else {
@@ -74,38 +75,40 @@ fn own_name(folder: &Folder) -> &str {
     }
 }
 
-pub(super) async fn get(call: &mut Call, all: Object) -> Answer {
-    let get = email::read_get(call, &all)?;
-    get.check(&[&COUNTS[..], &OTHERS].concat())?;
-    let mail = Mail::of(call).await?;
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let get = email::parse_get(call, &arguments)?;
+    get.check_properties(&[&COUNT_PROPERTIES[..], &OTHER_PROPERTIES].concat())?;
+    let mail = MailAccount::from_call(call).await?;
     let found = mail.emails.folders().await?;
-    Ok(get.answer(&mail.folders_state(found.folders_state), records(&mail, &found.value)))
+    Ok(get.response(&mail.folders_state(found.folders_state), records(&mail, &found.value)))
 }
 
-pub(super) async fn changes(call: &mut Call, all: Object) -> Answer {
-    let (changes, mail) = (Changes::read(&all)?, Mail::of(call).await?);
-    let since = mail.read_folders_state(&changes.since_state).ok_or_else(Changes::forgotten)?;
+pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let (changes, mail) = (ChangesRequest::parse(&arguments)?, MailAccount::from_call(call).await?);
+    let since = mail
+        .parse_folders_state(&changes.since_state)
+        .ok_or_else(ChangesRequest::cannot_calculate)?;
     let found = mail.emails.folder_changes(since).await?;
-    let lists = email::lists(&found.value, ids::folder);
-    if lists.iter().map(Vec::len).sum::<usize>() > changes.most() {
-        return Err(Changes::forgotten());
+    let lists = email::change_lists(&found.value, ids::folder);
+    if lists.iter().map(Vec::len).sum::<usize>() > changes.max_ids() {
+        return Err(ChangesRequest::cannot_calculate());
     }
     let only_counts = found.value.only_counts && !found.value.updated.is_empty();
-    let mut answer = changes.answer(&mail.folders_state(found.folders_state), false, lists);
-    answer["updatedProperties"] = json!(only_counts.then_some(COUNTS));
-    Ok(answer)
+    let mut response = changes.response(&mail.folders_state(found.folders_state), false, lists);
+    response["updatedProperties"] = json!(only_counts.then_some(COUNT_PROPERTIES));
+    Ok(response)
 }
 
-pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
-    let Query { filter, sort, window } = Query::read(&all)?;
+pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let QueryRequest { filter, sort, window } = QueryRequest::parse(&arguments)?;
     if let Some(other) =
         sort.iter().find(|one| !matches!(one.property.as_str(), "name" | "sortOrder"))
     {
         return Err(MethodError::new("unsupportedSort", &other.property));
     }
     let filter = Value::Object(filter.unwrap_or_default());
-    let is_set = |name: &str| all.get(name) == Some(&Value::Bool(true));
-    let mail = Mail::of(call).await?;
+    let is_set = |name: &str| arguments.get(name) == Some(&Value::Bool(true));
+    let mail = MailAccount::from_call(call).await?;
     let found = mail.emails.folders().await?;
     let records = records(&mail, &found.value);
     let by_id: HashMap<_, _> =
@@ -114,10 +117,10 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
     // root.
     let mut paths = Vec::new();
     for record in &records {
-        let up = std::iter::successors(Some(record), |one| {
+        let lineage = std::iter::successors(Some(record), |one| {
             by_id.get(&one["parentId"].as_str()).copied()
         });
-        let mut path: Vec<_> = up.collect();
+        let mut path: Vec<_> = lineage.collect();
         let mut is_found = true;
         for one in path.iter().take(if is_set("filterAsTree") { usize::MAX } else { 1 }) {
             is_found &= matches(one, &filter, &mut 0)?;
@@ -132,7 +135,7 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
     });
     let ids: Vec<_> =
         paths.iter().filter_map(|path| path.last()?["id"].as_str()).map(str::to_owned).collect();
-    window.cut(&mail.folders_state(found.folders_state), &ids)
+    window.paginate(&mail.folders_state(found.folders_state), &ids)
 }
 
 fn compare(one: &Value, other: &Value, sort: &[Comparator]) -> Ordering {
@@ -140,17 +143,17 @@ fn compare(one: &Value, other: &Value, sort: &[Comparator]) -> Ordering {
         (record[name].as_u64(), record[name].as_str().map(str::to_lowercase))
     };
     let by = |name: &str| key(one, name).cmp(&key(other, name));
-    let asked = sort.iter().map(|key| {
+    let requested = sort.iter().map(|key| {
         if key.is_ascending() { by(&key.property) } else { by(&key.property).reverse() }
     });
-    asked
+    requested
         .chain(["sortOrder", "name", "id"].into_iter().map(by))
         .find(|order| order.is_ne())
         .unwrap_or(Ordering::Equal)
 }
 
 fn matches(record: &Value, filter: &Value, count: &mut usize) -> Result<bool, MethodError> {
-    let invalid = || MethodError::invalid("this is no filter");
+    let invalid = || MethodError::invalid_arguments("this is no filter");
     *count += 1;
     if *count > MAX_CONDITIONS {
         return Err(MethodError::new("unsupportedFilter", "too many conditions"));
@@ -165,9 +168,9 @@ fn matches(record: &Value, filter: &Value, count: &mut usize) -> Result<bool, Me
             _ => Err(invalid()),
         };
     }
-    let mut holds = true;
+    let mut is_match = true;
     for (name, value) in filter.as_object().ok_or_else(invalid)? {
-        holds &= match (name.as_str(), value) {
+        is_match &= match (name.as_str(), value) {
             ("parentId" | "role", Value::String(_) | Value::Null)
             | ("isSubscribed", Value::Bool(_)) => record[name] == *value,
             ("hasAnyRole", Value::Bool(has)) => record["role"].is_null() != *has,
@@ -187,5 +190,5 @@ fn matches(record: &Value, filter: &Value, count: &mut usize) -> Result<bool, Me
             }
         };
     }
-    Ok(holds)
+    Ok(is_match)
 }

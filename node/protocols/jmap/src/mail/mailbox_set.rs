@@ -1,132 +1,134 @@
 //! `Mailbox/set` (RFC 8621 §2.5). Other users' folders are subject to the same rules as in IMAP.
 
-use posthouse_directory::{Access, Change, Share};
+use posthouse_directory::{Change, Share, ShareAccess};
 use posthouse_store::{
-    Deed, EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request,
-    Response,
+    EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
+    SharedMailboxAuditEntry,
 };
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
 use super::{
-    Mail, deeds, ids,
+    MailAccount, ids, journal,
+    mail_account::is_descendant,
     mailbox::{ROLES, records},
-    opened::is_below,
     sharing,
 };
 use crate::{
-    codec::{MethodError, Object, Set, SetError, patch},
-    serve::{Answer, Call},
+    codec::{MethodError, Object, SetError, SetRequest, apply_patch},
+    server::{MethodCall, MethodResult},
 };
 
 pub(super) const MAX_DEPTH: usize = 63;
 /// The maximum length of a folder name in bytes.
-pub(super) const MAX_NAME: usize = 255;
+pub(super) const MAX_NAME_LEN: usize = 255;
 
 /// A snapshot of the folders before a change.
-struct Tree {
-    mail: Mail,
-    seen: Vec<EmailFolder>,
+struct FolderTree {
+    mail: MailAccount,
+    folders: Vec<EmailFolder>,
     state: ModSeq,
 }
 
-pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
-    let (set, mut tree) = (Set::read(&all)?, Tree::read(call).await?);
-    let mut answer = set.begin(&tree.mail.folders_state(tree.state))?;
-    let mut waiting = set.create;
+pub(super) async fn set(call: &mut MethodCall, all: Object) -> MethodResult {
+    let (set, mut tree) = (SetRequest::parse(&all)?, FolderTree::load(call).await?);
+    let mut response = set.begin_response(&tree.mail.folders_state(tree.state))?;
+    let mut pending = set.create;
     // Parents are created before their children.
-    let waits = |all: &std::collections::BTreeMap<String, Object>, folder: &Object| {
+    let has_pending_parent = |all: &std::collections::BTreeMap<String, Object>, folder: &Object| {
         let parent =
             folder.get("parentId").and_then(Value::as_str).and_then(|id| id.strip_prefix('#'));
         parent.is_some_and(|name| all.contains_key(name))
     };
-    while let Some(name) = waiting
+    while let Some(name) = pending
         .iter()
-        .min_by_key(|(_, folder)| waits(&waiting, folder))
+        .min_by_key(|(_, folder)| has_pending_parent(&pending, folder))
         .map(|(name, _)| name.clone())
     {
-        let folder = waiting.remove(&name).unwrap_or_default();
-        let made = tree.create(call, &folder).await;
-        tree.renew(call).await;
-        let made = made.map(|id| {
-            call.created.insert(name.clone(), ids::folder(id));
+        let folder = pending.remove(&name).unwrap_or_default();
+        let created = tree.create(call, &folder).await;
+        tree.reload(call).await;
+        let created = created.map(|id| {
+            call.created_ids.insert(name.clone(), ids::folder(id));
             let mut record = tree.record(id).unwrap_or_default();
             record.retain(|name, value| folder.get(name) != Some(value));
             record.insert("id".to_owned(), json!(ids::folder(id)));
             record.into()
         });
-        answer.created(&name, made);
+        response.created(&name, created);
     }
     for (id, changes) in &set.update {
-        answer.updated(call.id(id), tree.update(call, call.id(id), changes).await);
-        tree.renew(call).await;
+        response
+            .updated(call.resolve_id(id), tree.update(call, call.resolve_id(id), changes).await);
+        tree.reload(call).await;
     }
-    let with_emails = all.get("onDestroyRemoveEmails") == Some(&Value::Bool(true));
-    let mut destroy: Vec<_> = set.destroy.iter().map(|id| call.id(id).to_owned()).collect();
+    let remove_emails = all.get("onDestroyRemoveEmails") == Some(&Value::Bool(true));
+    let mut destroy: Vec<_> = set.destroy.iter().map(|id| call.resolve_id(id).to_owned()).collect();
     // Children are destroyed before their parents.
     destroy.sort_by_cached_key(|id| {
         (std::cmp::Reverse(tree.folder(id).map_or(0, |folder| folder.name.len())), id.clone())
     });
     destroy.dedup();
     for id in destroy {
-        answer.destroyed(&id, tree.destroy(&id, with_emails).await);
-        tree.renew(call).await;
+        response.destroyed(&id, tree.destroy(&id, remove_emails).await);
+        tree.reload(call).await;
     }
-    Ok(answer.end(&tree.mail.folders_state(tree.state)))
+    Ok(response.finish(&tree.mail.folders_state(tree.state)))
 }
 
-fn no_right() -> SetError {
+fn forbidden() -> SetError {
     SetError::forbidden("you may not do that here: ask whoever manages the folder")
 }
 
-impl Tree {
-    async fn read(call: &Call) -> Result<Self, MethodError> {
-        let mail = Mail::of(call).await?;
+impl FolderTree {
+    async fn load(call: &MethodCall) -> Result<Self, MethodError> {
+        let mail = MailAccount::from_call(call).await?;
         let found = mail.emails.folders().await?;
-        Ok(Self { mail, seen: found.value, state: found.folders_state })
+        Ok(Self { mail, folders: found.value, state: found.folders_state })
     }
 
     /// Reloads the folders and the account, because a new folder brings new rights. Errors are
     /// ignored, since completed changes must still be reported.
-    async fn renew(&mut self, call: &mut Call) {
+    async fn reload(&mut self, call: &mut MethodCall) {
         if let Some(account) = call.context.account(&call.viewer, &call.account.id()) {
             call.account = account;
         }
-        if let Ok(now) = Self::read(call).await {
+        if let Ok(now) = Self::load(call).await {
             *self = now;
         }
     }
 
     fn folder(&self, id: &str) -> Option<&Folder> {
-        let id = ids::read_folder(id)?;
-        self.seen
+        let id = ids::parse_folder(id)?;
+        self.folders
             .iter()
             .map(|one| &one.folder)
             .find(|folder| folder.id == id && self.mail.access(folder).is_some())
     }
 
     fn record(&self, id: FolderId) -> Option<Object> {
-        let found = records(&self.mail, &self.seen)
+        let found = records(&self.mail, &self.folders)
             .into_iter()
             .find(|record| record["id"] == ids::folder(id));
         found?.as_object().cloned()
     }
 
-    fn manages(&self, folder: &Folder) -> Result<(), SetError> {
-        if self.mail.access(folder) == Some(Access::Own) { Ok(()) } else { Err(no_right()) }
+    fn require_manage_right(&self, folder: &Folder) -> Result<(), SetError> {
+        if self.mail.access(folder) == Some(ShareAccess::Own) { Ok(()) } else { Err(forbidden()) }
     }
 
     /// Returns the folder that `parentId` specifies, or `None` for the top level. The viewer must
     /// be allowed to create a folder there.
-    fn parent(&self, call: &Call, id: &Value) -> Result<Option<&Folder>, SetError> {
+    fn parent(&self, call: &MethodCall, id: &Value) -> Result<Option<&Folder>, SetError> {
         if id.is_null() {
-            let may = self.mail.account.access(FolderId(Share::ALL)) == Some(Access::Own);
-            return if may { Ok(None) } else { Err(no_right()) };
+            let is_allowed =
+                self.mail.account.access(FolderId(Share::ALL)) == Some(ShareAccess::Own);
+            return if is_allowed { Ok(None) } else { Err(forbidden()) };
         }
-        let parent = id.as_str().and_then(|id| self.folder(call.id(id)));
-        let parent =
-            parent.ok_or_else(|| SetError::invalid("parentId", "there is no such folder"))?;
-        self.manages(parent).map(|()| Some(parent))
+        let parent = id.as_str().and_then(|id| self.folder(call.resolve_id(id)));
+        let parent = parent
+            .ok_or_else(|| SetError::invalid_property("parentId", "there is no such folder"))?;
+        self.require_manage_right(parent).map(|()| Some(parent))
     }
 
     /// Validates a folder name and returns the full name for the store. `parent` is the full name
@@ -134,12 +136,12 @@ impl Tree {
     fn full_name(&self, parent: Option<&str>, name: &Value) -> Result<String, SetError> {
         let name: String = name.as_str().unwrap_or_default().nfc().collect();
         if name.trim().is_empty()
-            || name.len() > MAX_NAME
+            || name.len() > MAX_NAME_LEN
             || name.contains(|c: char| c == '/' || c.is_control())
         {
-            return Err(SetError::invalid(
+            return Err(SetError::invalid_property(
                 "name",
-                format!("a name has 1 to {MAX_NAME} bytes, and no /"),
+                format!("a name has 1 to {MAX_NAME_LEN} bytes, and no /"),
             ));
         }
         let name = match parent.or(self.mail.account.owner.is_public().then_some(PUBLIC_FOLDERS)) {
@@ -148,28 +150,30 @@ impl Tree {
             None => name,
         };
         if name.split('/').count() > MAX_DEPTH {
-            return Err(SetError::invalid("parentId", "it lies too deep"));
+            return Err(SetError::invalid_property("parentId", "it lies too deep"));
         }
-        match self.seen.iter().find(|one| one.folder.name == name) {
-            Some(one) => Err(exists().with("existingId", json!(ids::folder(one.folder.id)))),
-            None if self.mail.is_journal(&name) => Err(no_right()),
+        match self.folders.iter().find(|one| one.folder.name == name) {
+            Some(one) => {
+                Err(already_exists().with("existingId", json!(ids::folder(one.folder.id))))
+            }
+            None if self.mail.is_journal_folder(&name) => Err(forbidden()),
             None => Ok(name),
         }
     }
 
-    async fn ask(&self, request: Request) -> Result<Response, SetError> {
+    async fn store_request(&self, request: Request) -> Result<Response, SetError> {
         match self.mail.context.stores.request(request).await? {
-            Response::Refused(Refusal::FolderExists) => Err(exists()),
-            Response::Refused(Refusal::FolderInUse) => Err(has_child()),
+            Response::Refused(Refusal::FolderExists) => Err(already_exists()),
+            Response::Refused(Refusal::FolderInUse) => Err(has_child_error()),
             Response::Refused(refusal @ Refusal::BadName) => {
-                Err(SetError::invalid("name", refusal.to_string()))
+                Err(SetError::invalid_property("name", refusal.to_string()))
             }
             Response::Refused(refusal) => Err(refusal.into()),
-            answer => Ok(answer),
+            response => Ok(response),
         }
     }
 
-    async fn decide(&self, changes: Vec<Change>) -> Result<(), SetError> {
+    async fn change_directory(&self, changes: Vec<Change>) -> Result<(), SetError> {
         if changes.is_empty() {
             return Ok(());
         }
@@ -190,63 +194,73 @@ impl Tree {
         name: String,
         subscribed: bool,
     ) -> Result<(), SetError> {
-        let Mail { viewer, account, .. } = &self.mail;
-        match &account.opened {
+        let MailAccount { viewer, account, .. } = &self.mail;
+        match &account.shared_access {
             None => self
-                .ask(Request::Subscribe { mailbox: account.mailbox(), name, subscribed })
+                .store_request(Request::Subscribe { mailbox: account.mailbox(), name, subscribed })
                 .await
                 .map(drop),
-            Some(opened) if opened.is_subscribed(folder.0) == subscribed => Ok(()),
+            Some(shared_access) if shared_access.is_subscribed(folder.0) == subscribed => Ok(()),
             Some(_) => {
                 let is = (!subscribed).then_some(false);
-                self.decide(vec![Share::subscribe(viewer.id(), account.owner.id, folder.0, is)])
-                    .await
+                self.change_directory(vec![Share::subscribe(
+                    viewer.id(),
+                    account.owner.id,
+                    folder.0,
+                    is,
+                )])
+                .await
             }
         }
     }
 
-    async fn create(&self, call: &Call, new: &Object) -> Result<FolderId, SetError> {
+    async fn create(&self, call: &MethodCall, new: &Object) -> Result<FolderId, SetError> {
         let known = ["name", "parentId", "role", "sortOrder", "isSubscribed", "shareWith"];
         if let Some(other) = new.keys().find(|name| !known.contains(&name.as_str())) {
-            return Err(SetError::invalid(other, "it cannot be set"));
+            return Err(SetError::invalid_property(other, "it cannot be set"));
         }
         let (mail, given) = (&self.mail, |name: &str| new.get(name).unwrap_or(&Value::Null));
         let parent = self.parent(call, given("parentId"))?;
         let name = self.full_name(parent.map(|parent| &*parent.name), given("name"))?;
         let is_free = |purpose| {
             !mail.account.owner.is_public()
-                && self.seen.iter().all(|one| one.folder.purpose != purpose)
+                && self.folders.iter().all(|one| one.folder.purpose != purpose)
         };
         let purpose =
             match ROLES.iter().find(|(purpose, role)| given("role") == role && is_free(*purpose)) {
                 Some((purpose, _)) => *purpose,
                 None if given("role").is_null() => FolderUse::None,
                 None => {
-                    return Err(SetError::invalid(
+                    return Err(SetError::invalid_property(
                         "role",
                         "there is no such role, or another folder has it",
                     ));
                 }
             };
-        let subscribed = subscribed(given("isSubscribed"))?;
-        let wanted = sharing::read(mail, &[], given("shareWith"))?;
+        let subscribed = parse_subscribed(given("isSubscribed"))?;
+        let wanted = sharing::parse_share_with(mail, &[], given("shareWith"))?;
         let request =
             Request::CreateFolder { mailbox: mail.account.mailbox(), name: name.clone(), purpose };
-        let Response::Folder(Folder { id, .. }) = self.ask(request).await? else {
+        let Response::Folder(Folder { id, .. }) = self.store_request(request).await? else {
             return Err(SetError::not_found());
         };
-        let mut changes = mail.context.directory.first_shares(
+        let mut changes = mail.context.directory.initial_shares(
             &mail.account.owner,
             parent.map(|parent| parent.id.0),
             id.0,
         );
-        changes.extend(sharing::changes(mail, id, &[], &wanted));
+        changes.extend(sharing::share_changes(mail, id, &[], &wanted));
         // The folder exists even if these steps fail, and the response reports its actual state.
-        let _ = (self.decide(changes).await, self.subscribe(id, name, subscribed).await);
+        let _ = (self.change_directory(changes).await, self.subscribe(id, name, subscribed).await);
         Ok(id)
     }
 
-    async fn update(&self, call: &Call, id: &str, changes: &Object) -> Result<Value, SetError> {
+    async fn update(
+        &self,
+        call: &MethodCall,
+        id: &str,
+        changes: &Object,
+    ) -> Result<Value, SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
         let mut old = self.record(folder.id).ok_or_else(SetError::not_found)?;
         // An empty map lets a patch add the first sharee.
@@ -254,34 +268,34 @@ impl Tree {
             old["shareWith"] = json!({});
         }
         let mut new = old.clone();
-        patch(&mut new, changes)?;
+        apply_patch(&mut new, changes)?;
         let now = |name: &str| new.get(name).unwrap_or(&Value::Null);
         let is_changed = |name: &str| now(name) != old.get(name).unwrap_or(&Value::Null);
-        let free = ["name", "parentId", "isSubscribed", "shareWith", "sortOrder"];
-        if let Some(fixed) = old
+        let mutable = ["name", "parentId", "isSubscribed", "shareWith", "sortOrder"];
+        if let Some(immutable) = old
             .keys()
             .chain(new.keys())
-            .find(|name| is_changed(name) && !free.contains(&name.as_str()))
+            .find(|name| is_changed(name) && !mutable.contains(&name.as_str()))
         {
-            return Err(SetError::invalid(fixed, "it cannot be changed"));
+            return Err(SetError::invalid_property(immutable, "it cannot be changed"));
         }
-        let subscribed = subscribed(now("isSubscribed"))?;
+        let subscribed = parse_subscribed(now("isSubscribed"))?;
         let mut shares = Vec::new();
         if is_changed("shareWith") {
-            self.manages(folder)?;
-            let known = mail.context.directory.share(mail.account.owner.id, folder.id.0);
-            shares = sharing::changes(
+            self.require_manage_right(folder)?;
+            let known = mail.context.directory.folder_shares(mail.account.owner.id, folder.id.0);
+            shares = sharing::share_changes(
                 mail,
                 folder.id,
                 &known,
-                &sharing::read(mail, &known, now("shareWith"))?,
+                &sharing::parse_share_with(mail, &known, now("shareWith"))?,
             );
         }
         let mut name = folder.name.clone();
         if is_changed("name") || is_changed("parentId") {
             name = self.rename(folder, self.parent(call, now("parentId"))?, now("name")).await?;
         }
-        self.decide(shares).await?;
+        self.change_directory(shares).await?;
         if is_changed("isSubscribed") {
             self.subscribe(folder.id, name, subscribed).await?;
         }
@@ -302,73 +316,81 @@ impl Tree {
         if folder.purpose == FolderUse::Inbox {
             return Err(SetError::forbidden("the inbox stays where it is"));
         }
-        if parent
-            .is_some_and(|parent| parent.id == folder.id || is_below(&parent.name, &folder.name))
-        {
-            return Err(SetError::invalid("parentId", "a folder cannot lie below itself"));
+        if parent.is_some_and(|parent| {
+            parent.id == folder.id || is_descendant(&parent.name, &folder.name)
+        }) {
+            return Err(SetError::invalid_property("parentId", "a folder cannot lie below itself"));
         }
         // Descendants move with the folder, so the viewer needs the right to manage them too.
         let all = self.mail.all_folders().await?;
         all.iter()
-            .filter(|one| one.id == folder.id || is_below(&one.name, &folder.name))
-            .try_for_each(|one| self.manages(one))?;
+            .filter(|one| one.id == folder.id || is_descendant(&one.name, &folder.name))
+            .try_for_each(|one| self.require_manage_right(one))?;
         let (from, to) =
             (folder.name.clone(), self.full_name(parent.map(|parent| &*parent.name), name)?);
         let what = format!("Renamed the folder {from} to {to}");
-        self.ask(Request::RenameFolder {
+        self.store_request(Request::RenameFolder {
             mailbox: self.mail.account.mailbox(),
             from,
             to: to.clone(),
         })
         .await?;
-        deeds::note(&self.mail, Deed { what, ..Deed::default() }).await;
+        journal::record(
+            &self.mail,
+            SharedMailboxAuditEntry { what, ..SharedMailboxAuditEntry::default() },
+        )
+        .await;
         Ok(to)
     }
 
-    async fn destroy(&self, id: &str, with_emails: bool) -> Result<(), SetError> {
+    async fn destroy(&self, id: &str, remove_emails: bool) -> Result<(), SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
-        self.manages(folder)?;
+        self.require_manage_right(folder)?;
         if folder.purpose == FolderUse::Inbox {
             return Err(SetError::forbidden("the inbox stays where it is"));
         }
-        if self.seen.iter().any(|one| is_below(&one.folder.name, &folder.name)) {
-            return Err(has_child());
+        if self.folders.iter().any(|one| is_descendant(&one.folder.name, &folder.name)) {
+            return Err(has_child_error());
         }
         // The store deletes a folder by name, so both the name and the message counts must be
         // current.
         let now = mail.emails.folders().await?.value;
         let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
         let folder = now.ok_or_else(SetError::not_found)?;
-        if folder.exists > folder.deleted && !with_emails {
+        if folder.exists > folder.deleted && !remove_emails {
             return Err(SetError::new("mailboxHasEmail", "there are messages in it"));
         }
         let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
-        self.ask(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
+        self.store_request(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
         // IMAP would keep the subscription, so it is removed explicitly. Folder ids are never
         // reused, so shares that remain after an error grant nothing.
-        let _ = self.ask(Request::Subscribe { mailbox, name, subscribed: false }).await;
-        let _ =
-            self.decide(mail.context.directory.unshare(mail.account.owner.id, folder.id.0)).await;
-        deeds::note(
+        let _ = self.store_request(Request::Subscribe { mailbox, name, subscribed: false }).await;
+        let _ = self
+            .change_directory(mail.context.directory.unshare(mail.account.owner.id, folder.id.0))
+            .await;
+        journal::record(
             mail,
-            Deed { what: format!("Removed the folder {}", folder.name), ..Deed::default() },
+            SharedMailboxAuditEntry {
+                what: format!("Removed the folder {}", folder.name),
+                ..SharedMailboxAuditEntry::default()
+            },
         )
         .await;
         Ok(())
     }
 }
 
-fn subscribed(value: &Value) -> Result<bool, SetError> {
+fn parse_subscribed(value: &Value) -> Result<bool, SetError> {
     value
         .as_bool()
         .or(value.is_null().then_some(true))
-        .ok_or_else(|| SetError::invalid("isSubscribed", "it is true or false"))
+        .ok_or_else(|| SetError::invalid_property("isSubscribed", "it is true or false"))
 }
 
-fn exists() -> SetError {
+fn already_exists() -> SetError {
     SetError::new("alreadyExists", "there is a folder of this name")
 }
 
-fn has_child() -> SetError {
+fn has_child_error() -> SetError {
     SetError::new("mailboxHasChild", "there are folders below it")
 }

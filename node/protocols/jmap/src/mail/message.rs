@@ -2,9 +2,9 @@
 //! the clock.
 
 pub(super) mod compose;
-pub(super) mod fields;
-mod letter;
+pub(super) mod header_writer;
+pub(super) mod headers;
+mod parsed;
 pub(super) mod properties;
-pub(super) mod write;
 
-pub(super) use letter::{Leaf, Letter, content_id, media_type, shown_type};
+pub(super) use parsed::{LeafPart, ParsedMessage, content_id, media_type, sniff_inline_type};

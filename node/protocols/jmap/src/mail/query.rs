@@ -2,31 +2,34 @@
 
 use std::{ops::Range, sync::Arc};
 
-use posthouse_store::{EmailError, EmailQuery, Field, Filter, Refusal, Start, TextIn, Words};
+use posthouse_store::{
+    EmailError, EmailFilter, EmailQuery, FullTextQuery, QueryStart, Refusal, SearchField, TextField,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Mail, filter, ids, mailbox,
-    message::{Letter, fields},
-    view::{self, escaped},
-    work::apart,
+    MailAccount,
+    blocking::run_blocking,
+    filter, ids, mailbox,
+    message::{ParsedMessage, headers},
+    view::{self, escape_html},
 };
 use crate::{
-    codec::{MethodError, Object, Query, arguments, limits},
-    serve::{Answer, Call},
+    codec::{MethodError, Object, QueryRequest, limits, parse_arguments},
+    server::{MethodCall, MethodResult},
 };
 
 /// The maximum number of store requests for one query that the store reports as unfinished.
-const ROUNDS: usize = 6;
+const MAX_QUERY_ROUNDS: usize = 6;
 /// The maximum length of a preview in bytes, including its `<mark>` tags (RFC 8621 §5).
-const MAX_SNIPPET: usize = 255;
+const MAX_SNIPPET_LEN: usize = 255;
 /// The number of bytes of context before the first match.
-const LEAD: usize = 40;
+const SNIPPET_LEAD_LEN: usize = 40;
 
 /// Rewrites a filter such as `{"inMailboxRole": "inbox"}` to `inMailbox`. The web UI queries the
 /// inbox before it knows the inbox's id.
-async fn name_role(mail: &Mail, filter: &mut Object) -> Result<(), MethodError> {
+async fn resolve_role_filter(mail: &MailAccount, filter: &mut Object) -> Result<(), MethodError> {
     let Some(role) = filter.get("inMailboxRole").filter(|_| filter.len() == 1).cloned() else {
         return Ok(());
     };
@@ -38,38 +41,39 @@ async fn name_role(mail: &Mail, filter: &mut Object) -> Result<(), MethodError> 
     Ok(())
 }
 
-pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
-    let Query { mut filter, sort, window } = Query::read(&all)?;
-    let mail = Mail::of(call).await?;
+pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let QueryRequest { mut filter, sort, window } = QueryRequest::parse(&arguments)?;
+    let mail = MailAccount::from_call(call).await?;
     if let Some(filter) = &mut filter {
-        name_role(&mail, filter).await?;
+        resolve_role_filter(&mail, filter).await?;
     }
     let no_anchor = || MethodError::new("anchorNotFound", "");
     let start = match &window.anchor {
-        Some(id) => Start::Anchor(
-            ids::read_email(call.id(id)).ok_or_else(no_anchor)?,
+        Some(id) => QueryStart::Anchor(
+            ids::parse_email(call.resolve_id(id)).ok_or_else(no_anchor)?,
             window.anchor_offset.unwrap_or(0),
         ),
-        None => Start::Position(window.position.unwrap_or(0)),
+        None => QueryStart::Position(window.position.unwrap_or(0)),
     };
-    let collapse = all
+    let collapse = arguments
         .get("collapseThreads")
         .filter(|value| !value.is_null())
         .map_or(Some(false), Value::as_bool);
     let query = EmailQuery {
-        filter: filter::read(call, filter.as_ref())?,
-        sort: filter::orders(&sort)?,
+        filter: filter::parse(call, filter.as_ref())?,
+        sort: filter::parse_sort(&sort)?,
         collapse: collapse
-            .ok_or_else(|| MethodError::invalid("collapseThreads is true or false"))?,
+            .ok_or_else(|| MethodError::invalid_arguments("collapseThreads is true or false"))?,
         start,
-        limit: window.most() as u32,
+        limit: window.max_ids() as u32,
         total: window.wants_total(),
     };
     let mut round = 0;
     let found = loop {
         round += 1;
         match mail.emails.query(query.clone()).await {
-            Err(EmailError::Refused(refusal)) if refusal.is_unfinished() && round < ROUNDS => {}
+            Err(EmailError::Refused(refusal))
+                if refusal.is_unfinished() && round < MAX_QUERY_ROUNDS => {}
             Err(EmailError::Refused(Refusal::NotFound)) => return Err(no_anchor()),
             found => break found?,
         }
@@ -78,46 +82,47 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
     // The results grow while mail is being indexed, although no email changes, so partial results
     // need a distinct state.
     let state = mail.state(found.state) + if found.complete { "" } else { "-part" };
-    let mut answer =
-        window.answer(&state, found.value.position, &emails, found.value.total.unwrap_or(0));
+    let mut response =
+        window.response(&state, found.value.position, &emails, found.value.total.unwrap_or(0));
     if !found.complete {
-        answer["isIncomplete"] = json!(true);
+        response["isIncomplete"] = json!(true);
     }
-    Ok(answer)
+    Ok(response)
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Snippets {
+struct SearchSnippetRequest {
     filter: Option<Object>,
     email_ids: Vec<String>,
 }
 
-pub(super) async fn snippets(call: &mut Call, all: Object) -> Answer {
-    let Snippets { filter, email_ids } = arguments(&all)?;
-    if email_ids.len() > limits::GET {
+pub(super) async fn snippets(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let SearchSnippetRequest { filter, email_ids } = parse_arguments(&arguments)?;
+    if email_ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "too many emails"));
     }
-    let mut words = Vec::new();
-    wanted(&filter::read(call, filter.as_ref())?, &mut words);
-    let (mail, words) = (Mail::of(call).await?, Arc::new(words));
-    let asked = email_ids.iter().filter_map(|id| ids::read_email(id)).collect();
+    let mut terms = Vec::new();
+    collect_search_terms(&filter::parse(call, filter.as_ref())?, &mut terms);
+    let (mail, terms) = (MailAccount::from_call(call).await?, Arc::new(terms));
+    let requested = email_ids.iter().filter_map(|id| ids::parse_email(id)).collect();
     let mut list = Vec::new();
-    for email in mail.emails.get(asked, false).await?.value {
+    for email in mail.emails.get(requested, false).await?.value {
         let (mut subject, mut preview) = (None, None);
-        if !words.is_empty() {
-            let Some(bytes) = mail.bytes(&email).await? else { continue };
-            let words = words.clone();
-            let mark = move || {
-                let letter = Letter::read(bytes);
-                let subject =
-                    fields::text(letter.structure.envelope.subject.as_deref().unwrap_or_default());
+        if !terms.is_empty() {
+            let Some(bytes) = mail.message_bytes(&email).await? else { continue };
+            let terms = terms.clone();
+            let build_snippets = move || {
+                let message = ParsedMessage::parse(bytes);
+                let subject = headers::decode_text(
+                    message.structure.envelope.subject.as_deref().unwrap_or_default(),
+                );
                 (
-                    marked(&subject, &words, Field::Subject),
-                    marked(&view::words(&letter), &words, Field::Body),
+                    highlight(&subject, &terms, SearchField::Subject),
+                    highlight(&view::single_line_text(&message), &terms, SearchField::Body),
                 )
             };
-            (subject, preview) = apart(&mail.context, &mail.viewer, mark).await?;
+            (subject, preview) = run_blocking(&mail.context, &mail.viewer, build_snippets).await?;
         }
         list.push(
             json!({ "emailId": ids::email(email.id), "subject": subject, "preview": preview }),
@@ -129,30 +134,31 @@ pub(super) async fn snippets(call: &mut Call, all: Object) -> Answer {
 }
 
 /// Collects the search terms of a filter that apply to the subject or the body.
-fn wanted(filter: &Filter, all: &mut Vec<Words>) {
+fn collect_search_terms(filter: &EmailFilter, all: &mut Vec<FullTextQuery>) {
     let (field, text) = match filter {
-        Filter::And(some) | Filter::Or(some) => {
-            return some.iter().for_each(|one| wanted(one, all));
+        EmailFilter::And(children) | EmailFilter::Or(children) => {
+            return children.iter().for_each(|one| collect_search_terms(one, all));
         }
-        Filter::Words(TextIn::Text, text) => (Field::Any, text),
-        Filter::Words(TextIn::Subject, text) => (Field::Subject, text),
-        Filter::Words(TextIn::Body, text) => (Field::Body, text),
+        EmailFilter::FullText(TextField::Text, text) => (SearchField::Any, text),
+        EmailFilter::FullText(TextField::Subject, text) => (SearchField::Subject, text),
+        EmailFilter::FullText(TextField::Body, text) => (SearchField::Body, text),
         _ => return,
     };
     // Each term costs another pass over every text.
     if all.len() < 16 {
-        all.push(Words { field, text: text.clone() });
+        all.push(FullTextQuery { field, text: text.clone() });
     }
 }
 
 /// Highlights the matches in a complete subject, or in an excerpt of a body around the first match.
 /// Returns `None` if nothing matches.
-fn marked(text: &str, words: &[Words], field: Field) -> Option<String> {
+fn highlight(text: &str, terms: &[FullTextQuery], field: SearchField) -> Option<String> {
     let mut hits: Vec<Range<usize>> =
-        words.iter().flat_map(|words| words.places(field, text)).collect();
+        terms.iter().flat_map(|terms| terms.match_ranges(field, text)).collect();
     hits.sort_by_key(|hit| hit.start);
-    let (first, is_whole) = (hits.first()?.start, field == Field::Subject);
-    let mut from = if is_whole { 0 } else { text.ceil_char_boundary(first.saturating_sub(LEAD)) };
+    let (first, is_whole) = (hits.first()?.start, field == SearchField::Subject);
+    let mut from =
+        if is_whole { 0 } else { text.ceil_char_boundary(first.saturating_sub(SNIPPET_LEAD_LEN)) };
     if from > 0 {
         from += text[from..first].find(' ').map_or(0, |at| at + 1);
     }
@@ -167,8 +173,8 @@ fn marked(text: &str, words: &[Words], field: Field) -> Option<String> {
         } else {
             "</mark>"
         };
-        let piece = if c == '"' { c.to_string() } else { escaped(c.encode_utf8(&mut [0; 4])) };
-        if !is_whole && out.len() + tag.len() + piece.len() + "</mark>".len() > MAX_SNIPPET {
+        let piece = if c == '"' { c.to_string() } else { escape_html(c.encode_utf8(&mut [0; 4])) };
+        if !is_whole && out.len() + tag.len() + piece.len() + "</mark>".len() > MAX_SNIPPET_LEN {
             break;
         }
         out.extend([tag, &piece]);

@@ -2,96 +2,96 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_directory::{Access, AccountId, Change, Share};
+use posthouse_directory::{AccountId, Change, Share, ShareAccess};
 use posthouse_store::FolderId;
 use serde_json::Value;
 
-use super::Mail;
+use super::MailAccount;
 use crate::{
     codec::{Object, SetError},
-    serve::Account,
+    server::JmapAccount,
 };
 
 /// The rights, each with the access level that grants it.
-const RIGHTS: [(&str, Option<Access>); 10] = [
-    ("mayReadItems", Some(Access::Read)),
-    ("mayAddItems", Some(Access::Write)),
-    ("mayRemoveItems", Some(Access::Write)),
-    ("maySetSeen", Some(Access::Write)),
-    ("maySetKeywords", Some(Access::Write)),
-    ("mayCreateChild", Some(Access::Own)),
-    ("mayRename", Some(Access::Own)),
-    ("mayDelete", Some(Access::Own)),
-    ("mayShare", Some(Access::Own)),
+const RIGHTS: [(&str, Option<ShareAccess>); 10] = [
+    ("mayReadItems", Some(ShareAccess::Read)),
+    ("mayAddItems", Some(ShareAccess::Write)),
+    ("mayRemoveItems", Some(ShareAccess::Write)),
+    ("maySetSeen", Some(ShareAccess::Write)),
+    ("maySetKeywords", Some(ShareAccess::Write)),
+    ("mayCreateChild", Some(ShareAccess::Own)),
+    ("mayRename", Some(ShareAccess::Own)),
+    ("mayDelete", Some(ShareAccess::Own)),
+    ("mayShare", Some(ShareAccess::Own)),
     ("maySubmit", None),
 ];
 
-pub(super) fn rights(access: Access) -> Value {
-    let right = |(name, level): (&str, Option<Access>)| {
+pub(super) fn rights(access: ShareAccess) -> Value {
+    let right = |(name, level): (&str, Option<ShareAccess>)| {
         (name.to_owned(), level.is_some_and(|level| access >= level).into())
     };
     RIGHTS.into_iter().map(right).collect::<Object>().into()
 }
 
 /// Returns the value of `shareWith` for a folder.
-pub(super) fn shared_with(mail: &Mail, folder: FolderId) -> Object {
-    let shares = mail.context.directory.share(mail.account.owner.id, folder.0).into_iter();
-    shares.map(|share| (Account::id_of(share.who), rights(share.access))).collect()
+pub(super) fn share_with(mail: &MailAccount, folder: FolderId) -> Object {
+    let shares = mail.context.directory.folder_shares(mail.account.owner.id, folder.0).into_iter();
+    shares.map(|share| (JmapAccount::format_id(share.grantee), rights(share.access))).collect()
 }
 
 /// Parses `shareWith` into an access level for each sharee. A new sharee must be visible to the
 /// viewer in the address book.
-pub(super) fn read(
-    mail: &Mail,
-    known: &[Share],
+pub(super) fn parse_share_with(
+    mail: &MailAccount,
+    existing: &[Share],
     share_with: &Value,
-) -> Result<BTreeMap<AccountId, Access>, SetError> {
-    let invalid = |why: &str| SetError::invalid("shareWith", why);
-    let (directory, mut wanted) = (&mail.context.directory, BTreeMap::new());
+) -> Result<BTreeMap<AccountId, ShareAccess>, SetError> {
+    let invalid = |reason: &str| SetError::invalid_property("shareWith", reason);
+    let (directory, mut requested) = (&mail.context.directory, BTreeMap::new());
     let all = match share_with {
-        Value::Null => return Ok(wanted),
+        Value::Null => return Ok(requested),
         Value::Object(all) if all.len() <= Share::MAX => all,
         _ => return Err(invalid("it names too many, or nobody: use a group")),
     };
     for (id, rights) in all {
-        let named = Account::owner_of(id).and_then(|who| {
-            match known.iter().any(|share| share.who == who) {
-                true => Some(who),
+        let resolved = JmapAccount::parse_id(id).and_then(|sharee| {
+            match existing.iter().any(|share| share.grantee == sharee) {
+                true => Some(sharee),
                 false => directory
-                    .sharee(
-                        &who.0.to_string(),
-                        directory.sight(mail.viewer.identity.account.domain),
+                    .resolve_sharee(
+                        &sharee.0.to_string(),
+                        directory.sharee_scope(mail.viewer.identity.account.domain),
                     )
                     .ok(),
             }
         });
-        let who = named
-            .filter(|who| *who != mail.account.owner.id)
+        let sharee = resolved
+            .filter(|sharee| *sharee != mail.account.owner.id)
             .ok_or_else(|| invalid("there is no such colleague"))?;
         let mut level = None;
-        for (name, is) in rights.as_object().ok_or_else(|| invalid("rights are an object"))? {
-            let right = RIGHTS.iter().find(|(known, _)| known == name).zip(is.as_bool());
-            let ((_, needs), is) = right.ok_or_else(|| invalid("there is no such right"))?;
-            level = level.max(needs.filter(|_| is));
+        for (name, granted) in rights.as_object().ok_or_else(|| invalid("rights are an object"))? {
+            let right = RIGHTS.iter().find(|(existing, _)| existing == name).zip(granted.as_bool());
+            let ((_, needs), granted) = right.ok_or_else(|| invalid("there is no such right"))?;
+            level = level.max(needs.filter(|_| granted));
         }
-        wanted.extend(level.map(|level| (who, level)));
+        requested.extend(level.map(|level| (sharee, level)));
     }
-    Ok(wanted)
+    Ok(requested)
 }
 
-pub(super) fn changes(
-    mail: &Mail,
+pub(super) fn share_changes(
+    mail: &MailAccount,
     folder: FolderId,
-    known: &[Share],
-    wanted: &BTreeMap<AccountId, Access>,
+    existing: &[Share],
+    requested: &BTreeMap<AccountId, ShareAccess>,
 ) -> Vec<Change> {
-    let set = |who, access| Share::set(mail.account.owner.id, folder.0, who, access);
-    let gone = known
+    let set = |sharee, access| Share::set(mail.account.owner.id, folder.0, sharee, access);
+    let removed = existing
         .iter()
-        .filter(|share| !wanted.contains_key(&share.who))
-        .map(|share| set(share.who, None));
-    let new = wanted.iter().filter(|(who, access)| {
-        !known.iter().any(|share| share.who == **who && share.access == **access)
+        .filter(|share| !requested.contains_key(&share.grantee))
+        .map(|share| set(share.grantee, None));
+    let new = requested.iter().filter(|(sharee, access)| {
+        !existing.iter().any(|share| share.grantee == **sharee && share.access == **access)
     });
-    gone.chain(new.map(|(who, access)| set(*who, Some(*access)))).collect()
+    removed.chain(new.map(|(sharee, access)| set(*sharee, Some(*access)))).collect()
 }

@@ -3,14 +3,14 @@
 
 mod css;
 mod document;
+mod image_proxy;
+mod images;
 mod links;
-mod pictures;
 mod plain;
-mod remote;
-mod tags;
+mod rewrite;
 #[cfg(test)]
 mod tests;
-mod tidy;
+mod tokenizer;
 
 use std::sync::Arc;
 
@@ -22,31 +22,34 @@ use axum::{
 use posthouse_store::{Email, FolderUse};
 use serde::Deserialize;
 
-pub(super) use document::{Document, Look, quoted, survey, words};
-pub(super) use pictures::{Place, Survey};
-pub use remote::Web;
-pub(super) use remote::picture;
-pub(super) use tags::escaped;
+pub(super) use document::{
+    ViewDocument, ViewOptions, find_image_references, quoted_html, single_line_text,
+};
+pub use image_proxy::RemoteImageClient;
+pub(super) use image_proxy::handle_remote_image;
+pub(super) use images::{ImageReferences, MessageLocation};
+pub(super) use tokenizer::escape_html;
 
 use super::{
-    Mail, blobs,
-    message::Letter,
-    transfer::{Failure, turn},
-    work::apart,
+    MailAccount,
+    blob_transfer::{HttpError, acquire_permit},
+    blobs,
+    blocking::run_blocking,
+    message::ParsedMessage,
 };
 use crate::{
     codec::MethodError,
-    serve::{Context, Viewer},
+    server::{JmapContext, Viewer},
 };
 
 /// Forbids scripts and external resources. `allow-same-origin` lets the web UI read the height of
 /// the frame and lets image requests carry the session cookie.
-const POLICY: &str = "sandbox allow-same-origin allow-popups allow-popups-to-escape-sandbox; default-src 'none'; \
+const VIEW_CSP: &str = "sandbox allow-same-origin allow-popups allow-popups-to-escape-sandbox; default-src 'none'; \
     style-src 'unsafe-inline'; img-src 'self' data:; form-action 'none'; base-uri 'none'; frame-ancestors 'self'";
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Wishes {
+pub(super) struct ViewParams {
     remote: u8,
     dark: u8,
     whole: u8,
@@ -55,46 +58,49 @@ pub(super) struct Wishes {
     lang: String,
 }
 
-pub(super) async fn answer(
-    State(context): State<Arc<Context>>,
+pub(super) async fn handle_view(
+    State(context): State<Arc<JmapContext>>,
     viewer: Viewer,
     Path((account, id)): Path<(String, String)>,
-    Query(wishes): Query<Wishes>,
-) -> Result<Response, Failure> {
-    let _turn = turn(&context, &viewer, "views").await?;
-    let mail = Mail::named(&context, &viewer, &account).await?;
-    let email = mail.email(&id).await?.ok_or_else(Failure::not_found)?;
-    let Wishes { remote, dark, whole, print, thread, lang } = wishes;
-    let look = Look {
-        remote: remote > 0,
+    Query(params): Query<ViewParams>,
+) -> Result<Response, HttpError> {
+    let _permit = acquire_permit(&context, &viewer, "views").await?;
+    let mail = MailAccount::from_id(&context, &viewer, &account).await?;
+    let email = mail.email(&id).await?.ok_or_else(HttpError::not_found)?;
+    let ViewParams { remote, dark, whole, print, thread, lang } = params;
+    let options = ViewOptions {
+        remote_images: remote > 0,
         dark,
-        whole: whole > 0,
+        untruncated: whole > 0,
         print: print > 0,
         is_german: lang.starts_with("de"),
     };
-    let emails =
-        if look.print && thread > 0 { conversation(&mail, email).await? } else { vec![email] };
-    let mut document = Document::new(look, emails.len() > 1);
+    let emails = if options.print && thread > 0 {
+        printable_thread(&mail, email).await?
+    } else {
+        vec![email]
+    };
+    let mut document = ViewDocument::new(options, emails.len() > 1);
     for email in emails {
-        let Some(bytes) = mail.bytes(&email).await? else { continue };
-        let place = mail.place(blobs::of_email(email.id));
+        let Some(bytes) = mail.message_bytes(&email).await? else { continue };
+        let location = mail.message_location(blobs::email_blob_id(email.id));
         let add = move || {
-            document.add(&Letter::read(bytes), &place);
+            document.add(&ParsedMessage::parse(bytes), &location);
             document
         };
-        document = apart(&context, &viewer, add).await?;
+        document = run_blocking(&context, &viewer, add).await?;
     }
     // The browser's print dialogue counts as a modal.
-    let policy = look.print.then(|| POLICY.replacen("sandbox ", "sandbox allow-modals ", 1));
+    let policy = options.print.then(|| VIEW_CSP.replacen("sandbox ", "sandbox allow-modals ", 1));
     let policy = policy.map(|policy| [(header::CONTENT_SECURITY_POLICY, policy)]);
     Ok((policy, Html(document.finish())).into_response())
 }
 
 /// Adds the security headers for framing. Error responses need them too, because a message may have
 /// been deleted by the time the frame requests it.
-pub(super) async fn framed(mut response: Response) -> Response {
+pub(super) async fn add_frame_headers(mut response: Response) -> Response {
     for (name, value) in [
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_SECURITY_POLICY, VIEW_CSP),
         (header::X_FRAME_OPTIONS, "SAMEORIGIN"),
         (header::X_DNS_PREFETCH_CONTROL, "off"),
     ] {
@@ -105,16 +111,17 @@ pub(super) async fn framed(mut response: Response) -> Response {
 
 /// Returns the thread of an email in order. Messages in Trash, Junk and Drafts are omitted unless
 /// they are in the same folder as the email.
-async fn conversation(mail: &Mail, email: Email) -> Result<Vec<Email>, MethodError> {
+async fn printable_thread(mail: &MailAccount, email: Email) -> Result<Vec<Email>, MethodError> {
     let ids =
         mail.emails.threads(vec![email.thread]).await?.value.pop().map(|thread| thread.emails);
     let mut all = mail.emails.get(ids.unwrap_or_else(|| vec![email.id]), false).await?.value;
-    let mut aside = mail.emails.folders().await?.value;
-    aside.retain(|one| {
+    let mut excluded = mail.emails.folders().await?.value;
+    excluded.retain(|one| {
         matches!(one.folder.purpose, FolderUse::Trash | FolderUse::Junk | FolderUse::Drafts)
     });
     all.retain(|one| {
-        one.folder == email.folder || aside.iter().all(|aside| aside.folder.id != one.folder)
+        one.folder == email.folder
+            || excluded.iter().all(|excluded| excluded.folder.id != one.folder)
     });
     Ok(all)
 }

@@ -7,10 +7,10 @@ use posthouse_cluster::Timestamp;
 use posthouse_store::{EnvelopeAddress, MailAddress, MailEnvelope};
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{SetError, read_date};
+use crate::codec::{SetError, parse_date};
 
 /// The maximum time for which a message can be held before it is sent.
-pub(super) const MAX_DELAY: u64 = 366 * 24 * 3600;
+pub(super) const MAX_DELAY_SECONDS: u64 = 366 * 24 * 3600;
 /// The FUTURERELEASE parameters (RFC 4865).
 const HOLD_FOR: &str = "HOLDFOR";
 const HOLD_UNTIL: &str = "HOLDUNTIL";
@@ -29,7 +29,7 @@ pub(super) struct Address {
 }
 
 impl Address {
-    fn plain(email: String) -> Self {
+    fn new(email: String) -> Self {
         Self { email, parameters: None }
     }
 
@@ -40,7 +40,7 @@ impl Address {
     }
 
     /// Returns the SMTP envelope address without the FUTURERELEASE parameters.
-    pub(super) fn for_smtp(&self) -> EnvelopeAddress {
+    pub(super) fn to_smtp(&self) -> EnvelopeAddress {
         let is_hold =
             |name: &str| [HOLD_FOR, HOLD_UNTIL].iter().any(|one| one.eq_ignore_ascii_case(name));
         let all = self.parameters.clone().into_iter().flatten();
@@ -52,18 +52,19 @@ impl Address {
 impl Envelope {
     /// Builds an envelope from the identity's address and the deduplicated To, Cc and Bcc
     /// recipients.
-    pub(super) fn of(identity: &str, fields: &MailEnvelope) -> Self {
-        let written =
+    pub(super) fn from_headers(identity: &str, fields: &MailEnvelope) -> Self {
+        let format_address =
             |one: &MailAddress| Some(format!("{}@{}", one.mailbox.as_ref()?, one.host.as_ref()?));
-        let all = [&fields.to, &fields.cc, &fields.bcc].into_iter().flatten().filter_map(written);
+        let all =
+            [&fields.to, &fields.cc, &fields.bcc].into_iter().flatten().filter_map(format_address);
         let mut seen = BTreeSet::new();
-        let rcpt_to = all.filter(|one| seen.insert(one.clone())).map(Address::plain).collect();
-        Self { mail_from: Address::plain(identity.to_owned()), rcpt_to }
+        let rcpt_to = all.filter(|one| seen.insert(one.clone())).map(Address::new).collect();
+        Self { mail_from: Address::new(identity.to_owned()), rcpt_to }
     }
 
     /// Returns the time at which the message is released, or `None` if it is sent immediately.
-    pub(super) fn until(&self, now: Timestamp) -> Result<Option<Timestamp>, SetError> {
-        let invalid = |why: &str| SetError::invalid("envelope", why);
+    pub(super) fn release_time(&self, now: Timestamp) -> Result<Option<Timestamp>, SetError> {
+        let invalid = |reason: &str| SetError::invalid_property("envelope", reason);
         let until = match [HOLD_FOR, HOLD_UNTIL].map(|name| self.mail_from.parameter(name)) {
             [None, None] => return Ok(None),
             [Some(seconds), None] => {
@@ -72,13 +73,15 @@ impl Envelope {
             }
             [None, Some(date)] => {
                 let at =
-                    read_date(date).ok_or_else(|| invalid("HOLDUNTIL is a date of RFC 3339"))?;
+                    parse_date(date).ok_or_else(|| invalid("HOLDUNTIL is a date of RFC 3339"))?;
                 u64::try_from(at).unwrap_or(0) * 1000
             }
             [Some(_), Some(_)] => return Err(invalid("HOLDFOR or HOLDUNTIL, not both")),
         };
-        if until > now.0 + MAX_DELAY * 1000 {
-            return Err(invalid(&format!("a message is held for {MAX_DELAY} seconds at most")));
+        if until > now.0 + MAX_DELAY_SECONDS * 1000 {
+            return Err(invalid(&format!(
+                "a message is held for {MAX_DELAY_SECONDS} seconds at most"
+            )));
         }
         Ok((until > now.0).then_some(Timestamp(until)))
     }

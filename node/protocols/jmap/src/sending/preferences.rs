@@ -1,69 +1,77 @@
 //! A user's web UI preferences: a singleton record whose properties the client defines.
 
-use posthouse_directory::{Change, Space};
+use posthouse_directory::{Change, DocumentSpace};
 use serde_json::{Value, json};
 
-use super::{SINGLETON, keep, singleton, state_of};
+use super::{SINGLETON, change_directory, singleton_error, state_of};
 use crate::{
-    codec::{Get, MethodError, Object, Set, SetError, patch},
-    serve::{Answer, Call, Context, Viewer},
+    codec::{GetRequest, MethodError, Object, SetError, SetRequest, apply_patch},
+    server::{JmapContext, MethodCall, MethodResult, Viewer},
 };
 
 /// The maximum size of the serialised record in bytes.
-const MAX: usize = 64 << 10;
+const MAX_JSON_SIZE: usize = 64 << 10;
 
-fn kept(context: &Context, viewer: &Viewer) -> Object {
-    let text = context.directory.document(Space::Preferences, viewer.id().0.as_bytes());
+fn load(context: &JmapContext, viewer: &Viewer) -> Object {
+    let text = context.directory.document(DocumentSpace::Preferences, viewer.id().0.as_bytes());
     text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }
 
-pub(super) fn record(context: &Context, viewer: &Viewer) -> Value {
-    let mut record = kept(context, viewer);
+pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
+    let mut record = load(context, viewer);
     record.insert("id".to_owned(), json!(SINGLETON));
     record.into()
 }
 
-fn state(call: &Call) -> Result<String, MethodError> {
+fn state(call: &MethodCall) -> Result<String, MethodError> {
     match call.account.is_own() {
         true => Ok(state_of(&[record(&call.context, &call.viewer)])),
         false => Err(MethodError::new("accountNotSupportedByMethod", "")),
     }
 }
 
-pub(super) async fn get(call: &mut Call, arguments: Object) -> Answer {
-    Ok(Get::read(&arguments)?.answer(&state(call)?, [record(&call.context, &call.viewer)]))
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    Ok(GetRequest::parse(&arguments)?
+        .response(&state(call)?, [record(&call.context, &call.viewer)]))
 }
 
-pub(super) async fn set(call: &mut Call, arguments: Object) -> Answer {
-    let set = Set::read(&arguments)?;
-    let mut answer = set.begin(&state(call)?)?;
-    set.create.keys().for_each(|name| answer.created(name, Err(singleton())));
+pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let set = SetRequest::parse(&arguments)?;
+    let mut response = set.begin_response(&state(call)?)?;
+    set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
-        answer.updated(id, update(call, id, changes).await);
+        response.updated(id, update(call, id, changes).await);
     }
-    set.destroy.iter().for_each(|id| answer.destroyed(id, Err(singleton())));
-    Ok(answer.end(&state(call)?))
+    set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
+    Ok(response.finish(&state(call)?))
 }
 
-async fn update(call: &Call, id: &str, changes: &Object) -> Result<Value, SetError> {
+async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, SetError> {
     if id != SINGLETON {
         return Err(SetError::not_found());
     }
-    let before = kept(&call.context, &call.viewer);
+    let before = load(&call.context, &call.viewer);
     let mut record = before.clone();
-    patch(&mut record, changes)?;
+    apply_patch(&mut record, changes)?;
     if record.remove("id").is_some_and(|id| id != SINGLETON) {
-        return Err(SetError::invalid("id", "cannot be changed"));
+        return Err(SetError::invalid_property("id", "cannot be changed"));
     }
     if record == before {
         return Ok(Value::Null);
     }
     let text = Value::from(record).to_string();
     // Patches can nest the record more deeply than the JSON parser accepts.
-    if text.len() > MAX || serde_json::from_str::<Value>(&text).is_err() {
-        return Err(SetError::new("tooLarge", format!("preferences have at most {MAX} bytes")));
+    if text.len() > MAX_JSON_SIZE || serde_json::from_str::<Value>(&text).is_err() {
+        return Err(SetError::new(
+            "tooLarge",
+            format!("preferences have at most {MAX_JSON_SIZE} bytes"),
+        ));
     }
     let key = call.viewer.id().0.as_bytes().to_vec();
-    keep(call, Change::PutDocument { space: Space::Preferences, key, value: Some(text) }).await?;
+    change_directory(
+        call,
+        Change::PutDocument { space: DocumentSpace::Preferences, key, value: Some(text) },
+    )
+    .await?;
     Ok(Value::Null)
 }

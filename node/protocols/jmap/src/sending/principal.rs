@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    AccountId, AccountView, KindView, PersonQuery, ResourceKind, Share, Sight, name::search_form,
+    AccountId, AccountKindView, AccountView, PersonQuery, ResourceKind, Share, ShareeScope,
+    name::search_form,
 };
 use serde_json::{Value, json};
 
-use super::listing;
+use super::memory_query;
 use crate::{
-    codec::{Changes, Get, MethodError, Object, Query, Set, SetError, limits},
-    serve::{Account, Answer, Call, Context, Viewer},
+    codec::{
+        ChangesRequest, GetRequest, MethodError, Object, QueryRequest, SetError, SetRequest, limits,
+    },
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult, Viewer},
 };
 
 const PROPERTIES: [&str; 8] =
@@ -18,119 +21,127 @@ const PROPERTIES: [&str; 8] =
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 
 /// Returns the state string, which changes with every change to the directory.
-fn state(context: &Context) -> String {
+fn state(context: &JmapContext) -> String {
     context.directory.status().applied.to_string()
 }
 
-fn sight(context: &Context, viewer: &Viewer) -> Sight {
-    context.directory.sight(viewer.identity.account.domain)
+fn visibility(context: &JmapContext, viewer: &Viewer) -> ShareeScope {
+    context.directory.sharee_scope(viewer.identity.account.domain)
 }
 
-fn sees(sight: Sight, view: &AccountView<'_>) -> bool {
-    view.is_shown() && sight.only.is_none_or(|only| only == view.domain)
+fn is_visible(visibility: ShareeScope, view: &AccountView<'_>) -> bool {
+    view.is_in_address_book() && visibility.only_domain.is_none_or(|only| only == view.domain)
 }
 
 /// Returns the properties that filters are evaluated against.
-fn outline(view: &AccountView<'_>) -> Value {
+fn summary_record(view: &AccountView<'_>) -> Value {
     let kind = match &view.kind {
-        KindView::User(_) => "individual",
-        KindView::Group(_) => "group",
-        KindView::Resource(room) if room.kind == ResourceKind::Room => "location",
-        KindView::Resource(_) => "resource",
-        KindView::Contact(_) | KindView::Alias(_) => "other",
+        AccountKindView::User(_) => "individual",
+        AccountKindView::Group(_) => "group",
+        AccountKindView::Resource(room) if room.kind == ResourceKind::Room => "location",
+        AccountKindView::Resource(_) => "resource",
+        AccountKindView::Contact(_) | AccountKindView::Alias(_) => "other",
     };
     let name = if view.display_name.is_empty() { view.name } else { view.display_name };
-    let email = Some(view.mail()).filter(|mail| !mail.is_empty());
-    json!({ "id": Account::id_of(view.id), "type": kind, "name": name, "email": email })
+    let email = Some(view.primary_address()).filter(|mail| !mail.is_empty());
+    json!({ "id": JmapAccount::format_id(view.id), "type": kind, "name": name, "email": email })
 }
 
-fn whole(context: &Context, viewer: &Viewer, view: &AccountView<'_>) -> Value {
-    let mut record = outline(view);
-    let id = Account::id_of(view.id);
+fn full_record(context: &JmapContext, viewer: &Viewer, view: &AccountView<'_>) -> Value {
+    let mut record = summary_record(view);
+    let id = JmapAccount::format_id(view.id);
     let account = context.account(viewer, &id);
     let description = match &view.kind {
-        KindView::Resource(room) => room.place,
+        AccountKindView::Resource(room) => room.place,
         _ => view.person().title,
     };
     record["description"] = json!(Some(description).filter(|text| !text.is_empty()));
     record["timeZone"] = Value::Null;
     record["capabilities"] = json!({ CALENDARS: {
-        "accountId": account.as_ref().map(Account::id),
-        "mayGetAvailability": matches!(view.kind, KindView::User(_) | KindView::Resource(_)),
-        "mayShareWith": view.id != viewer.id() && matches!(view.kind, KindView::User(_) | KindView::Group(_)),
+        "accountId": account.as_ref().map(JmapAccount::id),
+        "mayGetAvailability": matches!(view.kind, AccountKindView::User(_) | AccountKindView::Resource(_)),
+        "mayShareWith": view.id != viewer.id() && matches!(view.kind, AccountKindView::User(_) | AccountKindView::Group(_)),
         "calendarAddress": record["email"].as_str().map(|mail| format!("mailto:{mail}")),
     }});
     record["accounts"] =
-        json!(account.map(|account| json!({ id: context.described(viewer, &account) })));
+        json!(account.map(|account| json!({ id: context.account_object(viewer, &account) })));
     record
 }
 
 /// Returns the principal that stands for all users of one domain or of all domains.
-fn everybody(context: &Context, sight: Sight, who: AccountId) -> Option<Value> {
+fn all_users_record(
+    context: &JmapContext,
+    visibility: ShareeScope,
+    who: AccountId,
+) -> Option<Value> {
     let name = match context.directory.domains().iter().find(|one| Share::domain(one.id) == who) {
-        Some(domain) if sight.only.is_none_or(|only| only == domain.id) => {
+        Some(domain) if visibility.only_domain.is_none_or(|only| only == domain.id) => {
             format!("@{}", domain.name)
         }
         None if who == Share::EVERYBODY => context.directory.sharee_name(who)?,
         _ => return None,
     };
     Some(json!({
-        "id": Account::id_of(who), "type": "group", "name": name, "description": null, "email": null,
+        "id": JmapAccount::format_id(who), "type": "group", "name": name, "description": null, "email": null,
         "timeZone": null, "capabilities": {}, "accounts": null,
     }))
 }
 
-pub(super) async fn get(call: &mut Call, arguments: Object) -> Answer {
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (context, viewer) = (&call.context, &call.viewer);
-    let (directory, get) = (&context.directory, Get::read(&arguments)?);
-    get.check(&PROPERTIES)?;
-    let sight = sight(context, viewer);
-    let mut ids: Vec<_> = get.ids.iter().flatten().filter_map(|id| Account::owner_of(id)).collect();
+    let (directory, get) = (&context.directory, GetRequest::parse(&arguments)?);
+    get.check_properties(&PROPERTIES)?;
+    let visibility = visibility(context, viewer);
+    let mut ids: Vec<_> =
+        get.ids.iter().flatten().filter_map(|id| JmapAccount::parse_id(id)).collect();
     if get.ids.is_none() {
-        directory.people(&PersonQuery::default(), &mut |_, view| {
-            ids.extend(sees(sight, &view).then_some(view.id));
-            ids.len() <= limits::GET
+        directory.search_people(&PersonQuery::default(), &mut |_, view| {
+            ids.extend(is_visible(visibility, &view).then_some(view.id));
+            ids.len() <= limits::MAX_OBJECTS_IN_GET
         });
     }
-    if ids.len() > limits::GET {
+    if ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "there are too many: name their ids"));
     }
     let shares = directory.shares_of(viewer.id());
-    let is_partner = |id: AccountId| {
+    let is_sharing_partner = |id: AccountId| {
         id == viewer.id()
-            || shares.iter().any(|share| share.who == id)
-            || directory.opened(viewer.id(), id).is_some()
+            || shares.iter().any(|share| share.grantee == id)
+            || directory.mailbox_access(viewer.id(), id).is_some()
     };
     let record = |id: AccountId| {
-        let Some(entry) = directory.entry(id) else { return everybody(context, sight, id) };
+        let Some(entry) = directory.entry(id) else {
+            return all_users_record(context, visibility, id);
+        };
         let view = entry.view();
-        (sees(sight, &view) || is_partner(id)).then(|| whole(context, viewer, &view))
+        (is_visible(visibility, &view) || is_sharing_partner(id))
+            .then(|| full_record(context, viewer, &view))
     };
-    Ok(get.answer(&state(context), ids.into_iter().filter_map(record)))
+    Ok(get.response(&state(context), ids.into_iter().filter_map(record)))
 }
 
-pub(super) async fn changes(call: &mut Call, arguments: Object) -> Answer {
-    Changes::read(&arguments)?.none_but(&state(&call.context))
+pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    ChangesRequest::parse(&arguments)?.unchanged_response(&state(&call.context))
 }
 
-pub(super) async fn set(call: &mut Call, arguments: Object) -> Answer {
-    refuse_all(
+pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    reject_all_changes(
         &arguments,
         &state(&call.context),
         &SetError::forbidden("the directory decides this"),
     )
 }
 
-fn refuse_all(arguments: &Object, state: &str, error: &SetError) -> Answer {
-    let set = Set::read(arguments)?;
-    let mut answer = set.begin(state)?;
-    set.create.keys().for_each(|name| answer.created(name, Err(SetError::forbidden(""))));
-    set.update.keys().for_each(|id| answer.updated(id, Err(error.clone())));
-    set.destroy.iter().for_each(|id| answer.destroyed(id, Err(error.clone())));
-    Ok(answer.end(state))
+fn reject_all_changes(arguments: &Object, state: &str, error: &SetError) -> MethodResult {
+    let set = SetRequest::parse(arguments)?;
+    let mut response = set.begin_response(state)?;
+    set.create.keys().for_each(|name| response.created(name, Err(SetError::forbidden(""))));
+    set.update.keys().for_each(|id| response.updated(id, Err(error.clone())));
+    set.destroy.iter().for_each(|id| response.destroyed(id, Err(error.clone())));
+    Ok(response.finish(state))
 }
 
-fn condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
+fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
     let has = |name: &str, word: &str| {
         record[name].as_str().is_some_and(|text| search_form(text).contains(&search_form(word)))
     };
@@ -143,33 +154,37 @@ fn condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
         }
         "type" => Some(record[name] == value.as_str()?),
         "timeZone" => value.as_str().map(|_| false),
-        "accountIds" => listing::among(&record["id"], value),
+        "accountIds" => memory_query::is_in_list(&record["id"], value),
         _ => None,
     }
 }
 
-pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
-    let query = Query::read(&arguments)?;
-    listing::check(&query, condition, &["name"])?;
-    let (context, sight) = (call.context.clone(), sight(&call.context, &call.viewer));
-    let found = call.context.env.blocking(move || find(&context, sight, &query)).await;
-    found.map_err(|why| MethodError::new("serverUnavailable", why))?
+pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let query = QueryRequest::parse(&arguments)?;
+    memory_query::validate(&query, evaluate_condition, &["name"])?;
+    let (context, visibility) = (call.context.clone(), visibility(&call.context, &call.viewer));
+    let found = call.context.env.blocking(move || search(&context, visibility, &query)).await;
+    found.map_err(|error| MethodError::new("serverUnavailable", error))?
 }
 
-fn find(context: &Arc<Context>, sight: Sight, query: &Query) -> Answer {
+fn search(
+    context: &Arc<JmapContext>,
+    visibility: ShareeScope,
+    query: &QueryRequest,
+) -> MethodResult {
     // The longest search word preselects candidates through the directory's index of names and
     // addresses.
     let texts = ["text", "name", "email"].map(|name| query.filter.as_ref()?.get(name)?.as_str());
     let words = texts.into_iter().flatten().flat_map(str::split_whitespace);
     let contains_any = words.max_by_key(|word| word.len()).map(str::to_owned).into_iter().collect();
     let mut found = Vec::new();
-    context.directory.people(
+    context.directory.search_people(
         &PersonQuery { contains_any, ..PersonQuery::default() },
         &mut |_, view| {
-            if sees(sight, &view) {
-                let mut record = outline(&view);
+            if is_visible(visibility, &view) {
+                let mut record = summary_record(&view);
                 record["addresses"] = json!(view.addresses().collect::<Vec<_>>().join(" "));
-                if listing::is_wanted(query, condition, &record) {
+                if memory_query::matches_filter(query, evaluate_condition, &record) {
                     found.push((search_form(record["name"].as_str().unwrap_or_default()), view.id));
                 }
             }
@@ -180,8 +195,8 @@ fn find(context: &Arc<Context>, sight: Sight, query: &Query) -> Answer {
     if query.sort.first().is_some_and(|key| !key.is_ascending()) {
         found.reverse();
     }
-    let ids: Vec<_> = found.into_iter().map(|(_, id)| Account::id_of(id)).collect();
-    query.window.cut(&state(context), &ids)
+    let ids: Vec<_> = found.into_iter().map(|(_, id)| JmapAccount::format_id(id)).collect();
+    query.window.paginate(&state(context), &ids)
 }
 
 /// ShareNotification methods. The server creates no notifications, which RFC 9670 §3 permits.
@@ -190,19 +205,19 @@ pub(super) mod notifications {
 
     const STATE: &str = "0";
 
-    pub(in super::super) async fn get(_: &mut Call, arguments: Object) -> Answer {
-        Ok(Get::read(&arguments)?.answer(STATE, []))
+    pub(in super::super) async fn get(_: &mut MethodCall, arguments: Object) -> MethodResult {
+        Ok(GetRequest::parse(&arguments)?.response(STATE, []))
     }
 
-    pub(in super::super) async fn changes(_: &mut Call, arguments: Object) -> Answer {
-        Changes::read(&arguments)?.none_but(STATE)
+    pub(in super::super) async fn changes(_: &mut MethodCall, arguments: Object) -> MethodResult {
+        ChangesRequest::parse(&arguments)?.unchanged_response(STATE)
     }
 
-    pub(in super::super) async fn set(_: &mut Call, arguments: Object) -> Answer {
-        refuse_all(&arguments, STATE, &SetError::not_found())
+    pub(in super::super) async fn set(_: &mut MethodCall, arguments: Object) -> MethodResult {
+        reject_all_changes(&arguments, STATE, &SetError::not_found())
     }
 
-    pub(in super::super) async fn query(_: &mut Call, arguments: Object) -> Answer {
-        Query::read(&arguments)?.window.cut(STATE, &[])
+    pub(in super::super) async fn query(_: &mut MethodCall, arguments: Object) -> MethodResult {
+        QueryRequest::parse(&arguments)?.window.paginate(STATE, &[])
     }
 }

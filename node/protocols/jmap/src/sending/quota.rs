@@ -3,10 +3,10 @@
 use posthouse_store::{Request, Response};
 use serde_json::{Value, json};
 
-use super::{get_among, listing, state_of};
+use super::{get_from_records, memory_query, state_of};
 use crate::{
-    codec::{Changes, MethodError, Object, Query},
-    serve::{Account, Answer, Call, Context},
+    codec::{ChangesRequest, MethodError, Object, QueryRequest},
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult},
 };
 
 const PROPERTIES: [&str; 10] = [
@@ -23,8 +23,8 @@ const PROPERTIES: [&str; 10] = [
 ];
 
 pub(super) async fn records(
-    context: &Context,
-    account: &Account,
+    context: &JmapContext,
+    account: &JmapAccount,
 ) -> Result<Vec<Value>, MethodError> {
     // The limits come from the directory, because the store learns of a new limit only with the
     // next message.
@@ -41,7 +41,7 @@ pub(super) async fn records(
     let record = |(kind, used, limit): (&str, u64, Option<u64>)| {
         Some(json!({
             "id": kind, "resourceType": kind, "used": used, "hardLimit": limit?, "scope": "account",
-            "name": name.as_deref().unwrap_or(account.owner.shown_name()),
+            "name": name.as_deref().unwrap_or(account.owner.display_name_or_login()),
             "types": ["Email", "CalendarEvent", "ContactCard"],
             "warnLimit": null, "softLimit": null, "description": null,
         }))
@@ -50,27 +50,32 @@ pub(super) async fn records(
     Ok(both.into_iter().filter_map(record).collect())
 }
 
-pub(super) async fn get(call: &mut Call, arguments: Object) -> Answer {
-    get_among(&arguments, &PROPERTIES, records(&call.context, &call.account).await?)
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    get_from_records(&arguments, &PROPERTIES, records(&call.context, &call.account).await?)
 }
 
-pub(super) async fn changes(call: &mut Call, arguments: Object) -> Answer {
+pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let state = state_of(&records(&call.context, &call.account).await?);
-    let mut answer = Changes::read(&arguments)?.none_but(&state)?;
-    answer["updatedProperties"] = Value::Null;
-    Ok(answer)
+    let mut response = ChangesRequest::parse(&arguments)?.unchanged_response(&state)?;
+    response["updatedProperties"] = Value::Null;
+    Ok(response)
 }
 
-fn condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
+fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
     match name {
-        "name" => listing::contains(&record[name], value),
+        "name" => memory_query::contains(&record[name], value),
         "scope" | "resourceType" => Some(record[name] == *value),
-        "type" => Some(listing::among(value, &record["types"]) == Some(true)),
+        "type" => Some(memory_query::is_in_list(value, &record["types"]) == Some(true)),
         _ => None,
     }
 }
 
-pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
+pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let all = records(&call.context, &call.account).await?;
-    listing::answer(&Query::read(&arguments)?, (condition, &["name", "used"]), &state_of(&all), all)
+    memory_query::run(
+        &QueryRequest::parse(&arguments)?,
+        (evaluate_condition, &["name", "used"]),
+        &state_of(&all),
+        all,
+    )
 }

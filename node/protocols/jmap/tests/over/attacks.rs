@@ -2,21 +2,21 @@
 //! (docs/attacks.md).
 
 use axum::body::{Body, Bytes};
-use posthouse_directory::{Access, Allow, Appearance, key};
-use posthouse_mime::{Header, Structure};
+use posthouse_directory::{Appearance, ShareAccess, UserPermissions, key};
+use posthouse_mime::{Header, MessageStructure};
 use serde_json::{Value, json};
 
 use crate::{
-    letters::{RICH, text},
-    support::Site,
-    web::GIF,
+    fixtures::{COMPLEX_MESSAGE, text},
+    image_client::GIF,
+    support::TestServer,
 };
 
 #[tokio::test]
-async fn a8_nothing_that_a_client_says_makes_a_field() {
-    let site = Site::new().await;
-    let (anna, drafts) = (&site.anna, site.anna.folder_for("drafts").await);
-    let blob = anna.uploaded("x").await;
+async fn a8_client_input_cannot_inject_header_fields() {
+    let server = TestServer::new().await;
+    let (anna, drafts) = (&server.anna, server.anna.folder_with_role("drafts").await);
+    let blob = anna.upload_blob("x").await;
     let (mut written, mut refused) = (0, 0);
     for bad in [
         "a\r\nEvil: 1",
@@ -40,22 +40,24 @@ async fn a8_nothing_that_a_client_says_makes_a_field() {
             json!({ format!("header:{bad}"): "x" }),
             json!({ "attachments": [{ "blobId": blob, "language": [bad] }] }),
         ];
-        let of_parts = ["name", "type", "charset", "disposition", "cid", "location", "header:X-A"];
-        emails
-            .extend(of_parts.map(|name| json!({ "attachments": [{ "blobId": blob, name: bad }] })));
+        let part_properties =
+            ["name", "type", "charset", "disposition", "cid", "location", "header:X-A"];
+        emails.extend(
+            part_properties.map(|name| json!({ "attachments": [{ "blobId": blob, name: bad }] })),
+        );
         emails.iter_mut().for_each(|email| email["mailboxIds"] = json!({ &drafts: true }));
         let create: serde_json::Map<_, _> =
             emails.into_iter().enumerate().map(|(n, email)| (n.to_string(), email)).collect();
-        let answer = anna.call("Email/set", json!({ "create": create })).await;
-        refused += answer["notCreated"].as_object().unwrap().len();
-        for created in answer["created"].as_object().unwrap().values() {
-            let raw = anna.downloaded(&created["blobId"]).await;
+        let response = anna.call("Email/set", json!({ "create": create })).await;
+        refused += response["notCreated"].as_object().unwrap().len();
+        for created in response["created"].as_object().unwrap().values() {
+            let raw = anna.download_blob(&created["blobId"]).await;
             let is_clean =
                 |line: &str| !line.starts_with("Evil") && !line.contains(['\r', '\n', '\0']);
             assert!(raw.split("\r\n").all(is_clean), "{raw:?}");
-            assert_eq!(Header::of(raw.as_bytes()).all("Content-Type").count(), 1, "{raw:?}");
+            assert_eq!(Header::parse(raw.as_bytes()).all("Content-Type").count(), 1, "{raw:?}");
             assert!(
-                Structure::parse(raw.as_bytes())
+                MessageStructure::parse(raw.as_bytes())
                     .envelope
                     .to
                     .iter()
@@ -70,15 +72,16 @@ async fn a8_nothing_that_a_client_says_makes_a_field() {
 }
 
 #[tokio::test]
-async fn a16_bombs_end_at_the_limits_that_the_session_names() {
-    let site = Site::new().await;
-    let anna = &site.anna;
+async fn a16_oversized_requests_stop_at_advertised_limits() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
     let many: Vec<_> = (1..=501).map(|n| format!("e{n}")).collect();
     let deep = (0..50).fold(
         json!({}),
         |within, _| json!({ "operator": "AND", "conditions": [within, {}, {}, {}, {}] }),
     );
-    let large = site.for_anna(&format!("X-Large: {}\r\n\r\nx", "x".repeat(1_500_000))).await;
+    let large =
+        server.deliver_to_anna(&format!("X-Large: {}\r\n\r\nx", "x".repeat(1_500_000))).await;
     let fields: Vec<_> = (0..200).map(|n| format!("header:X-{n}")).collect();
     let any_of = |one: fn(u8) -> Value| json!({ "filter": { "operator": "OR", "conditions": (0..5).map(one).collect::<Value>() } });
     for (name, arguments, kind) in [
@@ -107,7 +110,7 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
     }
     let parts = json!({ "subParts": vec![json!({ "partId": "a" }); 900] });
     let email = json!({
-        "mailboxIds": { anna.folder_for("drafts").await: true },
+        "mailboxIds": { anna.folder_with_role("drafts").await: true },
         "bodyStructure": parts, "bodyValues": { "a": { "value": "x".repeat(1_000_000) } },
     });
     assert_eq!(
@@ -117,12 +120,11 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
 
     // One blob is referenced many times. The size error precedes the error for the missing blob,
     // which shows that it occurs before anything is written.
-    let mut files = vec![json!({ "blobId": anna.uploaded(vec![0; 1_000_000]).await }); 900];
+    let mut files = vec![json!({ "blobId": anna.upload_blob(vec![0; 1_000_000]).await }); 900];
     files.push(json!({ "blobId": "m999" }));
-    let email =
-        json!({ "mailboxIds": { anna.folder_for("drafts").await: true }, "attachments": files });
-    let answer = anna.call("Email/set", json!({ "create": { "a": email } })).await;
-    assert_eq!(answer["notCreated"]["a"]["type"], "tooLarge");
+    let email = json!({ "mailboxIds": { anna.folder_with_role("drafts").await: true }, "attachments": files });
+    let response = anna.call("Email/set", json!({ "create": { "a": email } })).await;
+    assert_eq!(response["notCreated"]["a"]["type"], "tooLarge");
 
     // Each response is four times the size of the previous one.
     let mut calls = vec![json!(["Core/echo", { "a": "x".repeat(100_000) }, "0"])];
@@ -132,36 +134,39 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
     }));
     assert_eq!(anna.calls(calls.into()).await[31][0], "error");
 
-    let most = site.directory.integer(key::SMTP_MAX_MESSAGE);
+    let max = server.directory.integer(key::SMTP_MAX_MESSAGE);
     let announced = anna
-        .send("POST", "/jmap/upload/me", &[("content-length", &(most + 1).to_string())], "")
+        .send("POST", "/jmap/upload/me", &[("content-length", &(max + 1).to_string())], "")
         .await;
     let endless =
         futures_util::stream::repeat(Ok::<_, std::convert::Infallible>(Bytes::from(vec![
             0;
             1 << 20
         ])));
-    for answer in
+    for response in
         [announced, anna.send("POST", "/jmap/upload/me", &[], Body::from_stream(endless)).await]
     {
-        assert_eq!((answer.status, answer.json()["limit"].take()), (413, json!("maxSizeUpload")));
+        assert_eq!(
+            (response.status, response.json()["limit"].take()),
+            (413, json!("maxSizeUpload"))
+        );
     }
 }
 
 /// Ben tries every method and route with all of Anna's ids, both in her account and in his own.
 #[tokio::test]
-async fn a30_annas_ids_give_ben_nothing() {
-    let site = Site::new().await;
-    let (anna, ben) = (&site.anna, &site.ben);
-    let email = site.for_anna("Subject: SECRET\r\nContent-Type: text/html\r\n\r\nSECRET <img src=https://pictures.example/a>").await;
+async fn a30_another_users_ids_grant_no_access() {
+    let server = TestServer::new().await;
+    let (anna, ben) = (&server.anna, &server.ben);
+    let email = server.deliver_to_anna("Subject: SECRET\r\nContent-Type: text/html\r\n\r\nSECRET <img src=https://pictures.example/a>").await;
     let first = async |name: &str| text(&anna.call(name, json!({})).await["list"][0]["id"]);
     let (inbox, calendar, book) = (
-        anna.folder_for("inbox").await,
+        anna.folder_with_role("inbox").await,
         first("Calendar/get").await,
         first("AddressBook/get").await,
     );
-    let upload = anna.uploaded("Subject: SECRET\r\n\r\nx").await;
-    let whole = anna.email_with(&email, &["blobId", "threadId"]).await;
+    let upload = anna.upload_blob("Subject: SECRET\r\n\r\nx").await;
+    let whole = anna.get_email(&email, &["blobId", "threadId"]).await;
     let blobs = [text(&whole["blobId"]), text(&whole["blobId"]) + "-1", upload];
     let mut ids = [
         &blobs[..],
@@ -184,8 +189,8 @@ async fn a30_annas_ids_give_ben_nothing() {
         ));
     }
     let view = anna.get(&format!("/jmap/view/me/{email}?remote=1")).await.text;
-    let mark = sources(&view)[0].rsplit('/').next().unwrap().to_owned();
-    let methods = posthouse_jmap::methods();
+    let token = image_sources(&view)[0].rsplit('/').next().unwrap().to_owned();
+    let methods = posthouse_jmap::method_names();
     let all_of_annas = async || {
         let mut all = Vec::new();
         for name in methods.iter().filter(|name| name.ends_with("/get")) {
@@ -193,7 +198,8 @@ async fn a30_annas_ids_give_ben_nothing() {
         }
         all
     };
-    let (own, patch) = (json!({ ben.folder_for("inbox").await: true }), json!({ "name": "x" }));
+    let (own, patch) =
+        (json!({ ben.folder_with_role("inbox").await: true }), json!({ "name": "x" }));
     let each = |make: &dyn Fn(&str) -> Value| {
         ids.iter().map(|id| (id.clone(), make(id))).collect::<serde_json::Map<_, _>>()
     };
@@ -211,25 +217,27 @@ async fn a30_annas_ids_give_ben_nothing() {
 
     for is_any_shared in [false, true] {
         if is_any_shared {
-            site.share_folder(&anna.folder_for("junk").await, Some(Access::Read)).await;
+            server
+                .share_folder(&anna.folder_with_role("junk").await, Some(ShareAccess::Read))
+                .await;
         }
         let before = all_of_annas().await;
-        for (account, name) in [anna.account(), ben.account()]
+        for (account, name) in [anna.account_id(), ben.account_id()]
             .iter()
             .flat_map(|account| methods.iter().map(move |name| (account, name)))
         {
             let writes = name.ends_with("/set") || name.ends_with("/copy");
             for create in creations.iter().take(if writes { usize::MAX } else { 1 }) {
                 let arguments = json!({
-                    "accountId": account, "fromAccountId": anna.account(), "ids": ids, "id": ids[0], "blobIds": ids, "blobId": blobs[0],
+                    "accountId": account, "fromAccountId": anna.account_id(), "ids": ids, "id": ids[0], "blobIds": ids, "blobId": blobs[0],
                     "emailIds": ids, "sinceState": "0", "create": create, "update": each(&|_| patch.clone()), "destroy": ids,
                     "emails": each(&|id| json!({ "blobId": id, "mailboxIds": own })), "onDestroyRemoveEmails": true,
                     "onSuccessDestroyOriginal": true, "fetchAllBodyValues": true,
                 });
-                let answer = ben.call(name, arguments).await;
-                assert!(!answer.to_string().contains("SECRET"), "{name}: {answer}");
-                if *account == anna.account() && !is_any_shared {
-                    assert_eq!(answer["type"], "accountNotFound", "{name}");
+                let response = ben.call(name, arguments).await;
+                assert!(!response.to_string().contains("SECRET"), "{name}: {response}");
+                if *account == anna.account_id() && !is_any_shared {
+                    assert_eq!(response["type"], "accountNotFound", "{name}");
                 }
                 let lists = ["created", "updated", "destroyed", "copied", "parsed", "list", "ids"];
                 let is_empty = |list: &Value| list.as_array().map_or(list.is_null(), Vec::is_empty);
@@ -237,30 +245,31 @@ async fn a30_annas_ids_give_ben_nothing() {
                     .iter()
                     .any(|start| name.starts_with(start));
                 assert!(
-                    !is_mail || lists.iter().all(|list| is_empty(&answer[list])),
-                    "{name}: {answer}"
+                    !is_mail || lists.iter().all(|list| is_empty(&response[list])),
+                    "{name}: {response}"
                 );
             }
         }
         for route in &routes {
-            for (account, id) in [anna.account(), ben.account()]
+            for (account, id) in [anna.account_id(), ben.account_id()]
                 .iter()
                 .flat_map(|account| ids.iter().map(move |id| (account, id)))
             {
                 for id in
-                    [id.clone(), format!("..%2F{}%2F{id}", anna.account()), format!("{id}%00")]
+                    [id.clone(), format!("..%2F{}%2F{id}", anna.account_id()), format!("{id}%00")]
                 {
                     let step = |step: &'_ str| match step {
                         "{account}" => account.clone(),
-                        "{mark}" => mark.clone(),
+                        "{mark}" => token.clone(),
                         _ if step.starts_with('{') => id.clone(),
                         _ => step.to_owned(),
                     };
                     let path = route.split('/').map(step).collect::<Vec<_>>().join("/");
-                    let (answer, unknown) = (ben.get(&path).await, site.stranger.get(&path).await);
+                    let (response, unknown) =
+                        (ben.get(&path).await, server.anonymous.get(&path).await);
                     assert!(
-                        matches!((answer.status, unknown.status), (404, 401) | (405, 405)),
-                        "{path}: {answer:?}"
+                        matches!((response.status, unknown.status), (404, 401) | (405, 405)),
+                        "{path}: {response:?}"
                     );
                 }
             }
@@ -269,21 +278,23 @@ async fn a30_annas_ids_give_ben_nothing() {
     }
 }
 
-fn sources(html: &str) -> Vec<&str> {
+fn image_sources(html: &str) -> Vec<&str> {
     html.split(" src=\"").skip(1).map(|rest| rest.split('"').next().unwrap()).collect()
 }
 
 #[tokio::test]
-async fn a31_mail_is_shown_without_scripts_under_a_policy_of_its_own() {
-    let site = Site::new().await;
-    let hostile = RICH
+async fn a31_message_view_has_no_scripts_and_its_own_csp() {
+    let server = TestServer::new().await;
+    let hostile = COMPLEX_MESSAGE
         .replace("<p>Walnuts", "<script>alert(1)</script><p onclick=alert(1)>Walnuts")
         .replace("<b>", "</title><script>");
-    let id = site
-        .for_anna(&hostile.replace("Pl%C3%A4ne", "%3Cscript%3E").replace("Ben B.", "<script>"))
+    let id = server
+        .deliver_to_anna(
+            &hostile.replace("Pl%C3%A4ne", "%3Cscript%3E").replace("Ben B.", "<script>"),
+        )
         .await;
-    for wishes in ["", "?print=1"] {
-        let view = site.anna.get(&format!("/jmap/view/me/{id}{wishes}")).await;
+    for query in ["", "?print=1"] {
+        let view = server.anna.get(&format!("/jmap/view/me/{id}{query}")).await;
         let policy = view.header("content-security-policy");
         assert!(
             policy.starts_with("sandbox ")
@@ -303,16 +314,16 @@ async fn a31_mail_is_shown_without_scripts_under_a_policy_of_its_own() {
             "{}",
             view.text
         );
-        let [picture] = sources(&view.text)[..] else { panic!("{}", view.text) };
-        assert_eq!(site.anna.get(picture).await.text, "GIF89a");
+        let [image] = image_sources(&view.text)[..] else { panic!("{}", view.text) };
+        assert_eq!(server.anna.get(image).await.text, "GIF89a");
     }
 }
 
 #[tokio::test]
-async fn a33_only_pictures_and_pdf_that_are_such_are_shown() {
-    let site = Site::new().await;
+async fn a33_only_genuine_images_and_pdfs_are_served_inline() {
+    let server = TestServer::new().await;
     let page = "<svg xmlns='http://www.w3.org/2000/svg'><script>alert(1)</script></svg>";
-    for (bytes, kind, more, how) in [
+    for (bytes, kind, more, disposition) in [
         (page, "text/html", "", "attachment"),
         (page, "image/svg+xml", "", "attachment"),
         (page, "application/xml", "", "attachment"),
@@ -325,24 +336,28 @@ async fn a33_only_pictures_and_pdf_that_are_such_are_shown() {
     ] {
         let path = format!(
             "/jmap/download/me/{}/%C3%A4%22%0D%0A%E2%80%AE.x?type={kind}{more}",
-            site.anna.uploaded(bytes).await
+            server.anna.upload_blob(bytes).await
         );
-        let answer = site.anna.get(&path).await;
+        let response = server.anna.get(&path).await;
         assert_eq!(
-            (&*answer.text, answer.header("content-type"), answer.header("x-content-type-options")),
+            (
+                &*response.text,
+                response.header("content-type"),
+                response.header("x-content-type-options")
+            ),
             (bytes, kind, "nosniff")
         );
         assert_eq!(
-            answer.header("content-disposition"),
-            format!("{how}; filename=\"_____.x\"; filename*=UTF-8''%C3%A4____.x")
+            response.header("content-disposition"),
+            format!("{disposition}; filename=\"_____.x\"; filename*=UTF-8''%C3%A4____.x")
         );
         assert_eq!(
-            answer.header("content-security-policy").starts_with("sandbox;"),
-            (how, kind) != ("inline", "application/pdf")
+            response.header("content-security-policy").starts_with("sandbox;"),
+            (disposition, kind) != ("inline", "application/pdf")
         );
-        for purpose in ["script", "serviceworker", "style"] {
+        for destination in ["script", "serviceworker", "style"] {
             assert_eq!(
-                site.anna.send("GET", &path, &[("sec-fetch-dest", purpose)], "").await.status,
+                server.anna.send("GET", &path, &[("sec-fetch-dest", destination)], "").await.status,
                 404
             );
         }
@@ -350,15 +365,15 @@ async fn a33_only_pictures_and_pdf_that_are_such_are_shown() {
 }
 
 #[tokio::test]
-async fn a34_pictures_come_from_the_internet_only() {
-    let site = Site::new().await;
-    let anna = &site.anna;
+async fn a34_remote_images_are_fetched_from_public_hosts_only() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
     let good = [
         "https://pictures.example/a",
         "https://both.example/a",
         "http://pictures.example/to?https://192.0.2.1/a",
     ];
-    let inside = [
+    let blocked = [
         "http://127.0.0.1/",
         "http://2130706433/a",
         "http://0x7f.1/b",
@@ -375,29 +390,34 @@ async fn a34_pictures_come_from_the_internet_only() {
         "http://pictures.example/drawing",
         "http://pictures.example/missing",
     ];
-    let led =
-        inside.iter().chain(&["file:///a"]).map(|url| format!("http://pictures.example/to?{url}"));
-    let all: Vec<_> = good.iter().chain(&inside).map(|url| (*url).to_owned()).chain(led).collect();
+    let redirected =
+        blocked.iter().chain(&["file:///a"]).map(|url| format!("http://pictures.example/to?{url}"));
+    let all: Vec<_> =
+        good.iter().chain(&blocked).map(|url| (*url).to_owned()).chain(redirected).collect();
     let html: String = all.iter().map(|url| format!("<img src='{url}'>\r\n")).collect();
-    let id = site.for_anna(&format!("Content-Type: text/html\r\n\r\n{html}")).await;
-    assert!(sources(&anna.get(&format!("/jmap/view/me/{id}")).await.text).is_empty());
+    let id = server.deliver_to_anna(&format!("Content-Type: text/html\r\n\r\n{html}")).await;
+    assert!(image_sources(&anna.get(&format!("/jmap/view/me/{id}")).await.text).is_empty());
     let view = anna.get(&format!("/jmap/view/me/{id}?remote=1")).await.text;
-    let paths = sources(&view);
+    let paths = image_sources(&view);
     assert_eq!(paths.len(), all.len());
-    let unnamed = anna.get(&format!("{}0", paths[0])).await;
-    assert_eq!(unnamed.status, 404);
+    let unreferenced = anna.get(&format!("{}0", paths[0])).await;
+    assert_eq!(unreferenced.status, 404);
     for (url, path) in all.iter().zip(&paths) {
         let expected = if good.contains(&&**url) {
             format!("{GIF} from 192.0.2.1:443")
         } else {
-            unnamed.text.clone()
+            unreferenced.text.clone()
         };
         assert_eq!(anna.get(path).await.text, expected, "{url}");
     }
 
-    let allow = Allow { remote_pictures: Some(false), ..Allow::default() };
-    site.change(Appearance { allow, ..Appearance::default() }.set(Some(site.domain))).await;
+    let allow = UserPermissions { remote_pictures: Some(false), ..UserPermissions::default() };
+    server
+        .change_directory(Appearance { allow, ..Appearance::default() }.set(Some(server.domain)))
+        .await;
     assert_eq!(anna.get(paths[0]).await.status, 404);
-    assert!(sources(&anna.get(&format!("/jmap/view/me/{id}?remote=1")).await.text).is_empty());
-    assert_eq!(anna.email_with(&id, &["remotePictures"]).await["remotePictures"], "forbidden");
+    assert!(
+        image_sources(&anna.get(&format!("/jmap/view/me/{id}?remote=1")).await.text).is_empty()
+    );
+    assert_eq!(anna.get_email(&id, &["remotePictures"]).await["remotePictures"], "forbidden");
 }

@@ -2,49 +2,53 @@
 
 mod cards;
 mod events;
-mod others;
 mod round_trip;
+mod sharing;
 
 use std::sync::Arc;
 
-use posthouse_calendar::{Memory, Planner};
+use posthouse_calendar::{CalendarService, CalendarServiceState};
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_directory::Directory;
-use posthouse_groupware::{Calendar, Card, Zones, facts};
+use posthouse_groupware::{Calendar, Card, TimeZones, extract_metadata};
 use posthouse_store::{
-    FolderId, MailboxId, Message, ObjectChange, ObjectId, Only, Request, Response, SpoolId, Stores,
-    Which,
+    FolderId, MailboxId, Message, ObjectChange, ObjectId, ObjectSelector, Precondition, Request,
+    Response, SpoolId, Stores,
 };
 use serde_json::{Value, json};
 
-use crate::support::{Person, Site};
+use crate::support::{TestServer, TestUser};
 
 /// Returns a calendar service that forbids sending to `closed.test`.
-pub fn planner(directory: &Directory, stores: &Stores, env: &Environment) -> Arc<Planner> {
-    Arc::new(Planner {
+pub fn calendar_service(
+    directory: &Directory,
+    stores: &Stores,
+    env: &Environment,
+) -> Arc<CalendarService> {
+    Arc::new(CalendarService {
         directory: directory.clone(),
         stores: stores.clone(),
         env: env.clone(),
         host: "mail.example.test".to_owned(),
-        zones: Zones::default(),
-        may_write: Box::new(|_, to| {
+        zones: TimeZones::default(),
+        send_policy: Box::new(|_, to| {
             let is_closed = to.iter().any(|to| to.ends_with("@closed.test"));
             Box::pin(async move { if is_closed { Err("Not there.".to_owned()) } else { Ok(()) } })
         }),
-        memory: Memory::default(),
+        state: CalendarServiceState::default(),
     })
 }
 
 /// A client for the records of one type in one account.
 #[derive(Clone)]
-struct Desk {
-    person: Person,
+struct TypedClient {
+    user: TestUser,
     account: String,
     kind: &'static str,
 }
 
-fn desk(person: &Person, owner: &Person, kind: &'static str) -> Desk {
-    Desk { person: person.clone(), account: owner.account(), kind }
+fn typed_client(user: &TestUser, owner: &TestUser, kind: &'static str) -> TypedClient {
+    TypedClient { user: user.clone(), account: owner.account_id(), kind }
 }
 
 fn text(value: &Value) -> String {
@@ -52,23 +56,23 @@ fn text(value: &Value) -> String {
 }
 
 /// Returns `record` with the properties of `more` added.
-fn with(mut record: Value, more: Value) -> Value {
+fn merge(mut record: Value, more: Value) -> Value {
     record.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     record
 }
 
-impl Desk {
-    fn of(&self, kind: &'static str) -> Self {
+impl TypedClient {
+    fn for_type(&self, kind: &'static str) -> Self {
         Self { kind, ..self.clone() }
     }
 
     async fn call(&self, method: &str, arguments: Value) -> Value {
-        let usual = json!({ "accountId": self.account, "sendSchedulingMessages": true });
-        self.person.call(&format!("{}/{method}", self.kind), with(usual, arguments)).await
+        let defaults = json!({ "accountId": self.account, "sendSchedulingMessages": true });
+        self.user.call(&format!("{}/{method}", self.kind), merge(defaults, arguments)).await
     }
 
     /// Returns the id of the first record.
-    async fn first(&self) -> String {
+    async fn first_id(&self) -> String {
         text(&self.call("get", json!({})).await["list"][0]["id"])
     }
 
@@ -81,109 +85,119 @@ impl Desk {
         text(&self.call("get", json!({ "ids": [] })).await["state"])
     }
 
-    async fn make(&self, record: Value) -> String {
-        let answer = self.call("set", json!({ "create": { "a": record } })).await;
-        answer["created"]["a"]["id"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+    async fn create(&self, record: Value) -> String {
+        let response = self.call("set", json!({ "create": { "a": record } })).await;
+        response["created"]["a"]["id"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
     }
 
-    async fn change(&self, id: &str, patch: Value) {
-        let answer = self.call("set", json!({ "update": { id: patch } })).await;
-        assert!(answer["updated"].get(id).is_some(), "{answer}");
+    async fn update(&self, id: &str, patch: Value) {
+        let response = self.call("set", json!({ "update": { id: patch } })).await;
+        assert!(response["updated"].get(id).is_some(), "{response}");
     }
 
     async fn destroy(&self, id: &str) {
-        let answer = self.call("set", json!({ "destroy": [id] })).await;
-        assert_eq!(answer["destroyed"], json!([id]), "{answer}");
+        let response = self.call("set", json!({ "destroy": [id] })).await;
+        assert_eq!(response["destroyed"], json!([id]), "{response}");
     }
 
     /// Calls `/set` and returns the error types separated by spaces, or `done` if there are no
     /// errors.
-    async fn refusals(&self, changes: Value) -> String {
-        let answer = self.call("set", changes).await;
+    async fn set_errors(&self, changes: Value) -> String {
+        let response = self.call("set", changes).await;
         let lists =
-            ["notCreated", "notUpdated", "notDestroyed"].map(|name| answer[name].as_object());
+            ["notCreated", "notUpdated", "notDestroyed"].map(|name| response[name].as_object());
         let all = lists.into_iter().flatten().flat_map(|all| all.values());
         let all: Vec<_> = all.map(|one| text(&one["type"])).collect();
         if all.is_empty() {
-            answer["type"].as_str().unwrap_or("done").to_owned()
+            response["type"].as_str().unwrap_or("done").to_owned()
         } else {
             all.join(" ")
         }
     }
 
-    async fn find(&self, filter: Value) -> Value {
-        let answer = self.call("query", json!({ "filter": filter })).await;
-        assert!(answer["ids"].is_array(), "{answer}");
-        answer["ids"].clone()
+    async fn query_ids(&self, filter: Value) -> Value {
+        let response = self.call("query", json!({ "filter": filter })).await;
+        assert!(response["ids"].is_array(), "{response}");
+        response["ids"].clone()
     }
 
     /// Returns the occurrences between two dates.
-    async fn dates(&self, after: &str, before: &str) -> Vec<Value> {
+    async fn occurrences(&self, after: &str, before: &str) -> Vec<Value> {
         let filter =
             json!({ "after": format!("{after}T00:00:00"), "before": format!("{before}T00:00:00") });
-        let asked = json!({ "filter": filter, "expandRecurrences": true, "sort": [{ "property": "start" }] });
-        let found = self.call("query", asked).await;
+        let requested = json!({ "filter": filter, "expandRecurrences": true, "sort": [{ "property": "start" }] });
+        let found = self.call("query", requested).await;
         let properties = ["title", "start", "utcStart", "utcEnd", "baseEventId", "participants"];
-        let answer =
+        let response =
             self.call("get", json!({ "ids": found["ids"], "properties": properties })).await;
-        assert!(found["ids"].is_array() && answer["notFound"] == json!([]), "{found} {answer}");
-        answer["list"].as_array().unwrap().clone()
+        assert!(found["ids"].is_array() && response["notFound"] == json!([]), "{found} {response}");
+        response["list"].as_array().unwrap().clone()
     }
 }
 
-fn all(records: &[Value], property: &str) -> Vec<String> {
+fn property_values(records: &[Value], property: &str) -> Vec<String> {
     records.iter().map(|record| text(&record[property])).collect()
 }
 
 fn event(calendar: &str, more: Value) -> Value {
-    let usual = json!({
+    let defaults = json!({
         "calendarIds": { calendar: true }, "title": "Planning", "start": "2090-03-13T09:00:00",
         "timeZone": "Europe/Berlin", "duration": "PT1H",
     });
-    with(usual, more)
+    merge(defaults, more)
 }
 
-fn number(id: &str) -> u64 {
+fn id_number(id: &str) -> u64 {
     id[1..].parse().unwrap()
 }
 
 /// Stores an object as a DAV client would and returns its record id.
-async fn put(site: &Site, place: (&Person, &str), name: &str, text: &str) -> String {
-    put_as(site, place, name, (text, text)).await
+async fn put_object(
+    server: &TestServer,
+    location: (&TestUser, &str),
+    name: &str,
+    text: &str,
+) -> String {
+    put_object_with_metadata(server, location, name, (text, text)).await
 }
 
 /// Stores an object with the index metadata of the calendar `other` and returns its record id.
-async fn put_as(
-    site: &Site,
-    (owner, folder): (&Person, &str),
+async fn put_object_with_metadata(
+    server: &TestServer,
+    (owner, folder): (&TestUser, &str),
     name: &str,
     (text, other): (&str, &str),
 ) -> String {
     let facts = match Calendar::parse(other.as_bytes()) {
-        Ok(calendar) => facts(&calendar, &Zones::default()),
-        Err(_) => Card::parse(text.as_bytes()).unwrap().facts(),
+        Ok(calendar) => extract_metadata(&calendar, &TimeZones::default()),
+        Err(_) => Card::parse(text.as_bytes()).unwrap().metadata(),
     };
     let change = ObjectChange::Put {
-        folder: FolderId(number(folder)),
+        folder: FolderId(id_number(folder)),
         name: name.to_owned(),
         object: Message(text.to_owned().into()),
         facts: facts.unwrap(),
-        quiet: false,
+        keep_schedule_tag: false,
         by: None,
-        only: Only::Always,
+        precondition: Precondition::None,
         mail: Vec::new(),
     };
     let request = Request::ChangeObjects { mailbox: MailboxId(owner.id.0), change };
-    let Ok(Response::Stored { id, .. }) = site.stores.request(request).await else { panic!() };
+    let Ok(Response::Stored { id, .. }) = server.stores.request(request).await else { panic!() };
     format!("o{}", id.0)
 }
 
 /// Returns the content that a DAV client would receive, without the modification timestamp.
-async fn stored(site: &Site, (owner, folder): (&Person, &str), id: &str) -> String {
-    let (mailbox, folder) = (MailboxId(owner.id.0), FolderId(number(folder)));
-    let which = Which::Ids(vec![ObjectId(number(id))]);
-    let request = Request::Objects { mailbox, folder, which, after: String::new(), content: true };
-    let Ok(Response::Objects { objects, .. }) = site.stores.request(request).await else {
+async fn stored_content(
+    server: &TestServer,
+    (owner, folder): (&TestUser, &str),
+    id: &str,
+) -> String {
+    let (mailbox, folder) = (MailboxId(owner.id.0), FolderId(id_number(folder)));
+    let selector = ObjectSelector::Ids(vec![ObjectId(id_number(id))]);
+    let request =
+        Request::Objects { mailbox, folder, selector, after: String::new(), content: true };
+    let Ok(Response::Objects { objects, .. }) = server.stores.request(request).await else {
         panic!()
     };
     let text = std::str::from_utf8(objects[0].content.as_ref().unwrap()).unwrap();
@@ -192,20 +206,22 @@ async fn stored(site: &Site, (owner, folder): (&Person, &str), id: &str) -> Stri
 }
 
 /// Returns the header and the unfolded calendar part of each message in the spool.
-async fn sent(site: &Site) -> Vec<(String, String)> {
-    let ask = async |request| site.stores.request_in(GroupId(1), request).await.unwrap();
+async fn spooled_messages(server: &TestServer) -> Vec<(String, String)> {
+    let send = async |request| server.stores.request_in(GroupId(1), request).await.unwrap();
     let request = Request::Spool { after: SpoolId(0), limit: 1000, due: None };
-    let Response::Spool(entries) = ask(request).await else { panic!() };
+    let Response::Spool(entries) = send(request).await else { panic!() };
     let mut all = Vec::new();
     for entry in entries {
-        let Response::Body(body) = ask(Request::SpoolBody { id: entry.id }).await else { panic!() };
+        let Response::Body(body) = send(Request::SpoolBody { id: entry.id }).await else {
+            panic!()
+        };
         let head = String::from_utf8_lossy(&body).split("\r\n\r\n").next().unwrap().to_owned();
-        all.push((head, posthouse_mime::calendar(&body).unwrap().replace("\r\n ", "")));
+        all.push((head, posthouse_mime::calendar_part(&body).unwrap().replace("\r\n ", "")));
     }
     all
 }
 
-async fn upload(person: &Person, bytes: impl Into<axum::body::Body>) -> String {
-    let path = format!("/jmap/upload/{}", person.account());
-    text(&person.send("POST", &path, &[], bytes).await.json()["blobId"])
+async fn upload(user: &TestUser, bytes: impl Into<axum::body::Body>) -> String {
+    let path = format!("/jmap/upload/{}", user.account_id());
+    text(&user.send("POST", &path, &[], bytes).await.json()["blobId"])
 }

@@ -2,11 +2,11 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
+mod fixtures;
 mod groupware;
-mod letters;
+mod image_client;
 mod mail;
 mod mailboxes;
 mod requests;
 mod sending;
 mod support;
-mod web;

@@ -2,20 +2,20 @@
 
 use serde_json::json;
 
-use crate::support::Site;
+use crate::support::TestServer;
 
 const CORE: &str = "urn:ietf:params:jmap:core";
 
 #[tokio::test]
-async fn requests_are_answered_in_order_or_refused_whole() {
-    let site = Site::new().await;
-    let anna = &site.anna;
-    assert_eq!(site.stranger.get("/.well-known/jmap").await.status, 401);
+async fn calls_run_in_order_and_invalid_requests_are_rejected() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    assert_eq!(server.anonymous.get("/.well-known/jmap").await.status, 401);
     let session =
         anna.send("GET", "/.well-known/jmap", &[("host", "a.test:8443")], "").await.json();
     assert_eq!(session["apiUrl"], "https://a.test:8443/jmap/api");
-    assert_eq!(session["accounts"][anna.account()]["name"], "anna@example.test");
-    assert!(session["accounts"][site.ben.account()].is_null());
+    assert_eq!(session["accounts"][anna.account_id()]["name"], "anna@example.test");
+    assert!(session["accounts"][server.ben.account_id()].is_null());
 
     let earlier = json!({ "resultOf": "a", "name": "Core/echo", "path": "/x" });
     let calls = json!([["Core/echo", { "x": 1 }, "a"], ["Core/echo", { "#y": earlier }, "b"]]);
@@ -34,12 +34,12 @@ async fn requests_are_answered_in_order_or_refused_whole() {
         (json!({ "using": [CORE] }), "notRequest"),
         (json!([[], [], null]), "notRequest"),
     ] {
-        let answer = anna.post(&request).await;
+        let response = anna.post(&request).await;
         assert_eq!(
-            (answer.status, answer.header("content-type")),
+            (response.status, response.header("content-type")),
             (400, "application/problem+json")
         );
-        assert_eq!(answer.json()["type"], format!("urn:ietf:params:jmap:error:{kind}"));
+        assert_eq!(response.json()["type"], format!("urn:ietf:params:jmap:error:{kind}"));
     }
     let form = anna.send("POST", "/jmap/api", &[("content-type", "text/plain")], "{}").await;
     assert_eq!(form.json()["type"], "urn:ietf:params:jmap:error:notJSON");

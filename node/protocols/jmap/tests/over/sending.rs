@@ -4,86 +4,103 @@
 use futures_util::future::BoxFuture;
 use posthouse_cluster::Environment;
 use posthouse_directory::{
-    AccountId, Appearance, Change, Deputy, GroupInfo, Kind, SendAs, State, User,
+    AccountId, AccountKind, AccountState, Appearance, Change, Delegate, GroupInfo, SendAs, User,
 };
-use posthouse_filter::rules::{UserRules, script_in_use};
+use posthouse_filter::rules::{UserRules, active_script};
 use posthouse_store::{
-    DeliveryId, Letter, Outgoing, PostOffice, Request, Response, SpoolId, Stores, Submission,
-    SubmissionChange, Unsent,
+    DeliveryId, OutgoingMessage, Request, Response, SpoolId, Stores, Submission, SubmissionChange,
+    SubmissionError, SubmissionRequest, SubmissionService,
 };
 use serde_json::{Value, json};
 
-use crate::support::{Person, Site, account};
+use crate::support::{TestServer, TestUser, account};
 
 /// A submission service that accepts every message except those addressed to `nobody`.
-pub struct Counter(pub Stores);
+pub struct MockSubmissionService(pub Stores);
 
-impl PostOffice for Counter {
-    fn submit(&self, letter: Letter) -> BoxFuture<'_, Result<Submission, Unsent>> {
+impl SubmissionService for MockSubmissionService {
+    fn submit(
+        &self,
+        submission: SubmissionRequest,
+    ) -> BoxFuture<'_, Result<Submission, SubmissionError>> {
         Box::pin(async move {
-            let to: Vec<_> = letter.to.into_iter().map(|one| one.address).collect();
+            let to: Vec<_> = submission.to.into_iter().map(|one| one.address).collect();
             if let Some(unknown) = to.iter().find(|one| one.starts_with("nobody@")) {
-                return Err(Unsent::Recipients(vec![(unknown.clone(), "no such mailbox".into())]));
+                return Err(SubmissionError::Recipients(vec![(
+                    unknown.clone(),
+                    "no such mailbox".into(),
+                )]));
             }
-            assert_eq!(letter.from.parameters, []);
-            assert_eq!(letter.filed_in.is_some(), to[0].starts_with("filed@"));
+            assert_eq!(submission.from.parameters, []);
+            assert_eq!(submission.sent_copy_mailbox.is_some(), to[0].starts_with("filed@"));
             let id = DeliveryId(Environment::real().random.u128());
-            let Outgoing { envelope, recipients, message, .. } =
-                Outgoing::new(id.0, &letter.from.address, &to, letter.message.to_vec());
-            let (holding, deed) = (letter.holding.into(), String::new());
-            let change = SubmissionChange::Add { id, holding, deed, envelope, recipients, message };
+            let OutgoingMessage { envelope, recipients, message, .. } = OutgoingMessage::new(
+                id.0,
+                &submission.from.address,
+                &to,
+                submission.message.to_vec(),
+            );
+            let (options, journal_entry) = (submission.options.into(), String::new());
+            let change = SubmissionChange::Add {
+                id,
+                options,
+                audit_entry: journal_entry,
+                envelope,
+                recipients,
+                message,
+            };
             match self.0.request(Request::ChangeSubmission(change)).await.unwrap() {
-                Response::Submissions(mut taken) => Ok(taken.remove(0)),
+                Response::Submissions(mut accepted) => Ok(accepted.remove(0)),
                 other => panic!("{other:?}"),
             }
         })
     }
 
-    fn note_cancelled(&self, _: &Submission) {}
+    fn record_cancellation(&self, _: &Submission) {}
 }
 
 /// Returns the recipients of each spool entry.
-async fn spooled(site: &Site) -> Vec<Vec<String>> {
+async fn spooled_recipients(server: &TestServer) -> Vec<Vec<String>> {
     let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
-    let Ok(Response::Spool(all)) = site.stores.request(request).await else { panic!() };
+    let Ok(Response::Spool(all)) = server.stores.request(request).await else { panic!() };
     let names = all.into_iter().map(|entry| entry.recipients.into_iter());
     names.map(|all| all.map(|one| one.recipient.address).collect()).collect()
 }
 
-fn each(list: &Value, property: &str) -> Value {
+fn pluck(list: &Value, property: &str) -> Value {
     list.as_array().unwrap().iter().map(|one| one[property].clone()).collect()
 }
 
-async fn list(person: &Person, kind: &str) -> Value {
-    person.call(&format!("{kind}/get"), json!({})).await["list"].take()
+async fn list(user: &TestUser, kind: &str) -> Value {
+    user.call(&format!("{kind}/get"), json!({})).await["list"].take()
 }
 
-async fn upload(person: &Person, text: &str) -> Value {
-    let path = format!("/jmap/upload/{}", person.account());
-    let answer = person.send("POST", &path, &[("content-type", "text/plain")], text.to_owned());
-    answer.await.json()["blobId"].take()
+async fn upload(user: &TestUser, text: &str) -> Value {
+    let path = format!("/jmap/upload/{}", user.account_id());
+    let response = user.send("POST", &path, &[("content-type", "text/plain")], text.to_owned());
+    response.await.json()["blobId"].take()
 }
 
 /// Creates a record and returns its server-set properties or the error.
-async fn create(person: &Person, kind: &str, new: Value) -> Value {
-    let mut answer = person.call(&format!("{kind}/set"), json!({ "create": { "x": new } })).await;
-    let list = if answer["created"].is_null() { "notCreated" } else { "created" };
-    answer[list]["x"].take()
+async fn create(user: &TestUser, kind: &str, new: Value) -> Value {
+    let mut response = user.call(&format!("{kind}/set"), json!({ "create": { "x": new } })).await;
+    let list = if response["created"].is_null() { "notCreated" } else { "created" };
+    response[list]["x"].take()
 }
 
 /// Updates a record and returns the additional changes that the server made, or the error.
-async fn update(person: &Person, kind: &str, id: &Value, patch: Value) -> Value {
+async fn update(user: &TestUser, kind: &str, id: &Value, patch: Value) -> Value {
     let id = id.as_str().unwrap();
-    let mut answer = person.call(&format!("{kind}/set"), json!({ "update": { id: patch } })).await;
-    let list = if answer["updated"].is_null() { "notUpdated" } else { "updated" };
-    assert!(answer[list].get(id).is_some(), "{answer}");
-    answer[list][id].take()
+    let mut response = user.call(&format!("{kind}/set"), json!({ "update": { id: patch } })).await;
+    let list = if response["updated"].is_null() { "notUpdated" } else { "updated" };
+    assert!(response[list].get(id).is_some(), "{response}");
+    response[list][id].take()
 }
 
 #[tokio::test]
-async fn a_submission_is_held_called_back_and_sent_once() {
-    let site = Site::new().await;
-    let anna = &site.anna;
+async fn submission_is_held_cancelled_and_deduplicated() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
     let folders = list(anna, "Mailbox").await;
     let [drafts, sent] = ["drafts", "sent"].map(|role| {
         let mut all = folders.as_array().unwrap().iter();
@@ -110,10 +127,10 @@ async fn a_submission_is_held_called_back_and_sent_once() {
     }
     let unknown = submit(with(Value::Null, "nobody@example.test")).await;
     assert_eq!(unknown["invalidRecipients"], json!(["nobody@example.test"]), "{unknown}");
-    let limit = |most| Appearance { max_attachment_bytes: Some(most), ..Appearance::default() };
-    site.change(limit(1900).set(None)).await;
+    let limit = |max| Appearance { max_attachment_bytes: Some(max), ..Appearance::default() };
+    server.change_directory(limit(1900).set(None)).await;
     assert_eq!(submit(plain.clone()).await["type"], "tooLarge");
-    site.change(limit(2000).set(None)).await;
+    server.change_directory(limit(2000).set(None)).await;
 
     let before = anna.call("EmailSubmission/get", json!({})).await["state"].take();
     let later = with(json!({ "HOLDFOR": "2592000" }), "ben@example.test");
@@ -129,9 +146,9 @@ async fn a_submission_is_held_called_back_and_sent_once() {
     let named = anna.call("EmailSubmission/get", json!({ "properties": ["subject"] })).await;
     assert_eq!(named["list"][0]["subject"], "Grüße");
     let cancel = json!({ "undoStatus": "canceled" });
-    let foreign = update(&site.ben, "EmailSubmission", &held["id"], cancel.clone()).await;
+    let foreign = update(&server.ben, "EmailSubmission", &held["id"], cancel.clone()).await;
     assert_eq!(
-        (&foreign["type"], list(&site.ben, "EmailSubmission").await),
+        (&foreign["type"], list(&server.ben, "EmailSubmission").await),
         (&json!("notFound"), json!([]))
     );
     assert_eq!(update(anna, "EmailSubmission", &held["id"], cancel.clone()).await, Value::Null);
@@ -145,7 +162,7 @@ async fn a_submission_is_held_called_back_and_sent_once() {
         let changes = anna.call("EmailSubmission/changes", json!({ "sinceState": since })).await;
         assert_eq!((&changes["created"], &changes["updated"]), (&created, &updated), "{changes}");
     }
-    assert!(spooled(&site).await.is_empty());
+    assert!(spooled_recipients(&server).await.is_empty());
 
     let patch = json!({ "mailboxIds": { sent: true }, "keywords/$draft": null });
     let mut set = json!({ "accountId": "me", "create": { "s": plain }, "onSuccessUpdateEmail": { "#s": patch } });
@@ -153,8 +170,11 @@ async fn a_submission_is_held_called_back_and_sent_once() {
     assert_eq!((&first[1][0], &first[1][2]), (&json!("Email/set"), &json!("0")), "{first}");
     let filed = anna.call("Email/get", json!({ "ids": [email] })).await["list"][0].take();
     assert_eq!((&filed["mailboxIds"], &filed["keywords"]), (&json!({ sent: true }), &json!({})));
-    let gone = &first[0][1]["created"]["s"];
-    assert_eq!((&gone["undoStatus"], &gone["threadId"]), (&json!("final"), &filed["threadId"]));
+    let submitted = &first[0][1]["created"]["s"];
+    assert_eq!(
+        (&submitted["undoStatus"], &submitted["threadId"]),
+        (&json!("final"), &filed["threadId"])
+    );
     // The client retries as if the response had been lost. The second retry happens after the email
     // was destroyed.
     set["onSuccessUpdateEmail"] = Value::Null;
@@ -163,30 +183,42 @@ async fn a_submission_is_held_called_back_and_sent_once() {
         let repeated = anna.calls(json!([["EmailSubmission/set", set, "0"]])).await;
         assert_eq!(
             (&repeated[0][1]["created"]["s"], &repeated[1][1]["destroyed"]),
-            (gone, &destroyed)
+            (submitted, &destroyed)
         );
     }
-    assert_eq!(spooled(&site).await, [["ben@example.test", "boss@far.test"]]);
-    assert_eq!(update(anna, "EmailSubmission", &gone["id"], cancel).await["type"], "cannotUnsend");
+    assert_eq!(spooled_recipients(&server).await, [["ben@example.test", "boss@far.test"]]);
+    assert_eq!(
+        update(anna, "EmailSubmission", &submitted["id"], cancel).await["type"],
+        "cannotUnsend"
+    );
 }
 
 #[tokio::test]
-async fn there_is_an_identity_for_each_address_that_one_may_write_as() {
-    let site = Site::new().await;
-    let (anna, ben) = (&site.anna, &site.ben);
-    let group = || Kind::Group(GroupInfo { members: vec![anna.id], ..GroupInfo::default() });
-    site.add("closed", group(), State::Enabled).await;
-    let team = site.add("team", group(), State::Enabled).await;
-    site.change(SendAs { members: true }.set(team)).await;
-    let info =
-        site.add("info", Kind::User(User::default()), State::Disabled(State::SHARED.into())).await;
+async fn each_permitted_sender_address_has_an_identity() {
+    let server = TestServer::new().await;
+    let (anna, ben) = (&server.anna, &server.ben);
+    let group = || AccountKind::Group(GroupInfo { members: vec![anna.id], ..GroupInfo::default() });
+    server.add_account("closed", group(), AccountState::Enabled).await;
+    let team = server.add_account("team", group(), AccountState::Enabled).await;
+    server.change_directory(SendAs { members: true }.set(team)).await;
+    let info = server
+        .add_account(
+            "info",
+            AccountKind::User(User::default()),
+            AccountState::Disabled(AccountState::SHARED.into()),
+        )
+        .await;
     for owner in [info, ben.id] {
-        site.change(Deputy { owner, who: anna.id }.set(true)).await;
+        server.change_directory(Delegate { owner, delegate: anna.id }.set(true)).await;
     }
     let signature = Some("{name}\nPhone {phone}\n{mail}".to_owned());
-    site.change(Appearance { signature, ..Appearance::default() }.set(Some(site.domain))).await;
+    server
+        .change_directory(
+            Appearance { signature, ..Appearance::default() }.set(Some(server.domain)),
+        )
+        .await;
     let all = list(anna, "Identity").await;
-    assert_eq!(each(&all, "name"), json!(["ANNA", "BEN", "INFO", "TEAM"]));
+    assert_eq!(pluck(&all, "name"), json!(["ANNA", "BEN", "INFO", "TEAM"]));
     assert_eq!(all[2]["textSignature"], "ANNA\ninfo@example.test");
     let shared =
         anna.call("Identity/get", json!({ "accountId": format!("a{}", info.0.simple()) })).await;
@@ -194,7 +226,7 @@ async fn there_is_an_identity_for_each_address_that_one_may_write_as() {
 
     // The mock submission service checks whether the shared mailbox needs a copy of the sent
     // message.
-    site.make_mailbox(info, None).await;
+    server.create_mailbox(info, None).await;
     let in_info = async |name: &str, mut arguments: Value| {
         arguments["accountId"] = shared["accountId"].clone();
         anna.call(name, arguments).await
@@ -233,91 +265,96 @@ async fn there_is_an_identity_for_each_address_that_one_may_write_as() {
     }
     let refused = create(ben, "Identity", json!({ "email": "anna@example.test" })).await;
     assert_eq!(refused["type"], "forbiddenFrom");
-    let further =
+    let custom =
         create(anna, "Identity", json!({ "email": "ben@example.test", "name": "Office" })).await;
-    assert_eq!(further["mayDelete"], true);
-    assert_eq!(each(&list(anna, "Identity").await, "name")[4], "Office");
+    assert_eq!(custom["mayDelete"], true);
+    assert_eq!(pluck(&list(anna, "Identity").await, "name")[4], "Office");
     let destroyed = anna.call("Identity/set", json!({ "destroy": [id] })).await;
     assert_eq!(destroyed["notDestroyed"][id.as_str().unwrap()]["type"], "forbidden");
-    site.change(Deputy { owner: ben.id, who: anna.id }.set(false)).await;
-    assert_eq!(each(&list(anna, "Identity").await, "name"), json!(["ANNA", "INFO", "TEAM"]));
+    server.change_directory(Delegate { owner: ben.id, delegate: anna.id }.set(false)).await;
+    assert_eq!(pluck(&list(anna, "Identity").await, "name"), json!(["ANNA", "INFO", "TEAM"]));
 }
 
 #[tokio::test]
-async fn scripts_and_the_reply_are_those_of_the_pages() {
-    let site = Site::new().await;
-    let (anna, one) = (&site.anna, json!("singleton"));
+async fn sieve_and_vacation_share_the_web_ui_script() {
+    let server = TestServer::new().await;
+    let (anna, one) = (&server.anna, json!("singleton"));
     let away = json!({ "isEnabled": true, "htmlBody": "<p>Back soon</p>", "toDate": "2027-01-06T12:00:00Z" });
-    let told = update(anna, "VacationResponse", &one, away.clone()).await;
+    let server_set = update(anna, "VacationResponse", &one, away.clone()).await;
     assert_eq!(
-        told,
+        server_set,
         json!({ "toDate": "2027-01-07T00:00:00Z", "textBody": "Back soon", "htmlBody": null })
     );
-    let in_use = || script_in_use(&site.directory, anna.id.0).unwrap();
-    let kept = UserRules::read(&in_use().text).unwrap().away;
-    assert_eq!((kept.enabled, &*kept.until, &*kept.text), (true, "2027-01-06", "Back soon"));
+    let in_use = || active_script(&server.directory, anna.id.0).unwrap();
+    let stored = UserRules::from_script(&in_use().text).unwrap().away;
+    assert_eq!((stored.enabled, &*stored.until, &*stored.text), (true, "2027-01-06", "Back soon"));
 
     let (good, bad) = (upload(anna, "keep;").await, upload(anna, "if {").await);
     for (blob, error) in [(&good, Value::Null), (&bad, json!("invalidSieve"))] {
-        let answer = anna.call("SieveScript/validate", json!({ "blobId": blob })).await;
-        assert_eq!(answer["error"]["type"], error, "{answer}");
+        let response = anna.call("SieveScript/validate", json!({ "blobId": blob })).await;
+        assert_eq!(response["error"]["type"], error, "{response}");
     }
-    let twin = create(anna, "SieveScript", json!({ "name": "Rules", "blobId": good })).await;
-    assert_eq!(twin["type"], "alreadyExists");
+    let duplicate = create(anna, "SieveScript", json!({ "name": "Rules", "blobId": good })).await;
+    assert_eq!(duplicate["type"], "alreadyExists");
     let set = json!({ "create": { "s": { "name": "mine", "blobId": good } }, "onSuccessActivateScript": "#s" });
-    let answer = anna.call("SieveScript/set", set).await;
-    let (made, pages) = (&answer["created"]["s"], twin["existingId"].as_str().unwrap());
+    let response = anna.call("SieveScript/set", set).await;
+    let (created, web_ui_script) =
+        (&response["created"]["s"], duplicate["existingId"].as_str().unwrap());
     assert_eq!(
-        (&made["isActive"], &answer["updated"][pages]["isActive"]),
+        (&created["isActive"], &response["updated"][web_ui_script]["isActive"]),
         (&json!(true), &json!(false))
     );
-    update(anna, "SieveScript", &made["id"], json!({ "name": "renamed" })).await;
+    update(anna, "SieveScript", &created["id"], json!({ "name": "renamed" })).await;
     assert_eq!((&*in_use().name, &*in_use().text), ("renamed", "keep;"));
     let active = anna.call("SieveScript/query", json!({ "filter": { "isActive": true } })).await;
-    assert_eq!(active["ids"], json!([made["id"]]));
-    let path =
-        format!("/jmap/download/me/{}/x?type=application/sieve", made["blobId"].as_str().unwrap());
-    assert_eq!((&*anna.get(&path).await.text, site.ben.get(&path).await.status), ("keep;", 404));
-    let refused = anna.call("SieveScript/set", json!({ "destroy": [made["id"]] })).await;
-    assert_eq!(refused["notDestroyed"][made["id"].as_str().unwrap()]["type"], "sieveIsActive");
+    assert_eq!(active["ids"], json!([created["id"]]));
+    let path = format!(
+        "/jmap/download/me/{}/x?type=application/sieve",
+        created["blobId"].as_str().unwrap()
+    );
+    assert_eq!((&*anna.get(&path).await.text, server.ben.get(&path).await.status), ("keep;", 404));
+    let refused = anna.call("SieveScript/set", json!({ "destroy": [created["id"]] })).await;
+    assert_eq!(refused["notDestroyed"][created["id"].as_str().unwrap()]["type"], "sieveIsActive");
     assert_eq!(list(anna, "VacationResponse").await[0]["isEnabled"], false);
     assert_eq!(update(anna, "VacationResponse", &one, away).await["type"], "forbidden");
 }
 
 #[tokio::test]
 async fn preferences_quota_and_principals() {
-    let site = Site::new().await;
-    let (anna, one) = (&site.anna, json!("singleton"));
+    let server = TestServer::new().await;
+    let (anna, one) = (&server.anna, json!("singleton"));
     update(anna, "Preferences", &one, json!({ "keys": false, "list": { "wide": 1 } })).await;
     update(anna, "Preferences", &one, json!({ "keys": null, "list/wide": 2 })).await;
     let large = update(anna, "Preferences", &one, json!({ "x": "x".repeat(70_000) })).await;
     assert_eq!(large["type"], "tooLarge");
     assert_eq!(list(anna, "Preferences").await, json!([{ "id": one, "list": { "wide": 2 } }]));
-    assert_eq!(list(&site.ben, "Preferences").await, json!([{ "id": one }]));
+    assert_eq!(list(&server.ben, "Preferences").await, json!([{ "id": one }]));
 
-    let user = Kind::User(User { quota_items: Some(7), ..User::default() });
-    let mut hidden = account(site.domain, "bernd", user, State::Enabled);
+    let user = AccountKind::User(User { quota_items: Some(7), ..User::default() });
+    let mut hidden = account(server.domain, "bernd", user, AccountState::Enabled);
     hidden.published = false;
     let id = |id: AccountId| format!("a{}", id.0.simple());
     let bernd = hidden.id;
-    site.make_mailbox(bernd, None).await;
-    site.change(Change::PutAccount(Box::new(hidden.clone()))).await;
-    let team = site.add("bees", Kind::Group(GroupInfo::default()), State::Enabled).await;
+    server.create_mailbox(bernd, None).await;
+    server.change_directory(Change::PutAccount(Box::new(hidden.clone()))).await;
+    let team = server
+        .add_account("bees", AccountKind::Group(GroupInfo::default()), AccountState::Enabled)
+        .await;
     let found =
         async |filter: Value| anna.call("Principal/query", json!({ "filter": filter })).await;
-    assert_eq!(found(json!({ "text": "Be" })).await["ids"], json!([id(team), id(site.ben.id)]));
+    assert_eq!(found(json!({ "text": "Be" })).await["ids"], json!([id(team), id(server.ben.id)]));
     assert_eq!(found(json!({ "text": "be", "type": "group" })).await["ids"], json!([id(team)]));
     assert_eq!(found(json!({ "shoe": 4 })).await["type"], "unsupportedFilter");
-    let both = json!({ "ids": [id(site.ben.id), id(bernd)] });
+    let both = json!({ "ids": [id(server.ben.id), id(bernd)] });
     let got = anna.call("Principal/get", both.clone()).await;
     assert_eq!(
-        (each(&got["list"], "email"), &got["notFound"]),
+        (pluck(&got["list"], "email"), &got["notFound"]),
         (json!(["ben@example.test"]), &json!([id(bernd)]))
     );
 
-    hidden.state = State::Disabled(State::SHARED.into());
-    site.change(Change::PutAccount(Box::new(hidden))).await;
-    site.change(Deputy { owner: bernd, who: anna.id }.set(true)).await;
+    hidden.state = AccountState::Disabled(AccountState::SHARED.into());
+    server.change_directory(Change::PutAccount(Box::new(hidden))).await;
+    server.change_directory(Delegate { owner: bernd, delegate: anna.id }.set(true)).await;
     let got = anna.call("Principal/get", both).await;
     assert_eq!(got["list"][1]["accounts"][id(bernd)]["isPersonal"], false, "{got}");
     let quota = anna.call("Quota/get", json!({ "accountId": id(bernd), "ids": ["count"] })).await;

@@ -5,52 +5,52 @@ use std::{net::IpAddr, sync::Arc};
 use axum::{
     Router,
     body::{Body, to_bytes},
-    http::{HeaderMap, Request as Http},
+    http::{HeaderMap, Request as HttpRequest},
     response::Response,
 };
-use posthouse_auth::{AuthOptions, Authenticator, Identity, Origin as From, Service, Step};
+use posthouse_auth::{AuthOptions, Authenticator, Identity, LoginOrigin, Service, Step};
 use posthouse_cluster::{
     Environment, GroupId, Node, NodeId, NodeOptions, Timestamp,
     env::{BoxFuture, Clock},
 };
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, User, new_id,
 };
 use posthouse_store::{MailboxId, Quota, Request, Store, StoreOptions, Stores};
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
 const PASSWORD: &str = "correct horse battery";
-const CLIENT: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
-pub struct Site {
+pub struct TestServer {
     pub directory: Directory,
     pub stores: Stores,
     pub domain: DomainId,
-    pub anna: Person,
-    pub ben: Person,
+    pub anna: TestUser,
+    pub ben: TestUser,
     /// An unauthenticated client.
-    pub stranger: Person,
+    pub anonymous: TestUser,
     _node: Node,
-    _folder: tempfile::TempDir,
+    _data_dir: tempfile::TempDir,
 }
 
 #[derive(Clone)]
-pub struct Person {
+pub struct TestUser {
     pub id: AccountId,
     identity: Option<Identity>,
     router: Router,
 }
 
 #[derive(Debug)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub text: String,
 }
 
-impl Answer {
+impl TestResponse {
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |value| value.to_str().unwrap())
     }
@@ -60,14 +60,18 @@ impl Answer {
     }
 }
 
-pub fn account(domain: DomainId, name: &str, kind: Kind, state: State) -> Account {
+pub fn account(domain: DomainId, name: &str, kind: AccountKind, state: AccountState) -> Account {
     Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain,
         name: name.into(),
         display_name: name.to_uppercase(),
-        addresses: if matches!(kind, Kind::User(_)) { Vec::new() } else { vec![name.into()] },
-        origin: Origin::Local,
+        addresses: if matches!(kind, AccountKind::User(_)) {
+            Vec::new()
+        } else {
+            vec![name.into()]
+        },
+        origin: AccountOrigin::Local,
         state,
         published: true,
         description: String::new(),
@@ -94,22 +98,23 @@ impl Clock for FixedClock {
     }
 }
 
-impl Site {
+impl TestServer {
     pub async fn new() -> Self {
-        Self::with(Environment::real()).await
+        Self::with_environment(Environment::real()).await
     }
 
     /// Returns a server on which everything happens in the same millisecond.
     pub async fn with_fixed_clock() -> Self {
         let env = Environment::real();
         let clock = Arc::new(FixedClock(env.clock.clone(), env.clock.now()));
-        Self::with(Environment { clock, ..env }).await
+        Self::with_environment(Environment { clock, ..env }).await
     }
 
-    async fn with(env: Environment) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        let node = Node::open(env.clone(), NodeOptions::alone(NodeId(1), at("log"))).await.unwrap();
+    async fn with_environment(env: Environment) -> Self {
+        let data_dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| data_dir.path().join(name);
+        let node =
+            Node::open(env.clone(), NodeOptions::standalone(NodeId(1), at("log"))).await.unwrap();
         let options = DirectoryOptions { folder: at("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let options =
@@ -118,85 +123,101 @@ impl Site {
         let host = "mail.example.test".to_owned();
         let options = AuthOptions { folder: at("auth"), host: host.clone() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let planner = crate::groupware::planner(&directory, &stores, &env);
-        let router = posthouse_jmap::router(Arc::new(posthouse_jmap::Context {
+        let service = crate::groupware::calendar_service(&directory, &stores, &env);
+        let router = posthouse_jmap::router(Arc::new(posthouse_jmap::JmapContext {
             directory: directory.clone(),
             stores: stores.clone(),
             env,
             host,
-            planner,
-            post: Arc::new(crate::sending::Counter(stores.clone())),
-            shared: posthouse_jmap::Shared::default(),
-            web: Arc::new(crate::web::Pretended),
+            calendar_service: service,
+            submission_service: Arc::new(crate::sending::MockSubmissionService(stores.clone())),
+            shared: posthouse_jmap::JmapSharedState::default(),
+            image_client: Arc::new(crate::image_client::MockImageClient),
         }));
-        let stranger = Person { id: AccountId(fresh_id()), identity: None, router };
-        let (anna, ben, domain) = (stranger.clone(), stranger.clone(), DomainId(fresh_id()));
-        let mut site =
-            Self { directory, stores, domain, anna, ben, stranger, _node: node, _folder: folder };
-        site.change(Change::PutDomain(Domain {
-            id: domain,
-            name: "example.test".into(),
-            aliases: Vec::new(),
-            primary: true,
-            description: String::new(),
-        }))
-        .await;
+        let anonymous = TestUser { id: AccountId(new_id()), identity: None, router };
+        let (anna, ben, domain) = (anonymous.clone(), anonymous.clone(), DomainId(new_id()));
+        let mut server = Self {
+            directory,
+            stores,
+            domain,
+            anna,
+            ben,
+            anonymous,
+            _node: node,
+            _data_dir: data_dir,
+        };
+        server
+            .change_directory(Change::PutDomain(Domain {
+                id: domain,
+                name: "example.test".into(),
+                aliases: Vec::new(),
+                primary: true,
+                description: String::new(),
+            }))
+            .await;
         let password = Some(auth.hash_password(PASSWORD).await);
         let user = User { password, rights: posthouse_directory::Rights::Full, ..User::default() };
         for name in ["anna", "ben"] {
-            let id = site.add(name, Kind::User(user.clone()), State::Enabled).await;
-            site.make_mailbox(id, None).await;
-            let mut from = From::new(Service::Http, CLIENT);
-            from.tls = true;
-            let mut exchange = auth.start("Basic", from).unwrap();
+            let id = server
+                .add_account(name, AccountKind::User(user.clone()), AccountState::Enabled)
+                .await;
+            server.create_mailbox(id, None).await;
+            let mut origin = LoginOrigin::new(Service::Http, CLIENT_IP);
+            origin.tls = true;
+            let mut exchange = auth.start("Basic", origin).unwrap();
             let message = format!("{name}@example.test:{PASSWORD}");
             let Step::Done { identity, .. } = exchange.step(message.as_bytes()).await else {
                 panic!("{name} does not get in")
             };
-            let person = Person { id, identity: Some(identity), ..site.stranger.clone() };
-            *if name == "anna" { &mut site.anna } else { &mut site.ben } = person;
+            let client = TestUser { id, identity: Some(identity), ..server.anonymous.clone() };
+            *if name == "anna" { &mut server.anna } else { &mut server.ben } = client;
         }
-        site
+        server
     }
 
-    pub async fn change(&self, change: Change) {
+    pub async fn change_directory(&self, change: Change) {
         self.directory.change(Actor::System("test".into()), change).await.unwrap();
     }
 
-    pub async fn add(&self, name: &str, kind: Kind, state: State) -> AccountId {
+    pub async fn add_account(
+        &self,
+        name: &str,
+        kind: AccountKind,
+        state: AccountState,
+    ) -> AccountId {
         let account = account(self.domain, name, kind, state);
         let id = account.id;
-        self.change(Change::PutAccount(Box::new(account))).await;
+        self.change_directory(Change::PutAccount(Box::new(account))).await;
         id
     }
 
-    pub async fn make_mailbox(&self, id: AccountId, bytes: Option<u64>) {
+    pub async fn create_mailbox(&self, id: AccountId, bytes: Option<u64>) {
         let (mailbox, quota) = (MailboxId(id.0), Quota { bytes, items: None });
         self.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
     }
 }
 
-impl Person {
+impl TestUser {
     /// Returns the id of the user's own account.
-    pub fn account(&self) -> String {
+    pub fn account_id(&self) -> String {
         format!("a{}", self.id.0.simple())
     }
 
     /// Returns the path patterns of all routes under `/jmap/`.
     pub fn routes(&self) -> std::collections::BTreeSet<String> {
-        let told = format!("{:?}", self.router);
-        told.split('"').filter(|word| word.starts_with("/jmap/")).map(str::to_owned).collect()
+        let debug = format!("{:?}", self.router);
+        debug.split('"').filter(|word| word.starts_with("/jmap/")).map(str::to_owned).collect()
     }
 
     /// Sends a request and returns the response without reading its body.
-    pub async fn open(
+    pub async fn send_streaming(
         &self,
         method: &str,
         path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> Response {
-        let mut request = Http::builder().method(method).uri(path).extension(CLIENT);
+        let mut request = HttpRequest::builder().method(method).uri(path).extension(CLIENT_IP);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -212,18 +233,18 @@ impl Person {
         path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
-    ) -> Answer {
-        let (parts, body) = self.open(method, path, headers, body).await.into_parts();
+    ) -> TestResponse {
+        let (parts, body) = self.send_streaming(method, path, headers, body).await.into_parts();
         let bytes = to_bytes(body, usize::MAX).await.unwrap();
         let text = String::from_utf8_lossy(&bytes).into_owned();
-        Answer { status: parts.status.as_u16(), headers: parts.headers, text }
+        TestResponse { status: parts.status.as_u16(), headers: parts.headers, text }
     }
 
-    pub async fn get(&self, path: &str) -> Answer {
+    pub async fn get(&self, path: &str) -> TestResponse {
         self.send("GET", path, &[], "").await
     }
 
-    pub async fn post(&self, request: &Value) -> Answer {
+    pub async fn post(&self, request: &Value) -> TestResponse {
         let kind = [("content-type", "application/json")];
         self.send("POST", "/jmap/api", &kind, request.to_string()).await
     }
@@ -232,15 +253,15 @@ impl Person {
     pub async fn calls(&self, calls: Value) -> Value {
         let session = self.get("/jmap/session").await.json();
         let using: Vec<_> = session["capabilities"].as_object().unwrap().keys().collect();
-        let answer = self.post(&json!({ "using": using, "methodCalls": calls })).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer.json()["methodResponses"].take()
+        let response = self.post(&json!({ "using": using, "methodCalls": calls })).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        response.json()["methodResponses"].take()
     }
 
     /// Sends one method call and returns the arguments of its response or error. `accountId`
     /// defaults to the user's own account.
     pub async fn call(&self, name: &str, mut arguments: Value) -> Value {
-        arguments.as_object_mut().unwrap().entry("accountId").or_insert(json!(self.account()));
+        arguments.as_object_mut().unwrap().entry("accountId").or_insert(json!(self.account_id()));
         self.calls(json!([[name, arguments, "0"]])).await[0][1].take()
     }
 }

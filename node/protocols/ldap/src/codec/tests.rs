@@ -15,7 +15,7 @@ fn message(id: &[u8], rest: &[u8]) -> Vec<u8> {
     tlv(0x30, &[tlv(0x02, id), rest.to_vec()].concat())
 }
 
-fn one(bytes: &[u8]) -> Result<Option<Request>, CodecError> {
+fn decode_one(bytes: &[u8]) -> Result<Option<LdapRequest>, CodecError> {
     decode(&mut BytesMut::from(bytes), MAX_MESSAGE)
 }
 
@@ -38,7 +38,7 @@ fn present() -> Vec<u8> {
 }
 
 #[test]
-fn ordinary_requests_are_read() {
+fn ordinary_requests_are_decoded() {
     let bind = LdapBindRequest {
         version: 3,
         dn: "anna".into(),
@@ -53,7 +53,7 @@ fn ordinary_requests_are_read() {
     let second = decode(&mut bytes, MAX_MESSAGE).unwrap().unwrap();
     assert_eq!((second.id, second.operation), (8, Operation::Unbind));
     assert!(bytes.is_empty());
-    let found = one(&search(&present())).unwrap().unwrap();
+    let found = decode_one(&search(&present())).unwrap().unwrap();
     let Some(LdapOp::SearchRequest(LdapSearchRequest { filter, .. })) = found.op else {
         panic!("{found:?}")
     };
@@ -64,7 +64,7 @@ fn ordinary_requests_are_read() {
 fn every_prefix_of_a_message_is_incomplete() {
     let bytes = search(&present());
     for end in 0..bytes.len() {
-        assert_eq!(one(&bytes[..end]), Ok(None), "{end}");
+        assert_eq!(decode_one(&bytes[..end]), Ok(None), "{end}");
     }
 }
 
@@ -81,7 +81,7 @@ fn criticality_is_read_from_every_control() {
     ];
     let op = tlv(0x4A, b"cn=x");
     let bytes = message(&[1], &[op, tlv(0xA0, &controls.concat())].concat());
-    let found = one(&bytes).unwrap().unwrap();
+    let found = decode_one(&bytes).unwrap().unwrap();
     let read: Vec<_> =
         found.controls.iter().map(|c| (&*c.oid, c.critical, c.value.as_deref())).collect();
     let want: [(&str, bool, Option<&[u8]>); 5] = [
@@ -100,14 +100,14 @@ fn criticality_is_read_from_every_control() {
 }
 
 #[test]
-fn content_that_makes_no_sense_is_still_known_by_id_and_kind() {
-    let found = one(&message(&[9], &tlv(0x63, b""))).unwrap().unwrap();
+fn malformed_operation_keeps_its_id_and_type() {
+    let found = decode_one(&message(&[9], &tlv(0x63, b""))).unwrap().unwrap();
     assert_eq!((found.id, found.operation, found.op), (9, Operation::Search, None));
 }
 
 /// Attack A19.
 #[test]
-fn hostile_ber_is_refused_before_it_costs_anything() {
+fn hostile_ber_is_rejected_before_decoding() {
     let deep = |levels: usize| {
         let mut filter = present();
         for _ in 0..levels {
@@ -117,10 +117,10 @@ fn hostile_ber_is_refused_before_it_costs_anything() {
     };
     let wide = |items: usize| search(&tlv(0xA0, &[0x87, 0x02, b'c', b'n'].repeat(items)));
     // This filter has over 100,000 unterminated levels.
-    let mut bottomless =
+    let mut unterminated =
         vec![0x30, 0x83, 0x03, 0xFF, 0xF0, 0x02, 0x01, 0x01, 0x63, 0x83, 0x03, 0xFF, 0xE0];
     for _ in 0..131_200 {
-        bottomless.extend_from_slice(&[0xA2, 0x80]);
+        unterminated.extend_from_slice(&[0xA2, 0x80]);
     }
     let malformed = Err(CodecError::Malformed);
     let too_large = Err(CodecError::TooLarge(MAX_MESSAGE));
@@ -144,12 +144,12 @@ fn hostile_ber_is_refused_before_it_costs_anything() {
         ("too deep", deep(MAX_DEPTH), Err(CodecError::TooComplex)),
         ("too many parts", wide(MAX_ELEMENTS), Err(CodecError::TooComplex)),
         ("a million values", wide(1_000_000), too_large.clone()),
-        ("without a floor", bottomless, malformed.clone()),
+        ("without a floor", unterminated, malformed.clone()),
     ] {
-        assert_eq!(one(&bytes), want, "{what}");
+        assert_eq!(decode_one(&bytes), want, "{what}");
     }
-    assert!(one(&deep(MAX_DEPTH - 8)).unwrap().unwrap().op.is_some());
-    assert!(one(&wide(1_000)).unwrap().unwrap().op.is_some());
+    assert!(decode_one(&deep(MAX_DEPTH - 8)).unwrap().unwrap().op.is_some());
+    assert!(decode_one(&wide(1_000)).unwrap().unwrap().op.is_some());
 }
 
 proptest! {
@@ -157,8 +157,8 @@ proptest! {
 
     #[test]
     fn random_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-        let _ = one(&bytes);
-        let _ = one(&[&[0x30, 0x82, 0x01, 0x2C][..], &bytes].concat());
+        let _ = decode_one(&bytes);
+        let _ = decode_one(&[&[0x30, 0x82, 0x01, 0x2C][..], &bytes].concat());
     }
 
     /// Mutates valid requests by changing, removing or inserting bytes.

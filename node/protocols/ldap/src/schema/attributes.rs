@@ -1,12 +1,12 @@
 //! The table of address book attributes, one per line.
 
-use super::{AttributeSpec, Rule, Use, kinds::Kind, values::*};
+use super::{AttributeSpec, AttributeUsage, MatchingRule, kinds::EntryKind, values::*};
 
 macro_rules! attributes {
-    ($([$($name:literal),+] $oid:literal $rule:ident $given:ident $searched:literal $values:expr, $doc:literal;)*) => {
+    ($([$($name:literal),+] $oid:literal $rule:ident $usage:ident $searched:literal $values:expr, $doc:literal;)*) => {
         /// All attribute types of the address book.
         pub static ATTRIBUTES: &[AttributeSpec] = &[$(AttributeSpec {
-            names: &[$($name),+], oid: $oid, rule: Rule::$rule, given: Use::$given, searched: $searched,
+            names: &[$($name),+], oid: $oid, rule: MatchingRule::$rule, usage: AttributeUsage::$usage, indexed: $searched,
             values: $values, description: $doc,
         }),*];
     };
@@ -14,15 +14,15 @@ macro_rules! attributes {
 
 attributes! {
     ["objectClass"] "2.5.4.0" ObjectIdentifier User false
-        |e, _| of_kind(e, Kind::classes), "what kind of entry it is";
+        |e, _| kind_values(e, EntryKind::classes), "what kind of entry it is";
     ["cn", "commonName"] "2.5.4.3" CaseIgnore User true common_name, "display name";
     ["sn", "surname"] "2.5.4.4" CaseIgnore User true surname, "surname";
     ["givenName", "gn"] "2.5.4.42" CaseIgnore User true |e, _| person(e, |p| p.given_name), "given name";
     ["displayName", "display-name"] "2.16.840.1.113730.3.1.241" CaseIgnore User true
-        |e, _| one(shown_name(e)), "display name";
+        |e, _| single_value(display_name(e)), "display name";
     ["mail", "rfc822Mailbox"] "0.9.2342.19200300.100.1.3" CaseIgnore User true
         |e, _| e.addresses().map(str::to_owned).collect(), "all addresses, the main one first";
-    ["proxyAddresses"] "1.2.840.113556.1.2.210" CaseIgnore Named true
+    ["proxyAddresses"] "1.2.840.113556.1.2.210" CaseIgnore OnRequest true
         proxy_addresses, "all addresses as `SMTP:main` and `smtp:other`";
     ["uid", "userid"] "0.9.2342.19200300.100.1.1" CaseIgnore User true
         uid, "login name, with the domain if it is not the primary one";
@@ -44,54 +44,54 @@ attributes! {
         office, "office; place of a resource";
     ["postalAddress"] "2.5.4.16" CaseIgnore User false
         postal_address, "postal address, its lines divided by `$`";
-    ["street", "streetAddress"] "2.5.4.9" CaseIgnore Named false
+    ["street", "streetAddress"] "2.5.4.9" CaseIgnore OnRequest false
         street, "postal address in one line, for Apple Contacts";
-    ["name"] "2.5.4.41" CaseIgnore Named true |e, _| one(shown_name(e)), "display name";
-    ["mailNickname"] "1.2.840.113556.1.2.447" CaseIgnore Named true
+    ["name"] "2.5.4.41" CaseIgnore OnRequest true |e, _| single_value(display_name(e)), "display name";
+    ["mailNickname"] "1.2.840.113556.1.2.447" CaseIgnore OnRequest true
         nickname, "login name without domain, for Outlook";
-    ["sAMAccountName"] "1.2.840.113556.1.4.221" CaseIgnore Named true
+    ["sAMAccountName"] "1.2.840.113556.1.4.221" CaseIgnore OnRequest true
         account_name, "login name, for printers set to Active Directory";
-    ["userPrincipalName"] "1.2.840.113556.1.4.656" CaseIgnore Named true
+    ["userPrincipalName"] "1.2.840.113556.1.4.656" CaseIgnore OnRequest true
         principal_name, "login name with domain, for printers set to Active Directory";
-    ["objectCategory"] "1.2.840.113556.1.4.782" CaseIgnore Named false
+    ["objectCategory"] "1.2.840.113556.1.4.782" CaseIgnore OnRequest false
         category, "what Active Directory sorts it under: people, groups";
-    ["userAccountControl"] "1.2.840.113556.1.4.8" Integer Named false
-        |e, _| of_kind(e, Kind::account_control), "512 for users: an account that is not disabled";
-    ["sAMAccountType"] "1.2.840.113556.1.4.302" Integer Named false
-        |e, _| of_kind(e, Kind::account_type), "users, groups that give rights, groups for mail";
-    ["groupType"] "1.2.840.113556.1.4.750" Integer Named false
-        |e, _| of_kind(e, Kind::group_type), "groups that give rights, groups for mail";
-    ["primaryGroupID"] "1.2.840.113556.1.4.98" Integer Named false
-        |e, _| of_kind(e, Kind::primary_group), "513 for users: the group of all";
-    ["msExchRecipientDisplayType"] "1.2.840.113556.1.4.7000.102.50730" Integer Named false
-        |e, _| of_kind(e, Kind::display_type), "what it is, as Exchange has it";
-    ["msExchRecipientTypeDetails"] "1.2.840.113556.1.4.7000.102.50855" Integer Named false
-        |e, _| of_kind(e, Kind::type_details), "the same in other numbers";
-    ["targetAddress"] "1.2.840.113556.1.2.352" CaseIgnore Named false
-        target, "address of a contact as `SMTP:main`";
-    ["objectGUID"] "1.2.840.113556.1.4.2" Guid Named false
+    ["userAccountControl"] "1.2.840.113556.1.4.8" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::account_control), "512 for users: an account that is not disabled";
+    ["sAMAccountType"] "1.2.840.113556.1.4.302" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::account_type), "users, groups that give rights, groups for mail";
+    ["groupType"] "1.2.840.113556.1.4.750" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::group_type), "groups that give rights, groups for mail";
+    ["primaryGroupID"] "1.2.840.113556.1.4.98" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::primary_group), "513 for users: the group of all";
+    ["msExchRecipientDisplayType"] "1.2.840.113556.1.4.7000.102.50730" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::display_type), "what it is, as Exchange has it";
+    ["msExchRecipientTypeDetails"] "1.2.840.113556.1.4.7000.102.50855" Integer OnRequest false
+        |e, _| kind_values(e, EntryKind::type_details), "the same in other numbers";
+    ["targetAddress"] "1.2.840.113556.1.2.352" CaseIgnore OnRequest false
+        target_address, "address of a contact as `SMTP:main`";
+    ["objectGUID"] "1.2.840.113556.1.4.2" Guid OnRequest false
         |e, _| vec![e.id.0.to_string()], "id that never changes, as Active Directory writes it";
-    ["whenCreated"] "1.2.840.113556.1.2.2" Time Named false |e, _| when(e.created), "when it was made";
-    ["whenChanged"] "1.2.840.113556.1.2.3" Time Named false |e, _| when(e.changed), "when it was changed";
-    ["distinguishedName"] "2.5.4.49" Dn Named false |e, t| vec![t.dn(e)], "its own name";
-    ["emailAddress", "email"] "1.2.840.113549.1.9.1" CaseIgnore Named true
-        |e, _| one(e.mail()), "main address";
-    ["jpegPhoto"] "0.9.2342.19200300.100.1.60" Octets Named false |_, _| Vec::new(), "photo";
-    ["thumbnailPhoto"] "2.16.840.1.113730.3.1.35" Octets Named false
+    ["whenCreated"] "1.2.840.113556.1.2.2" Time OnRequest false |e, _| ad_time(e.created), "when it was made";
+    ["whenChanged"] "1.2.840.113556.1.2.3" Time OnRequest false |e, _| ad_time(e.changed), "when it was changed";
+    ["distinguishedName"] "2.5.4.49" Dn OnRequest false |e, t| vec![t.dn(e)], "its own name";
+    ["emailAddress", "email"] "1.2.840.113549.1.9.1" CaseIgnore OnRequest true
+        |e, _| single_value(e.primary_address()), "main address";
+    ["jpegPhoto"] "0.9.2342.19200300.100.1.60" Octets OnRequest false |_, _| Vec::new(), "photo";
+    ["thumbnailPhoto"] "2.16.840.1.113730.3.1.35" Octets OnRequest false
         |_, _| Vec::new(), "the same photo, for Outlook";
-    ["apple-generateduid"] "1.3.6.1.4.1.63.1000.1.1.1.1.20" CaseIgnore Named false
-        |e, _| vec![guid(e.id.0)], "id that never changes, as Apple spells it";
-    ["apple-company"] "1.3.6.1.4.1.63.1000.1.1.1.1.29" CaseIgnore Named false
+    ["apple-generateduid"] "1.3.6.1.4.1.63.1000.1.1.1.1.20" CaseIgnore OnRequest false
+        |e, _| vec![apple_guid(e.id.0)], "id that never changes, as Apple spells it";
+    ["apple-company"] "1.3.6.1.4.1.63.1000.1.1.1.1.29" CaseIgnore OnRequest false
         |e, _| person(e, |p| p.company), "company, for Macs";
-    ["apple-group-realname"] "1.3.6.1.4.1.63.1000.1.1.1.14.5" CaseIgnore Named false
+    ["apple-group-realname"] "1.3.6.1.4.1.63.1000.1.1.1.14.5" CaseIgnore OnRequest false
         real_name, "display name of a group, for Macs";
-    ["apple-group-memberguid"] "1.3.6.1.4.1.63.1000.1.1.1.14.7" CaseIgnore Named false
+    ["apple-group-memberguid"] "1.3.6.1.4.1.63.1000.1.1.1.14.7" CaseIgnore OnRequest false
         member_guids, "ids of a group's members, for Macs";
-    ["member"] "2.5.4.31" Dn User false |e, t| t.members(e), "members of a group that the address book shows";
-    ["memberUid"] "1.3.6.1.1.1.1.12" CaseIgnore Named false
-        |e, t| t.member_names(e), "login names of a group's members who are users";
-    ["memberOf"] "1.2.840.113556.1.2.102" Dn Named false
-        |e, t| t.groups_of(e), "groups that the entry is in, nested ones too";
+    ["member"] "2.5.4.31" Dn User false |e, t| t.member_dns(e), "members of a group that the address book shows";
+    ["memberUid"] "1.3.6.1.1.1.1.12" CaseIgnore OnRequest false
+        |e, t| t.member_uids(e), "login names of a group's members who are users";
+    ["memberOf"] "1.2.840.113556.1.2.102" Dn OnRequest false
+        |e, t| t.group_dns(e), "groups that the entry is in, nested ones too";
     ["dc", "domainComponent"] "0.9.2342.19200300.100.1.25" CaseIgnore User false
         |_, _| Vec::new(), "part of the domain's name";
     ["entryUUID"] "1.3.6.1.1.16.4" Uuid Operational false

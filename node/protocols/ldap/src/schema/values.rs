@@ -1,12 +1,12 @@
 //! Computes the attribute values of an account.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountView, KindView, PersonView};
+use posthouse_directory::{AccountKindView, AccountView, PersonView};
 
-use super::kinds::Kind;
-use crate::tree::Tree;
+use super::kinds::EntryKind;
+use crate::tree::DirectoryTree;
 
-pub(super) fn one(text: &str) -> Vec<String> {
+pub(super) fn single_value(text: &str) -> Vec<String> {
     let text = text.trim();
     if text.is_empty() { Vec::new() } else { vec![text.to_owned()] }
 }
@@ -15,18 +15,18 @@ pub(super) fn person<'a>(
     entry: &AccountView<'a>,
     field: impl Fn(&PersonView<'a>) -> &'a str,
 ) -> Vec<String> {
-    one(field(&entry.person()))
+    single_value(field(&entry.person()))
 }
 
 /// Returns the display name, falling back to the account name.
-pub(crate) fn shown_name<'a>(entry: &AccountView<'a>) -> &'a str {
-    let shown = entry.display_name.trim();
-    if shown.is_empty() { entry.name } else { shown }
+pub(crate) fn display_name<'a>(entry: &AccountView<'a>) -> &'a str {
+    let name = entry.display_name.trim();
+    if name.is_empty() { entry.name } else { name }
 }
 
-pub(super) fn common_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
-    let mut names = one(shown_name(entry));
-    if matches!(entry.kind, KindView::Group(_)) {
+pub(super) fn common_name(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
+    let mut names = single_value(display_name(entry));
+    if matches!(entry.kind, AccountKindView::Group(_)) {
         names.push(tree.unique_name(entry));
         names.dedup();
     }
@@ -35,29 +35,32 @@ pub(super) fn common_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
 
 /// Returns the surname. The `person` class requires one, so the last word of the display name is
 /// the fallback.
-pub(super) fn surname(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn surname(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     let given = person(entry, |p| p.surname);
-    if !given.is_empty() || !matches!(entry.kind, KindView::User(_) | KindView::Contact(_)) {
+    if !given.is_empty()
+        || !matches!(entry.kind, AccountKindView::User(_) | AccountKindView::Contact(_))
+    {
         return given;
     }
-    shown_name(entry).split_whitespace().next_back().map(one).unwrap_or_default()
+    display_name(entry).split_whitespace().next_back().map(single_value).unwrap_or_default()
 }
 
-pub(super) fn uid(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
+pub(super) fn uid(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
     match entry.kind {
-        KindView::User(_) => vec![tree.unique_name(entry)],
-        KindView::Contact(_) | KindView::Group(_) | KindView::Alias(_) | KindView::Resource(_) => {
-            Vec::new()
-        }
+        AccountKindView::User(_) => vec![tree.unique_name(entry)],
+        AccountKindView::Contact(_)
+        | AccountKindView::Group(_)
+        | AccountKindView::Alias(_)
+        | AccountKindView::Resource(_) => Vec::new(),
     }
 }
 
 /// Returns the unique account name, so that a device at which a user logs in cannot confuse two
 /// users.
-pub(super) fn account_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
+pub(super) fn account_name(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
     match entry.kind {
-        KindView::Contact(_) | KindView::Alias(_) => Vec::new(),
-        KindView::User(_) | KindView::Group(_) | KindView::Resource(_) => {
+        AccountKindView::Contact(_) | AccountKindView::Alias(_) => Vec::new(),
+        AccountKindView::User(_) | AccountKindView::Group(_) | AccountKindView::Resource(_) => {
             vec![tree.unique_name(entry)]
         }
     }
@@ -65,32 +68,37 @@ pub(super) fn account_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> 
 
 /// Returns the alias from the source directory. The fallback is a user's unqualified login name or,
 /// for other entries, the local part of the address.
-pub(super) fn nickname(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn nickname(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     match entry.kind {
-        _ if !entry.nickname.is_empty() => one(entry.nickname),
-        KindView::User(_) => one(entry.name),
-        _ => entry.mail().split_once('@').map(|(local, _)| one(local)).unwrap_or_default(),
+        _ if !entry.nickname.is_empty() => single_value(entry.nickname),
+        AccountKindView::User(_) => single_value(entry.name),
+        _ => entry
+            .primary_address()
+            .split_once('@')
+            .map(|(local, _)| single_value(local))
+            .unwrap_or_default(),
     }
 }
 
-pub(super) fn principal_name(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
+pub(super) fn principal_name(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
     match entry.kind {
-        KindView::User(_) => vec![tree.sign_on_name(entry)],
-        KindView::Contact(_) | KindView::Group(_) | KindView::Alias(_) | KindView::Resource(_) => {
-            Vec::new()
-        }
+        AccountKindView::User(_) => vec![tree.user_principal_name(entry)],
+        AccountKindView::Contact(_)
+        | AccountKindView::Group(_)
+        | AccountKindView::Alias(_)
+        | AccountKindView::Resource(_) => Vec::new(),
     }
 }
 
-pub(super) fn office(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn office(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     match &entry.kind {
-        KindView::Resource(resource) => one(resource.place),
+        AccountKindView::Resource(resource) => single_value(resource.place),
         _ => person(entry, |p| p.office),
     }
 }
 
 /// Returns the postal address on one line.
-pub(super) fn street(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn street(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     let line = |text: String| {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         lines.collect::<Vec<_>>().join(", ")
@@ -99,60 +107,67 @@ pub(super) fn street(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
 }
 
 /// Formats a GUID as Apple's directories do.
-pub(super) fn guid(id: uuid::Uuid) -> String {
+pub(super) fn apple_guid(id: uuid::Uuid) -> String {
     id.hyphenated().to_string().to_uppercase()
 }
 
-pub(super) fn member_guids(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
-    tree.member_entries(entry).iter().map(|member| guid(member.id().0)).collect()
+pub(super) fn member_guids(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
+    tree.member_entries(entry).iter().map(|member| apple_guid(member.id().0)).collect()
 }
 
-pub(super) fn real_name(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn real_name(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     match entry.kind {
-        KindView::Group(_) => one(shown_name(entry)),
-        KindView::User(_) | KindView::Contact(_) | KindView::Alias(_) | KindView::Resource(_) => {
-            Vec::new()
-        }
+        AccountKindView::Group(_) => single_value(display_name(entry)),
+        AccountKindView::User(_)
+        | AccountKindView::Contact(_)
+        | AccountKindView::Alias(_)
+        | AccountKindView::Resource(_) => Vec::new(),
     }
 }
 
 /// Returns `objectCategory` as the DN that the category has in Active Directory.
-pub(super) fn category(entry: &AccountView<'_>, tree: &Tree) -> Vec<String> {
+pub(super) fn category(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
     let name = |word: &str| {
         let (first, rest) = word.split_at(1);
         format!("CN={}{rest},CN=Schema,CN=Configuration,{}", first.to_uppercase(), tree.base)
     };
-    Kind::of(&entry.kind).categories().first().map(|word| name(word)).into_iter().collect()
+    EntryKind::from_account(&entry.kind)
+        .categories()
+        .first()
+        .map(|word| name(word))
+        .into_iter()
+        .collect()
 }
 
 /// Returns the external address of a contact.
-pub(super) fn target(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
-    let outside = matches!(entry.kind, KindView::Contact(_)) && !entry.mail().is_empty();
-    outside.then(|| format!("SMTP:{}", entry.mail())).into_iter().collect()
+pub(super) fn target_address(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
+    let is_external =
+        matches!(entry.kind, AccountKindView::Contact(_)) && !entry.primary_address().is_empty();
+    is_external.then(|| format!("SMTP:{}", entry.primary_address())).into_iter().collect()
 }
 
 /// Returns the values that are constant for the entry's kind.
-pub(super) fn of_kind(
+pub(super) fn kind_values(
     entry: &AccountView<'_>,
-    texts: impl Fn(Kind) -> &'static [&'static str],
+    texts: impl Fn(EntryKind) -> &'static [&'static str],
 ) -> Vec<String> {
-    texts(Kind::of(&entry.kind)).iter().map(|text| (*text).to_owned()).collect()
+    texts(EntryKind::from_account(&entry.kind)).iter().map(|text| (*text).to_owned()).collect()
 }
 
 /// Returns the postal address with its lines separated by `$` (RFC 4517 §3.3.28).
-pub(super) fn postal_address(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn postal_address(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     let escaped = |text: String| text.replace('\\', "\\5C").replace('$', "\\24");
     let lines = |text: String| escaped(text).lines().map(str::trim).collect::<Vec<_>>().join("$");
     person(entry, |p| p.postal_address).into_iter().map(lines).collect()
 }
 
-pub(super) fn proxy_addresses(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
+pub(super) fn proxy_addresses(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
     let kind = |at| if at == 0 { "SMTP" } else { "smtp" };
     entry.addresses().enumerate().map(|(at, a)| format!("{}:{a}", kind(at))).collect()
 }
 
-pub(super) fn structural_class(entry: &AccountView<'_>, _: &Tree) -> Vec<String> {
-    let classes = Kind::of(&entry.kind).classes().iter();
+pub(super) fn structural_class(entry: &AccountView<'_>, _: &DirectoryTree) -> Vec<String> {
+    let classes = EntryKind::from_account(&entry.kind).classes().iter();
     let structural = classes.rev().find(|class| !class.starts_with("apple-"));
     structural.map(|class| (*class).to_owned()).into_iter().collect()
 }
@@ -174,6 +189,6 @@ pub(crate) fn generalized_time(at: Timestamp) -> String {
 }
 
 /// Formats a GeneralizedTime with a fraction, as Active Directory does.
-pub(super) fn when(at: Timestamp) -> Vec<String> {
+pub(super) fn ad_time(at: Timestamp) -> Vec<String> {
     vec![generalized_time(at).replace('Z', ".0Z")]
 }

@@ -3,8 +3,8 @@
 use ldap3_proto::proto::{LdapDerefAliases, LdapFilter, LdapSubstringFilter};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, GroupInfo,
-    Kind, Origin, Person, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, GroupInfo, Person, User, new_id,
 };
 use proptest::{
     prelude::*,
@@ -41,12 +41,12 @@ fn account(domain: DomainId, number: usize) -> Account {
         ..Person::default()
     };
     let kind = match number % 5 {
-        0 => Kind::Group(GroupInfo::default()),
-        1 => Kind::Contact(person),
-        _ => Kind::User(User { person, ..User::default() }),
+        0 => AccountKind::Group(GroupInfo::default()),
+        1 => AccountKind::Contact(person),
+        _ => AccountKind::User(User { person, ..User::default() }),
     };
     Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain,
         name: format!("name{number}"),
         display_name: if number.is_multiple_of(4) { String::new() } else { text(0) },
@@ -54,8 +54,8 @@ fn account(domain: DomainId, number: usize) -> Account {
             1 => vec![format!("An.{number}@Remote.test"), format!("an.{number}@example.test")],
             _ => vec![format!("an.{number}@example.test")],
         },
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
         kind,
@@ -137,9 +137,13 @@ fn request(filter: LdapFilter) -> LdapSearchRequest {
 }
 
 /// Evaluates the filter item by item, as the reference that the optimised filter must agree with.
-fn plainly(filter: &LdapFilter, entry: &Shown<'_>, tree: &Tree) -> Option<bool> {
+fn evaluate_naively(
+    filter: &LdapFilter,
+    entry: &EntryView<'_>,
+    tree: &DirectoryTree,
+) -> Option<bool> {
     let each = |parts: &[LdapFilter]| -> Vec<Option<bool>> {
-        parts.iter().map(|part| plainly(part, entry, tree)).collect()
+        parts.iter().map(|part| evaluate_naively(part, entry, tree)).collect()
     };
     let end = |parts: Vec<Option<bool>>, end: bool| {
         let open = || (!parts.contains(&None)).then_some(!end);
@@ -148,13 +152,13 @@ fn plainly(filter: &LdapFilter, entry: &Shown<'_>, tree: &Tree) -> Option<bool> 
     match filter {
         LdapFilter::And(all) => end(each(all), false),
         LdapFilter::Or(any) => end(each(any), true),
-        LdapFilter::Not(inner) => plainly(inner, entry, tree).map(|found| !found),
+        LdapFilter::Not(inner) => evaluate_naively(inner, entry, tree).map(|found| !found),
         item => compile(item, tree).unwrap().matches(entry, tree),
     }
 }
 
-async fn people(folder: &std::path::Path) -> (Node, Directory) {
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
+async fn create_directory(folder: &std::path::Path) -> (Node, Directory) {
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await.unwrap();
     let options = DirectoryOptions { folder: folder.join("directory"), bootstrap: true };
     let directory = Directory::open(&node, options).await.unwrap();
@@ -162,7 +166,7 @@ async fn people(folder: &std::path::Path) -> (Node, Directory) {
     let mut changes = Vec::new();
     let mut ids = Vec::new();
     for (name, primary) in [("example.test", true), ("other.test", false)] {
-        let id = DomainId(fresh_id());
+        let id = DomainId(new_id());
         ids.push(id);
         changes.push(Change::PutDomain(Domain {
             id,
@@ -180,22 +184,22 @@ async fn people(folder: &std::path::Path) -> (Node, Directory) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn narrowing_down_loses_nobody() {
+async fn index_lookup_finds_every_match() {
     let folder = tempfile::tempdir().unwrap();
-    let (_node, directory) = people(folder.path()).await;
-    let tree = Tree::new(&directory);
-    let root = Fixed { dn: String::new(), attributes: Vec::new() };
+    let (_node, directory) = create_directory(folder.path()).await;
+    let tree = DirectoryTree::new(&directory);
+    let root = StaticEntry { dn: String::new(), attributes: Vec::new() };
     let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[7; 32]);
     let mut runner = TestRunner::new_with_rng(Config::default(), rng);
     let strategy = filters();
     let (mut narrowed, mut matched) = (0, 0);
     for _ in 0..1_500 {
         let filter = strategy.new_tree(&mut runner).unwrap().current();
-        let query = Query::new(&request(filter.clone()), tree.clone(), root.clone()).unwrap();
+        let query = SearchQuery::new(&request(filter.clone()), tree.clone(), root.clone()).unwrap();
         let mut want = std::collections::BTreeSet::new();
-        directory.people(&PersonQuery::default(), &mut |_, account| {
-            let person = Shown::Person(account);
-            let found = plainly(&filter, &person, &tree);
+        directory.search_people(&PersonQuery::default(), &mut |_, account| {
+            let person = EntryView::Account(account);
+            let found = evaluate_naively(&filter, &person, &tree);
             assert_eq!(query.filter.matches(&person, &tree), found, "{filter:?}");
             if found == Some(true) {
                 want.insert(person.dn(&tree));
@@ -203,10 +207,10 @@ async fn narrowing_down_loses_nobody() {
             true
         });
         let found = query.run(usize::MAX, &|| false);
-        let people = found.entries.iter().filter(|e| matches!(e, Entry::Person(_)));
-        let found: std::collections::BTreeSet<_> = people.map(|e| e.shown().dn(&tree)).collect();
-        assert_eq!(found, want, "{filter:?} {:?}", query.filter.needles());
-        narrowed += usize::from(query.filter.needles().is_some());
+        let people = found.entries.iter().filter(|e| matches!(e, TreeEntry::Account(_)));
+        let found: std::collections::BTreeSet<_> = people.map(|e| e.view().dn(&tree)).collect();
+        assert_eq!(found, want, "{filter:?} {:?}", query.filter.index_terms());
+        narrowed += usize::from(query.filter.index_terms().is_some());
         matched += usize::from(!want.is_empty());
     }
     assert!(narrowed > 200 && matched > 300, "{narrowed} narrowed, {matched} matched somebody");

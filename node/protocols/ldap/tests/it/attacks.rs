@@ -2,8 +2,8 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use posthouse_directory::{Kind, key};
-use posthouse_ldap::Patience;
+use posthouse_directory::{AccountKind, key};
+use posthouse_ldap::LdapTimeouts;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -11,30 +11,30 @@ use tokio::{
 };
 
 use crate::support;
-use crate::support::{Book, PASSWORD, element, integer, signed_on};
+use crate::support::{PASSWORD, TestServer, bind_as_anna, element, integer};
 
 const START_TLS: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";
-const ROOT: &[u8] = b"\x30\x25\x02\x01\x02\x63\x20\x04\x00\x0a\x01\x00\x0a\x01\x00\x02\x01\x00\x02\x01\x00\x01\x01\x00\
+const ROOT_DSE_SEARCH: &[u8] = b"\x30\x25\x02\x01\x02\x63\x20\x04\x00\x0a\x01\x00\x0a\x01\x00\x02\x01\x00\x02\x01\x00\x01\x01\x00\
     \x87\x0bobjectClass\x30\x00";
-const NOTICE: &[u8] = b"1.3.6.1.4.1.1466.20036";
+const DISCONNECT_NOTICE_OID: &[u8] = b"1.3.6.1.4.1.1466.20036";
 
 /// Sends bytes and reads until the server closes the connection or one second has passed. Returns
 /// the response and whether the connection was closed.
 async fn send(address: SocketAddr, bytes: &[u8]) -> (Vec<u8>, bool) {
     let mut socket = TcpStream::connect(address).await.unwrap();
     let _ = socket.write_all(bytes).await;
-    let mut answer = Vec::new();
-    let closed = timeout(Duration::from_secs(1), socket.read_to_end(&mut answer)).await.is_ok();
-    (answer, closed)
+    let mut response = Vec::new();
+    let closed = timeout(Duration::from_secs(1), socket.read_to_end(&mut response)).await.is_ok();
+    (response, closed)
 }
 
-fn holds(bytes: &[u8], part: &[u8]) -> bool {
+fn contains(bytes: &[u8], part: &[u8]) -> bool {
     bytes.windows(part.len()).any(|window| window == part)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn hostile_bytes_end_in_a_notice_and_harm_nobody_else() {
-    let book = Book::open().await;
+async fn hostile_input_disconnects_only_its_sender() {
+    let server = TestServer::start().await;
     let mut deep =
         vec![0x30, 0x83, 0x01, 0x5F, 0x00, 0x02, 0x01, 0x01, 0x63, 0x83, 0x01, 0x5E, 0xF0];
     deep.extend([0xA2, 0x80].repeat(45_000));
@@ -46,7 +46,7 @@ async fn hostile_bytes_end_in_a_notice_and_harm_nobody_else() {
         ("before sign-on less is taken", vec![0x30, 0x83, 0x03, 0x00, 0x00]),
         ("depth", deep),
         ("another protocol", b"EHLO x\r\n".to_vec()),
-        ("a million items in an and", million()),
+        ("a million items in an and", million_item_search()),
         ("a hundred controls", controls(100)),
         ("unbind, unbind, unbind", b"\x30\x05\x02\x01\x01\x42\x00".repeat(10_000)),
         (
@@ -54,18 +54,25 @@ async fn hostile_bytes_end_in_a_notice_and_harm_nobody_else() {
             [&b"\x30\x0b\x02\x01\x01\x60\x80"[..], &[0x60, 0x80].repeat(3)].concat(),
         ),
     ] {
-        let (answer, closed) = send(book.plain, &bytes).await;
+        let (response, closed) = send(server.plain, &bytes).await;
         assert!(closed, "{what}");
         // An unbind is not an error, so the connection closes without a notice.
-        assert_eq!(holds(&answer, NOTICE), !what.contains("unbind"), "{what}: {answer:?}");
+        assert_eq!(
+            contains(&response, DISCONNECT_NOTICE_OID),
+            !what.contains("unbind"),
+            "{what}: {response:?}"
+        );
     }
-    let (answer, closed) = send(book.plain, ROOT).await;
-    assert!(!closed && holds(&answer, b"supportedLDAPVersion"), "others are served: {answer:?}");
+    let (response, closed) = send(server.plain, ROOT_DSE_SEARCH).await;
+    assert!(
+        !closed && contains(&response, b"supportedLDAPVersion"),
+        "others are served: {response:?}"
+    );
 }
 
 /// Returns the start of a 4 MB search whose filter is an AND of a million presence tests. The first
 /// bytes are enough for the server to reject it.
-fn million() -> Vec<u8> {
+fn million_item_search() -> Vec<u8> {
     let items = element(0x87, b"cn").repeat(200);
     let filter = element(0xA0, &items);
     let head = b"\x30\x84\x00\x3D\x09\x00\x02\x01\x01\x63\x84\x00\x3D\x08\xF0\x04\x00\x0a\x01\x02\x0a\x01\x00\x02\x01\x00\x02\x01\x00\x01\x01\x00";
@@ -80,20 +87,20 @@ fn controls(count: usize) -> Vec<u8> {
 
 /// Opens many connections that unbind immediately.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_flood_of_unbinds_leaves_nothing_behind() {
-    let book = Book::open().await;
+async fn unbind_flood_leaks_no_connections() {
+    let server = TestServer::start().await;
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..16 {
-        let address = book.plain;
+        let address = server.plain;
         tasks.spawn(async move {
             for _ in 0..50 {
                 let mut socket = TcpStream::connect(address).await.unwrap();
                 let _ = socket.write_all(&b"\x30\x05\x02\x01\x01\x42\x00".repeat(20)).await;
-                let mut answer = Vec::new();
-                let _ = timeout(Duration::from_secs(10), socket.read_to_end(&mut answer))
+                let mut response = Vec::new();
+                let _ = timeout(Duration::from_secs(10), socket.read_to_end(&mut response))
                     .await
                     .unwrap();
-                assert!(answer.is_empty());
+                assert!(response.is_empty());
             }
         });
     }
@@ -101,18 +108,18 @@ async fn a_flood_of_unbinds_leaves_nothing_behind() {
         done.unwrap();
     }
     let start = Instant::now();
-    while book.gate.connections() > 0 {
+    while server.connection_limiter.connections() > 0 {
         assert!(start.elapsed() < Duration::from_secs(5));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    assert!(holds(&send(book.plain, ROOT).await.0, b"supportedLDAPVersion"));
+    assert!(contains(&send(server.plain, ROOT_DSE_SEARCH).await.0, b"supportedLDAPVersion"));
 }
 
 /// A paging cookie is invalid on any other connection, even one of the same user.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cookie_of_another_session_is_refused() {
-    let book = Book::open().await;
-    let (mut first, mut second) = (signed_on(&book).await, signed_on(&book).await);
+async fn cookie_of_another_session_is_rejected() {
+    let server = TestServer::start().await;
+    let (mut first, mut second) = (bind_as_anna(&server).await, bind_as_anna(&server).await);
     let page = |cookie: &[u8]| {
         let value = [integer(1), element(0x04, cookie)].concat();
         ldap3::controls::RawControl {
@@ -139,48 +146,52 @@ async fn a_cookie_of_another_session_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_sent_together_with_starttls_counts() {
-    let book = Book::open().await;
-    let (answer, closed) = send(book.plain, &[START_TLS, ROOT].concat()).await;
+async fn plaintext_pipelined_after_starttls_is_rejected() {
+    let server = TestServer::start().await;
+    let (response, closed) = send(server.plain, &[START_TLS, ROOT_DSE_SEARCH].concat()).await;
     assert!(closed);
-    assert!(!holds(&answer, b"supportedLDAPVersion"), "{answer:?}");
+    assert!(!contains(&response, b"supportedLDAPVersion"), "{response:?}");
     // A lone StartTLS request succeeds, and afterwards only a TLS handshake is accepted.
-    let mut socket = TcpStream::connect(book.plain).await.unwrap();
+    let mut socket = TcpStream::connect(server.plain).await.unwrap();
     socket.write_all(START_TLS).await.unwrap();
-    let mut answer = [0; 64];
-    let length = socket.read(&mut answer).await.unwrap();
-    assert!(holds(&answer[..length], b"1.3.6.1.4.1.1466.20037"));
-    socket.write_all(ROOT).await.unwrap();
+    let mut response = [0; 64];
+    let length = socket.read(&mut response).await.unwrap();
+    assert!(contains(&response[..length], b"1.3.6.1.4.1.1466.20037"));
+    socket.write_all(ROOT_DSE_SEARCH).await.unwrap();
     let mut rest = Vec::new();
     let _ = timeout(Duration::from_secs(2), socket.read_to_end(&mut rest)).await.unwrap();
-    assert!(!holds(&rest, b"supportedLDAPVersion"), "{rest:?}");
+    assert!(!contains(&rest, b"supportedLDAPVersion"), "{rest:?}");
 }
 
 /// Covers a client that trickles bytes, one that sends nothing and one that never completes the
 /// handshake.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slow_clients_are_cut_off() {
+async fn slow_clients_time_out() {
     let short = Duration::from_millis(400);
-    let patience = Patience { handshake: short, message: short, sign_on: short * 3, write: short };
-    let book = Book::with_patience(patience).await;
+    let timeouts = LdapTimeouts { handshake: short, message: short, bind: short * 3, write: short };
+    let server = TestServer::with_timeouts(timeouts).await;
     let start = Instant::now();
-    let silent = TcpStream::connect(book.plain).await.unwrap();
-    let stalled = TcpStream::connect(book.tls).await.unwrap();
-    let mut drip = TcpStream::connect(book.plain).await.unwrap();
+    let silent = TcpStream::connect(server.plain).await.unwrap();
+    let stalled = TcpStream::connect(server.tls).await.unwrap();
+    let mut drip = TcpStream::connect(server.plain).await.unwrap();
     let dripping = tokio::spawn(async move {
-        for byte in ROOT {
+        for byte in ROOT_DSE_SEARCH {
             if drip.write_all(&[*byte]).await.is_err() {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(150)).await;
         }
     });
-    while book.gate.connections() < 3 {
+    while server.connection_limiter.connections() < 3 {
         assert!(start.elapsed() < Duration::from_secs(5));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    while book.gate.connections() > 0 {
-        assert!(start.elapsed() < Duration::from_secs(10), "{} left", book.gate.connections());
+    while server.connection_limiter.connections() > 0 {
+        assert!(
+            start.elapsed() < Duration::from_secs(10),
+            "{} left",
+            server.connection_limiter.connections()
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     drop((silent, stalled));
@@ -188,11 +199,11 @@ async fn slow_clients_are_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_signs_on_anew_has_as_much_time_as_at_first() {
-    let sign_on = Duration::from_millis(1_500);
-    let book = Book::with_patience(Patience { sign_on, ..Patience::default() }).await;
-    let mut ldap = support::signed_on(&book).await;
-    tokio::time::sleep(sign_on).await;
+async fn rebind_restarts_the_bind_timeout() {
+    let bind = Duration::from_millis(1_500);
+    let server = TestServer::with_timeouts(LdapTimeouts { bind, ..LdapTimeouts::default() }).await;
+    let mut ldap = support::bind_as_anna(&server).await;
+    tokio::time::sleep(bind).await;
     let wrong = ldap.simple_bind("anna@example.test", "wrong").await.unwrap();
     assert_eq!(wrong.rc, 49);
     let right = ldap.simple_bind("anna@example.test", support::PASSWORD).await.unwrap();
@@ -200,23 +211,23 @@ async fn who_signs_on_anew_has_as_much_time_as_at_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_does_not_read_is_cut_off() {
-    let patience = Patience { write: Duration::from_millis(500), ..Patience::default() };
-    let book = Book::with_patience(patience).await;
+async fn client_that_does_not_read_times_out() {
+    let timeouts = LdapTimeouts { write: Duration::from_millis(500), ..LdapTimeouts::default() };
+    let server = TestServer::with_timeouts(timeouts).await;
     for n in 0..300 {
         let mut account = support::account(
-            book.domain,
+            server.domain,
             &format!("u{n}"),
             "Large",
-            Kind::User(Default::default()),
+            AccountKind::User(Default::default()),
         );
-        if let Kind::User(user) = &mut account.kind {
+        if let AccountKind::User(user) = &mut account.kind {
             user.person.photo = Some(vec![7; 100 * 1024]);
         }
-        book.put(account).await;
+        server.put(account).await;
     }
     let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
-    let url = format!("ldaps://localhost:{}", book.tls.port());
+    let url = format!("ldaps://localhost:{}", server.tls.port());
     let (driver, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await.unwrap();
     let driving = tokio::spawn(async move { _ = driver.drive().await });
     ldap.simple_bind("anna", PASSWORD).await.unwrap().success().unwrap();
@@ -228,7 +239,7 @@ async fn who_does_not_read_is_cut_off() {
     driving.abort();
     let _ = driving.await;
     let start = Instant::now();
-    while book.gate.connections() > 0 {
+    while server.connection_limiter.connections() > 0 {
         assert!(start.elapsed() < Duration::from_secs(10));
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -236,85 +247,90 @@ async fn who_does_not_read_is_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_address_has_a_bounded_number_of_connections() {
-    let book = Book::open().await;
-    book.set(key::SESSIONS_PER_ADDRESS, "3").await;
+async fn connections_per_address_are_limited() {
+    let server = TestServer::start().await;
+    server.set(key::SESSIONS_PER_ADDRESS, "3").await;
     let mut open = Vec::new();
     for _ in 0..3 {
-        let mut socket = TcpStream::connect(book.plain).await.unwrap();
-        socket.write_all(ROOT).await.unwrap();
+        let mut socket = TcpStream::connect(server.plain).await.unwrap();
+        socket.write_all(ROOT_DSE_SEARCH).await.unwrap();
         socket.read_u8().await.unwrap();
         open.push(socket);
     }
-    let (answer, closed) = send(book.plain, ROOT).await;
-    assert!(closed && answer.is_empty());
+    let (response, closed) = send(server.plain, ROOT_DSE_SEARCH).await;
+    assert!(closed && response.is_empty());
     open.pop();
     let start = Instant::now();
-    while book.gate.connections() > 2 {
+    while server.connection_limiter.connections() > 2 {
         assert!(start.elapsed() < Duration::from_secs(5));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    assert!(!send(book.plain, ROOT).await.0.is_empty());
+    assert!(!send(server.plain, ROOT_DSE_SEARCH).await.0.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stop_is_told_to_clients() {
-    let book = Book::open().await;
-    let mut socket = TcpStream::connect(book.plain).await.unwrap();
-    socket.write_all(ROOT).await.unwrap();
+async fn shutdown_sends_a_notice_of_disconnection() {
+    let server = TestServer::start().await;
+    let mut socket = TcpStream::connect(server.plain).await.unwrap();
+    socket.write_all(ROOT_DSE_SEARCH).await.unwrap();
     socket.read_u8().await.unwrap();
-    book.stop.cancel();
+    server.stop.cancel();
     let mut rest = Vec::new();
     timeout(Duration::from_secs(5), socket.read_to_end(&mut rest)).await.unwrap().unwrap();
-    assert!(holds(&rest, NOTICE));
+    assert!(contains(&rest, DISCONNECT_NOTICE_OID));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_disabled_is_cut_off_at_the_next_request() {
-    let book = Book::open().await;
+async fn disabled_user_is_disconnected_at_the_next_request() {
+    let server = TestServer::start().await;
     let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
-    let url = format!("ldaps://localhost:{}", book.tls.port());
+    let url = format!("ldaps://localhost:{}", server.tls.port());
     let (driver, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await.unwrap();
     ldap3::drive!(driver);
     ldap.simple_bind("anna", PASSWORD).await.unwrap().success().unwrap();
-    let anna = book.directory.login("anna").unwrap().id;
-    let state = posthouse_directory::State::Disabled("test".into());
+    let anna = server.directory.user_by_login("anna").unwrap().id;
+    let state = posthouse_directory::AccountState::Disabled("test".into());
     let change = posthouse_directory::Change::SetState { account: anna, state };
-    book.directory.change(support::actor(), change).await.unwrap();
+    server.directory.change(support::actor(), change).await.unwrap();
     let found = ldap.search("", ldap3::Scope::Subtree, "(cn=*)", vec!["cn"]).await;
     assert!(found.is_err() || found.is_ok_and(|found| found.0.is_empty()));
 }
 
 /// One user repeatedly requests the expensive attributes of large groups.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_search_that_costs_too_much_is_ended_and_says_so() {
-    let book = Book::with(|context| context.with_steps(10_000)).await;
+async fn expensive_search_ends_with_admin_limit_exceeded() {
+    let server = TestServer::with_context(|context| context.with_max_cost(10_000)).await;
     let mut changes = Vec::new();
     let mut members = Vec::new();
     for n in 0..1_500 {
-        let user =
-            support::account(book.domain, &format!("m{n}"), "M", Kind::User(Default::default()));
+        let user = support::account(
+            server.domain,
+            &format!("m{n}"),
+            "M",
+            AccountKind::User(Default::default()),
+        );
         members.push(user.id);
         changes.push(posthouse_directory::Change::PutAccount(Box::new(user)));
     }
     for n in 0..10 {
         let group =
             posthouse_directory::GroupInfo { members: members.clone(), ..Default::default() };
-        let group = support::account(book.domain, &format!("g{n}"), "Crowd", Kind::Group(group));
+        let group =
+            support::account(server.domain, &format!("g{n}"), "Crowd", AccountKind::Group(group));
         changes.push(posthouse_directory::Change::PutAccount(Box::new(group)));
     }
     let all = posthouse_directory::Change::All(changes);
-    book.directory.change(support::actor(), all).await.unwrap();
-    let mut ldap = signed_on(&book).await;
+    server.directory.change(support::actor(), all).await.unwrap();
+    let mut ldap = bind_as_anna(&server).await;
     let crowd = "(&(objectClass=groupOfNames)(cn=crowd))";
     let costly = format!("(&{crowd}(|{}))", "(memberUid=*x*)".repeat(1_000));
-    for (what, filter, wanted, code) in [
+    for (what, filter, attribute, code) in [
         ("names", crowd, "cn", 0),
         ("names and members", crowd, "member", 11),
         ("members for nothing", crowd, "memberUid;range=0-0", 11),
         ("members in a filter", &*costly, "cn", 11),
     ] {
-        let found = ldap.search("", ldap3::Scope::Subtree, filter, vec![wanted]).await.unwrap();
+        let found = ldap.search("", ldap3::Scope::Subtree, filter, vec![attribute]).await.unwrap();
         assert_eq!(found.1.rc, code, "{what}: {}", found.1.text);
         assert_eq!(code == 0, found.0.len() == 10, "{what}");
         assert_eq!(code != 0, found.1.text.contains("too many values"), "{what}: {}", found.1.text);

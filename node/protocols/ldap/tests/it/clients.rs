@@ -2,39 +2,41 @@
 //! and checks the results.
 
 use ldap3::{Scope, SearchEntry};
-use posthouse_directory::{Kind, Person, User};
+use posthouse_directory::{AccountKind, Person, User};
 
 use crate::support;
 use crate::support::{
-    Book, PASSWORD,
-    profiles::{BASE, SENT},
-    signed_on,
+    PASSWORD, TestServer, bind_as_anna,
+    profiles::{BASE, PROFILES},
 };
 
-async fn book() -> Book {
-    let book = Book::open().await;
+async fn start_server() -> TestServer {
+    let server = TestServer::start().await;
     let person =
         Person { given_name: "René".into(), surname: "Côté".into(), ..Person::default() };
-    let user = Kind::User(User { person, ..User::default() });
-    book.put(support::account(book.domain, "rene", "René Côté", user)).await;
-    book
+    let user = AccountKind::User(User { person, ..User::default() });
+    server.put(support::account(server.domain, "rene", "René Côté", user)).await;
+    server
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_client_finds_and_shows_what_it_asks_for() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
-    for sent in SENT {
-        let found = ldap.search(sent.base, sent.scope, sent.filter, sent.attributes).await.unwrap();
-        assert_eq!(found.1.rc, 0, "{}", sent.client);
+async fn each_client_profile_gets_the_expected_results() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
+    for profile in PROFILES {
+        let found = ldap
+            .search(profile.base, profile.scope, profile.filter, profile.attributes)
+            .await
+            .unwrap();
+        assert_eq!(found.1.rc, 0, "{}", profile.client);
         let mut entries: Vec<SearchEntry> =
             found.0.into_iter().map(SearchEntry::construct).collect();
         entries.sort_by(|a, b| a.dn.cmp(&b.dn));
         let names: Vec<&str> = entries.iter().map(|entry| entry.dn.as_str()).collect();
-        let finds = sent.finds.iter().map(|name| name.replace("rené", "rene"));
+        let finds = profile.expected_dns.iter().map(|name| name.replace("rené", "rene"));
         let fits = finds.zip(&names).all(|(want, name)| name.starts_with(&want));
-        assert!(fits && names.len() == sent.finds.len(), "{}: {names:?}", sent.client);
-        for (name, value) in sent.shows {
+        assert!(fits && names.len() == profile.expected_dns.len(), "{}: {names:?}", profile.client);
+        for (name, value) in profile.expected_values {
             let entry = &entries[0];
             let shown = entry.attrs.get(*name).and_then(|values| values.first());
             let photo = entry.bin_attrs.get(*name).map(|_| String::new());
@@ -42,23 +44,23 @@ async fn each_client_finds_and_shows_what_it_asks_for() {
                 shown.or(photo.as_ref()).map(String::as_str),
                 Some(*value),
                 "{}: {name}",
-                sent.client
+                profile.client
             );
         }
         for entry in &entries {
-            let asked =
-                |name: &String| sent.attributes.iter().any(|a| a.eq_ignore_ascii_case(name));
-            assert!(entry.attrs.keys().all(asked), "{}: {entry:?}", sent.client);
+            let was_requested =
+                |name: &String| profile.attributes.iter().any(|a| a.eq_ignore_ascii_case(name));
+            assert!(entry.attrs.keys().all(was_requested), "{}: {entry:?}", profile.client);
         }
     }
 }
 
 /// Clients read the root DSE and the subschema first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn root_and_schema_tell_clients_what_there_is() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
-    let wanted = vec![
+async fn root_dse_and_subschema_are_complete() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
+    let attributes = vec![
         "supportedControl",
         "supportedExtension",
         "namingContexts",
@@ -66,7 +68,7 @@ async fn root_and_schema_tell_clients_what_there_is() {
         "defaultNamingContext",
         "supportedSASLMechanisms",
     ];
-    let found = ldap.search("", Scope::Base, "(objectClass=*)", wanted).await.unwrap().0;
+    let found = ldap.search("", Scope::Base, "(objectClass=*)", attributes).await.unwrap().0;
     let root = SearchEntry::construct(found.into_iter().next().unwrap());
     let controls = &root.attrs["supportedControl"];
     for oid in [
@@ -106,9 +108,9 @@ async fn root_and_schema_tell_clients_what_there_is() {
 
 /// Mail clients may still be configured with these search bases.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn old_base_names_still_find_people() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+async fn legacy_search_bases_find_accounts() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     for (base, scope, filter, count, code) in [
         ("fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
         ("FN=contactroot", Scope::OneLevel, "(mail=*)", 6, 0),
@@ -137,9 +139,9 @@ async fn old_base_names_still_find_people() {
 /// Attack A21: an authenticated user sees only what the guide documents, and an unauthenticated
 /// client sees nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn secrets_are_in_no_answer_whatever_is_asked() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+async fn no_search_reveals_secrets() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     let everything = vec![
         "*",
         "+",

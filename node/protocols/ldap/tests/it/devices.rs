@@ -1,29 +1,29 @@
 //! Tests the searches of devices and clients that are configured for Active Directory.
 
 use ldap3::{Scope, SearchEntry};
-use posthouse_directory::{GroupInfo, Kind, ResourceInfo, ResourceKind, Rights};
+use posthouse_directory::{AccountKind, GroupInfo, ResourceInfo, ResourceKind, Rights};
 
-use crate::support::{Book, PASSWORD, account, profiles::BASE, signed_on};
+use crate::support::{PASSWORD, TestServer, account, bind_as_anna, profiles::BASE};
 
 /// Starts a server with the usual accounts, a nested distribution group, a security group, a room
 /// and an equipment resource.
-async fn book() -> Book {
-    let book = Book::open().await;
-    let team = book.directory.named(book.domain, "team")[0].id();
+async fn start_server() -> TestServer {
+    let server = TestServer::start().await;
+    let team = server.directory.entries_by_name(server.domain, "team")[0].id();
     let staff = GroupInfo { members: vec![team], ..GroupInfo::default() };
-    book.put(account(book.domain, "staff", "All Staff", Kind::Group(staff))).await;
+    server.put(account(server.domain, "staff", "All Staff", AccountKind::Group(staff))).await;
     let desk = GroupInfo { members: Vec::new(), rights: Rights::ReadOnly };
-    book.put(account(book.domain, "desk", "Help Desk", Kind::Group(desk))).await;
+    server.put(account(server.domain, "desk", "Help Desk", AccountKind::Group(desk))).await;
     for (name, kind) in [("aquarium", ResourceKind::Room), ("projector", ResourceKind::Equipment)] {
         let info = ResourceInfo { kind, ..ResourceInfo::default() };
-        book.put(account(book.domain, name, name, Kind::Resource(info))).await;
+        server.put(account(server.domain, name, name, AccountKind::Resource(info))).await;
     }
-    book
+    server
 }
 
 /// Returns the matching names in alphabetical order, and the result code. `a@other` is Anna in the
 /// other domain, and `pat` is the contact.
-async fn found(ldap: &mut ldap3::Ldap, base: &str, filter: &str) -> (String, u32) {
+async fn search_names(ldap: &mut ldap3::Ldap, base: &str, filter: &str) -> (String, u32) {
     let found = ldap.search(base, Scope::Subtree, filter, vec!["1.1"]).await.unwrap();
     let name = |dn: String| match dn.split([',', '=']).nth(1).unwrap() {
         "anna@other.test" => "a@other".to_owned(),
@@ -39,12 +39,12 @@ async fn found(ldap: &mut ldap3::Ldap, base: &str, filter: &str) -> (String, u32
 const USERS: &str = "a@other anna bob";
 const PERSONS: &str = "a@other anna aquarium bob pat projector";
 const GROUPS: &str = "desk staff team";
-const EVERYBODY: &str = "a@other anna aquarium bob desk pat projector staff team";
+const ALL_ACCOUNTS: &str = "a@other anna aquarium bob desk pat projector staff team";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn filters_for_active_directory_find_whom_they_find_there() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+async fn active_directory_filters_match_as_in_ad() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     let mut wrong = Vec::new();
     for (device, filter, want) in [
         ("telephone, by name", "(|(cn=ann*)(sn=ann*))", "a@other anna"),
@@ -116,7 +116,7 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
         ),
         ("scanner, who left", "(userAccountControl=514)", ""),
         ("scanner, by card", "(|(employeeID=1234)(extensionAttribute1=1234))", ""),
-        ("address list of everybody", GLOBAL_LIST, "a@other anna bob pat team"),
+        ("address list of everybody", GLOBAL_ADDRESS_LIST_FILTER, "a@other anna bob pat team"),
         (
             "address list in another mail server",
             "(&(|(cn=*an*)(sn=*an*)(gn=*an*)(mail=*an*))(!(msExchHideFromAddressLists=TRUE))(mailnickname=*)\
@@ -127,7 +127,7 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
         (
             "address list by name",
             "(showInAddressBook=CN=Default Global Address List,CN=All Global Address Lists,CN=Address Lists Container,DC=x)",
-            EVERYBODY,
+            ALL_ACCOUNTS,
         ),
         ("address list by name", "(showInAddressBook=CN=Pagers,CN=All Address Lists,DC=x)", ""),
         ("rooms", "(msExchRecipientDisplayType=7)", "aquarium"),
@@ -217,7 +217,7 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
         ("a mistake", "(!(sAMAcountName=anna))", ""),
         ("a mistake", "(!(memberOf=team))", ""),
     ] {
-        let found = found(&mut ldap, "", filter).await;
+        let found = search_names(&mut ldap, "", filter).await;
         if found != (want.to_owned(), 0) {
             wrong.push(format!("{device}: {filter} finds {found:?}, not {want:?}"));
         }
@@ -233,16 +233,16 @@ async fn filters_for_active_directory_find_whom_they_find_there() {
 }
 
 /// The filter as Exchange writes it.
-const GLOBAL_LIST: &str = "(&(mailnickname=*)(|\
+const GLOBAL_ADDRESS_LIST_FILTER: &str = "(&(mailnickname=*)(|\
     (&(objectCategory=person)(objectClass=user)(!(homeMDB=*))(!(msExchHomeServerName=*)))\
     (&(objectCategory=person)(objectClass=user)(|(homeMDB=*)(msExchHomeServerName=*)))\
     (&(objectCategory=person)(objectClass=contact))\
     (objectCategory=group)(objectCategory=publicFolder)(objectCategory=msExchDynamicDistributionList)))";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bases_for_active_directory() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+async fn active_directory_search_bases_resolve() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     for (base, want, code) in [
         ("DC=Example,DC=Test", "anna", 0),
         ("CN=Users,DC=example,DC=test", "anna", 0),
@@ -253,18 +253,19 @@ async fn bases_for_active_directory() {
         ("DC=ad,DC=example,DC=test", "", 32),
     ] {
         let filter = "(&(objectClass=user)(sAMAccountName=anna)(cn=*müller))";
-        assert_eq!(found(&mut ldap, base, filter).await, (want.to_owned(), code), "{base}");
+        assert_eq!(search_names(&mut ldap, base, filter).await, (want.to_owned(), code), "{base}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn names_to_sign_on_with_for_active_directory() {
-    let book = book().await;
-    let verifier = book.authenticator.hash_password(PASSWORD).await;
+async fn active_directory_bind_names_are_accepted() {
+    let server = start_server().await;
+    let verifier = server.authenticator.hash_password(PASSWORD).await;
     let user = posthouse_directory::User { password: Some(verifier), ..Default::default() };
-    let mut scanner = account(book.domain, "scanner", "Scanner, 2nd floor", Kind::User(user));
+    let mut scanner =
+        account(server.domain, "scanner", "Scanner, 2nd floor", AccountKind::User(user));
     scanner.published = false;
-    book.put(scanner).await;
+    server.put(scanner).await;
     for (name, want) in [
         ("EXAMPLE\\scanner", 0),
         ("example.test\\Scanner", 0),
@@ -280,7 +281,7 @@ async fn names_to_sign_on_with_for_active_directory() {
         ("ou=scanner,dc=example,dc=test", 49),
     ] {
         let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
-        let url = format!("ldaps://localhost:{}", book.tls.port());
+        let url = format!("ldaps://localhost:{}", server.tls.port());
         let (driver, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await.unwrap();
         ldap3::drive!(driver);
         assert_eq!(ldap.simple_bind(name, PASSWORD).await.unwrap().rc, want, "{name}");
@@ -288,9 +289,9 @@ async fn names_to_sign_on_with_for_active_directory() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ids_and_numbers_are_given_as_active_directory_has_them() {
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+async fn guids_and_integers_use_active_directory_formats() {
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     let names = vec![
         "objectGUID;binary",
         "USERACCOUNTCONTROL",
@@ -311,7 +312,7 @@ async fn ids_and_numbers_are_given_as_active_directory_has_them() {
     assert!(anna.attrs["whenChanged"][0].ends_with(".0Z"));
     assert!(!anna.attrs.contains_key("homeMDB") && !anna.attrs.contains_key("ipPhone"));
 
-    let id = book.directory.login("anna").unwrap().id.0;
+    let id = server.directory.user_by_login("anna").unwrap().id.0;
     let guid = anna.bin_attrs.get("objectGUID;binary").map(|all| all[0].clone());
     let guid = guid.unwrap_or_else(|| anna.attrs["objectGUID;binary"][0].clone().into_bytes());
     assert_eq!(guid, id.to_bytes_le());
@@ -326,15 +327,15 @@ async fn ids_and_numbers_are_given_as_active_directory_has_them() {
         ("(sn=m\\fcll*)".to_owned(), "anna"),
         ("(cn=ANNA M\\dcLLER)".to_owned(), "anna"),
     ] {
-        assert_eq!(found(&mut ldap, "", &filter).await, (want.to_owned(), 0), "{filter}");
+        assert_eq!(search_names(&mut ldap, "", &filter).await, (want.to_owned(), 0), "{filter}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_without_a_size_and_fewer_entries_than_there_are() {
+async fn paging_handles_size_zero_and_a_size_limit() {
     use ldap3::{SearchOptions, controls::PagedResults};
-    let book = book().await;
-    let mut ldap = signed_on(&book).await;
+    let server = start_server().await;
+    let mut ldap = bind_as_anna(&server).await;
     let mut page = async |size: i32, cookie: Vec<u8>, limit: i32| {
         let control = PagedResults { size, cookie };
         ldap.with_controls(control).with_search_options(SearchOptions::new().sizelimit(limit));

@@ -3,8 +3,8 @@
 
 mod attacks;
 mod clients;
+mod controls;
 mod devices;
-mod lists;
 mod openldap;
 mod search;
 mod support;

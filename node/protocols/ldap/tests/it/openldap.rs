@@ -4,11 +4,11 @@ use std::process::Output;
 
 use tokio::process::Command;
 
-use crate::support::{Book, PASSWORD};
+use crate::support::{PASSWORD, TestServer};
 
-async fn ldapsearch(book: &Book, url: &str, arguments: &[&str]) -> Output {
-    let ca = book.folder.path().join("ca.pem");
-    std::fs::write(&ca, &book.ca).unwrap();
+async fn ldapsearch(server: &TestServer, url: &str, arguments: &[&str]) -> Output {
+    let ca = server.folder.path().join("ca.pem");
+    std::fs::write(&ca, &server.ca).unwrap();
     let mut command = Command::new("ldapsearch");
     command.env("LDAPTLS_CACERT", ca).env("LDAPRC", "none").args([
         "-LLL",
@@ -22,11 +22,11 @@ async fn ldapsearch(book: &Book, url: &str, arguments: &[&str]) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ldapsearch_finds_a_colleague_by_every_way_to_sign_on() {
-    let book = Book::open().await;
+async fn ldapsearch_works_with_every_bind_method() {
+    let server = TestServer::start().await;
     // Connect by IP address, because libldap replaces `localhost` with the machine's host name.
-    let ldap = format!("ldap://127.0.0.1:{}", book.plain.port());
-    let ldaps = format!("ldaps://127.0.0.1:{}", book.tls.port());
+    let ldap = format!("ldap://127.0.0.1:{}", server.plain.port());
+    let ldaps = format!("ldaps://127.0.0.1:{}", server.tls.port());
     let simple = ["-x", "-D", "anna@example.test", "-w", PASSWORD];
     let plain = ["-Y", "PLAIN", "-U", "anna@example.test", "-w", PASSWORD, "-Q"];
     for (what, url, options, code) in [
@@ -41,7 +41,7 @@ async fn ldapsearch_finds_a_colleague_by_every_way_to_sign_on() {
         ("anonymous", &ldaps, vec!["-x"], 48),
     ] {
         let arguments = [&options[..], &["-b", "", "(mail=*mueller*)", "cn", "mail"]].concat();
-        let output = ldapsearch(&book, url, &arguments).await;
+        let output = ldapsearch(&server, url, &arguments).await;
         let text = String::from_utf8_lossy(&output.stdout);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{what}: {text}{errors}");

@@ -3,18 +3,18 @@
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, ResultEntry, Scope, SearchEntry};
 
 use crate::support;
-use crate::support::{Book, PASSWORD};
+use crate::support::{PASSWORD, TestServer};
 
-async fn connect(book: &Book) -> Ldap {
+async fn connect(server: &TestServer) -> Ldap {
     let settings = LdapConnSettings::new().set_no_tls_verify(true);
-    let url = format!("ldaps://localhost:{}", book.tls.port());
+    let url = format!("ldaps://localhost:{}", server.tls.port());
     let (driver, ldap) = LdapConnAsync::with_settings(settings, &url).await.unwrap();
     ldap3::drive!(driver);
     ldap
 }
 
-async fn signed_on(book: &Book) -> Ldap {
-    let mut ldap = connect(book).await;
+async fn bind_as_anna(server: &TestServer) -> Ldap {
+    let mut ldap = connect(server).await;
     ldap.simple_bind("anna@example.test", PASSWORD).await.unwrap().success().unwrap();
     ldap
 }
@@ -35,9 +35,9 @@ async fn names(ldap: &mut Ldap, base: &str, scope: Scope, filter: &str) -> (Vec<
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn filters_find_whom_they_should() {
-    let book = Book::open().await;
-    let mut ldap = signed_on(&book).await;
+async fn filters_match_the_expected_entries() {
+    let server = TestServer::start().await;
+    let mut ldap = bind_as_anna(&server).await;
     let all = "ou=groups ou=people ou=resources dc=example uid=anna uid=anna@other.test uid=bob cn=team pat";
     for (filter, want) in [
         ("(cn=anna müller)", "uid=anna"),
@@ -126,9 +126,9 @@ async fn filters_find_whom_they_should() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bases_and_scopes() {
-    let book = Book::open().await;
-    let mut ldap = signed_on(&book).await;
+async fn bases_and_scopes_select_the_expected_entries() {
+    let server = TestServer::start().await;
+    let mut ldap = bind_as_anna(&server).await;
     use Scope::{Base, OneLevel, Subtree};
     for (base, scope, want, code) in [
         (BASE, Base, "dc=example", 0),
@@ -160,9 +160,9 @@ async fn bases_and_scopes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn attributes_are_given_as_selected() {
-    let book = Book::open().await;
-    let mut ldap = signed_on(&book).await;
+async fn attribute_selection_is_honoured() {
+    let server = TestServer::start().await;
+    let mut ldap = bind_as_anna(&server).await;
     let mut entry = async |attributes: Vec<&str>| {
         let base = "uid=anna,ou=people,dc=example,dc=test";
         let found = ldap.search(base, Scope::Base, "(objectClass=*)", attributes).await.unwrap();
@@ -197,15 +197,17 @@ async fn attributes_are_given_as_selected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_bring_everybody_once_and_limits_cut() {
-    let book = Book::open().await;
+async fn paging_returns_each_entry_once_and_size_limit_truncates() {
+    let server = TestServer::start().await;
     for n in 0..95 {
-        let kind = posthouse_directory::Kind::User(Default::default());
-        let shown = format!("Clone {n:03}");
-        book.put(support::account(book.domain, &format!("clone{n}"), &shown, kind)).await;
+        let kind = posthouse_directory::AccountKind::User(Default::default());
+        let display_name = format!("Clone {n:03}");
+        server
+            .put(support::account(server.domain, &format!("clone{n}"), &display_name, kind))
+            .await;
     }
-    book.set(posthouse_directory::key::LDAP_SIZE_LIMIT, "20").await;
-    let mut ldap = signed_on(&book).await;
+    server.set(posthouse_directory::key::LDAP_SIZE_LIMIT, "20").await;
+    let mut ldap = bind_as_anna(&server).await;
     let (found, code) = names(&mut ldap, BASE, Scope::Subtree, "(cn=clone*)").await;
     assert_eq!((found.len(), code), (20, 4), "sizeLimitExceeded with what fits");
     let paged = ldap3::adapters::PagedResults::new(10);
@@ -224,8 +226,8 @@ async fn pages_bring_everybody_once_and_limits_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn signing_on_takes_address_login_name_or_dn_and_nothing_else() {
-    let book = Book::open().await;
+async fn bind_accepts_only_address_login_name_or_dn() {
+    let server = TestServer::start().await;
     for (name, password, want) in [
         ("anna@example.test", PASSWORD, 0),
         ("anna", PASSWORD, 0),
@@ -243,23 +245,23 @@ async fn signing_on_takes_address_login_name_or_dn_and_nothing_else() {
         ("anna", "", 53),
         ("", "", 48),
     ] {
-        let mut ldap = connect(&book).await;
+        let mut ldap = connect(&server).await;
         let result = ldap.simple_bind(name, password).await.unwrap();
         assert_eq!(result.rc, want, "{name:?}");
         let search = ldap.search(BASE, Scope::Subtree, "(cn=*)", vec!["cn"]).await.unwrap();
         assert_eq!(search.1.rc, if want == 0 { 0 } else { 50 }, "{name:?}");
         assert_eq!(search.0.is_empty(), want != 0, "{name:?}");
     }
-    let mut ldap = signed_on(&book).await;
+    let mut ldap = bind_as_anna(&server).await;
     let (exop, _) = ldap.extended(ldap3::exop::WhoAmI).await.unwrap().success().unwrap();
-    let answer: ldap3::exop::WhoAmIResp = exop.parse();
-    assert_eq!(answer.authzid, "u:a.mueller@example.test");
+    let response: ldap3::exop::WhoAmIResp = exop.parse();
+    assert_eq!(response.authzid, "u:a.mueller@example.test");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_see_the_root_and_nothing_else() {
-    let book = Book::open().await;
-    let mut ldap = connect(&book).await;
+async fn unauthenticated_clients_see_only_the_root_dse() {
+    let server = TestServer::start().await;
+    let mut ldap = connect(&server).await;
     let found = ldap.search("", Scope::Base, "(objectClass=*)", vec!["*", "+"]).await.unwrap();
     let root = SearchEntry::construct(found.0.into_iter().next().unwrap());
     assert_eq!(root.attrs["supportedLDAPVersion"], ["3"]);
@@ -289,12 +291,12 @@ async fn strangers_see_the_root_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn companies_that_share_a_server_can_have_address_books_of_their_own() {
-    let book = Book::open().await;
-    let mut ldap = signed_on(&book).await;
+async fn address_book_can_be_restricted_to_the_users_domain() {
+    let server = TestServer::start().await;
+    let mut ldap = bind_as_anna(&server).await;
     let other = "uid=anna@other.test,ou=people,dc=example,dc=test";
     assert_eq!(names(&mut ldap, other, Scope::Base, "(cn=*)").await.0, ["uid=anna@other.test"]);
-    book.set(posthouse_directory::key::LDAP_OWN_DOMAIN_ONLY, "true").await;
+    server.set(posthouse_directory::key::LDAP_OWN_DOMAIN_ONLY, "true").await;
     for (filter, want) in [
         ("(cn=anna*)", &["uid=anna"][..]),
         ("(mail=anna@other.test)", &[]),

@@ -5,20 +5,20 @@ pub(crate) mod profiles;
 
 use std::{net::SocketAddr, sync::Arc};
 
-use posthouse_auth::{AuthOptions, Authenticator, Gate, ServerTls};
+use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, GroupInfo,
-    Kind, Origin, Person, SettingChange, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, GroupInfo, Person, SettingChange, User, new_id,
 };
-use posthouse_ldap::{Context, Mode, Patience, serve};
+use posthouse_ldap::{LdapContext, LdapTimeouts, ListenerMode, serve};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) const PASSWORD: &str = "correct horse battery";
 
-pub(crate) struct Book {
+pub(crate) struct TestServer {
     pub(crate) folder: TempDir,
     pub(crate) directory: Directory,
     pub(crate) authenticator: Authenticator,
@@ -28,22 +28,27 @@ pub(crate) struct Book {
     pub(crate) ca: String,
     pub(crate) stop: CancellationToken,
     pub(crate) node: Node,
-    pub(crate) gate: Gate,
+    pub(crate) connection_limiter: ConnectionLimiter,
 }
 
 pub(crate) fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-pub(crate) fn account(domain: DomainId, name: &str, shown: &str, kind: Kind) -> Account {
+pub(crate) fn account(
+    domain: DomainId,
+    name: &str,
+    display_name: &str,
+    kind: AccountKind,
+) -> Account {
     Account {
-        id: AccountId(fresh_id()),
+        id: AccountId(new_id()),
         domain,
         name: name.into(),
-        display_name: shown.into(),
+        display_name: display_name.into(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: "secret remark".into(),
         kind,
@@ -82,14 +87,14 @@ pub(crate) fn integer(value: u8) -> Vec<u8> {
 }
 
 /// Connects an independent LDAP client over TLS and binds as Anna.
-pub(crate) async fn signed_on(book: &Book) -> ldap3::Ldap {
-    signed_on_as(book, "anna").await
+pub(crate) async fn bind_as_anna(server: &TestServer) -> ldap3::Ldap {
+    bind_as(server, "anna").await
 }
 
 /// Connects over TLS and binds as the named user.
-pub(crate) async fn signed_on_as(book: &Book, name: &str) -> ldap3::Ldap {
+pub(crate) async fn bind_as(server: &TestServer, name: &str) -> ldap3::Ldap {
     let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
-    let url = format!("ldaps://localhost:{}", book.tls.port());
+    let url = format!("ldaps://localhost:{}", server.tls.port());
     let (driver, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await.unwrap();
     ldap3::drive!(driver);
     let name = format!("{name}@example.test");
@@ -97,23 +102,23 @@ pub(crate) async fn signed_on_as(book: &Book, name: &str) -> ldap3::Ldap {
     ldap
 }
 
-impl Book {
-    pub(crate) async fn open() -> Self {
-        Self::with_patience(Patience::default()).await
+impl TestServer {
+    pub(crate) async fn start() -> Self {
+        Self::with_timeouts(LdapTimeouts::default()).await
     }
 
-    pub(crate) async fn with_patience(patience: Patience) -> Self {
-        Self::with(|context| context.with_patience(patience)).await
+    pub(crate) async fn with_timeouts(timeouts: LdapTimeouts) -> Self {
+        Self::with_context(|context| context.with_timeouts(timeouts)).await
     }
 
-    pub(crate) async fn with(change: impl FnOnce(Context) -> Context) -> Self {
+    pub(crate) async fn with_context(change: impl FnOnce(LdapContext) -> LdapContext) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
         let node = Node::open(Environment::real(), options).await.unwrap();
         let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
-        let domain = DomainId(fresh_id());
-        let other = DomainId(fresh_id());
+        let domain = DomainId(new_id());
+        let other = DomainId(new_id());
         for (id, name, primary) in [(domain, "example.test", true), (other, "other.test", false)] {
             let aliases = Vec::new();
             let description = String::new();
@@ -124,21 +129,36 @@ impl Book {
             AuthOptions { folder: folder.path().join("auth"), host: "mail.example.test".into() };
         let authenticator = Authenticator::open(directory.clone(), options).await.unwrap();
         let (ca, tls) = certificates();
-        let gate = Gate::new();
-        let context = Context::new(directory.clone(), authenticator.clone(), tls, gate.clone());
+        let connection_limiter = ConnectionLimiter::new();
+        let context = LdapContext::new(
+            directory.clone(),
+            authenticator.clone(),
+            tls,
+            connection_limiter.clone(),
+        );
         let context = Arc::new(change(context));
         let stop = CancellationToken::new();
         let mut addresses = Vec::new();
-        for mode in [Mode::StartTls, Mode::Tls] {
+        for mode in [ListenerMode::StartTls, ListenerMode::ImplicitTls] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.push(listener.local_addr().unwrap());
             tokio::spawn(serve(listener, mode, context.clone(), stop.clone()));
         }
         let (plain, tls) = (addresses[0], addresses[1]);
-        let book =
-            Self { folder, directory, authenticator, domain, plain, tls, ca, stop, node, gate };
-        book.people(other).await;
-        book
+        let server = Self {
+            folder,
+            directory,
+            authenticator,
+            domain,
+            plain,
+            tls,
+            ca,
+            stop,
+            node,
+            connection_limiter,
+        };
+        server.create_accounts(other).await;
+        server
     }
 
     pub(crate) async fn put(&self, account: Account) -> AccountId {
@@ -152,7 +172,7 @@ impl Book {
         self.directory.change(actor(), Change::Set(change)).await.unwrap();
     }
 
-    async fn people(&self, other: DomainId) {
+    async fn create_accounts(&self, other: DomainId) {
         let verifier = self.authenticator.hash_password(PASSWORD).await;
         let person = |given: &str, surname: &str, phone: &str| Person {
             given_name: given.into(),
@@ -160,7 +180,7 @@ impl Book {
             phone: phone.into(),
             ..Person::default()
         };
-        let user = |person| Kind::User(User { person, ..User::default() });
+        let user = |person| AccountKind::User(User { person, ..User::default() });
         let mut anna = account(
             self.domain,
             "anna",
@@ -178,7 +198,7 @@ impl Book {
             }),
         );
         anna.addresses = vec!["a.mueller".into()];
-        if let Kind::User(user) = &mut anna.kind {
+        if let AccountKind::User(user) = &mut anna.kind {
             user.password = Some(verifier);
         }
         let anna = self.put(anna).await;
@@ -189,7 +209,7 @@ impl Book {
             self.domain,
             "pat, partner",
             "Pat, Partner+Co",
-            Kind::Contact(person("Pat", "Partner", "")),
+            AccountKind::Contact(person("Pat", "Partner", "")),
         );
         pat.addresses = vec!["pat@remote.test".into()];
         let pat = self.put(pat).await;
@@ -197,7 +217,7 @@ impl Book {
             self.domain,
             "team",
             "The Team",
-            Kind::Group(GroupInfo { members: vec![anna, bob, pat], ..GroupInfo::default() }),
+            AccountKind::Group(GroupInfo { members: vec![anna, bob, pat], ..GroupInfo::default() }),
         );
         team.addresses = vec!["team".into()];
         self.put(team).await;
@@ -205,7 +225,7 @@ impl Book {
         hidden.published = false;
         self.put(hidden).await;
         let mut gone = account(self.domain, "gone", "Gone Person", user(Person::default()));
-        gone.state = State::Disabled("test".into());
+        gone.state = AccountState::Disabled("test".into());
         self.put(gone).await;
     }
 }

@@ -54,7 +54,7 @@ impl Command {
 
 /// The reason why a line is not a valid command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadCommand {
+pub enum ParseError {
     #[error("unknown command")]
     Unknown,
     #[error("the line is not UTF-8")]
@@ -64,70 +64,71 @@ pub enum BadCommand {
     Arguments(&'static str),
 }
 
-const NO_ARGUMENTS: BadCommand = BadCommand::Arguments("this command has no arguments");
-const MESSAGE: BadCommand = BadCommand::Arguments("the number of a message is expected");
-const MESSAGE_AND_LINES: BadCommand =
-    BadCommand::Arguments("the number of a message and a number of lines are expected");
-const NAME: BadCommand = BadCommand::Arguments("a name is expected");
-const MECHANISM: BadCommand =
-    BadCommand::Arguments("a mechanism and perhaps an initial response are expected");
+const EXPECTED_NO_ARGUMENTS: ParseError = ParseError::Arguments("this command has no arguments");
+const EXPECTED_MESSAGE_NUMBER: ParseError =
+    ParseError::Arguments("the number of a message is expected");
+const EXPECTED_MESSAGE_AND_LINES: ParseError =
+    ParseError::Arguments("the number of a message and a number of lines are expected");
+const EXPECTED_NAME: ParseError = ParseError::Arguments("a name is expected");
+const EXPECTED_MECHANISM: ParseError =
+    ParseError::Arguments("a mechanism and perhaps an initial response are expected");
 
 /// Parses a command line without its line ending.
-pub fn parse(line: &[u8]) -> Result<Command, BadCommand> {
-    let line = std::str::from_utf8(line).map_err(|_| BadCommand::NotUtf8)?;
+pub fn parse(line: &[u8]) -> Result<Command, ParseError> {
+    let line = std::str::from_utf8(line).map_err(|_| ParseError::NotUtf8)?;
     let (keyword, rest) = match line.split_once(' ') {
         Some((keyword, rest)) => (keyword, Some(rest)),
         None => (line, None),
     };
     let rest_of_line = rest.unwrap_or_default();
-    let none = |command| match rest_of_line.trim_ascii() {
+    let without_arguments = |command| match rest_of_line.trim_ascii() {
         "" => Ok(command),
-        _ => Err(NO_ARGUMENTS),
+        _ => Err(EXPECTED_NO_ARGUMENTS),
     };
     match keyword.to_ascii_uppercase().as_str() {
-        "CAPA" => none(Command::Capa),
-        "STLS" => none(Command::Stls),
-        "UTF8" => none(Command::Utf8),
-        "STAT" => none(Command::Stat),
-        "RSET" => none(Command::Rset),
-        "NOOP" => none(Command::Noop),
-        "QUIT" => none(Command::Quit),
+        "CAPA" => without_arguments(Command::Capa),
+        "STLS" => without_arguments(Command::Stls),
+        "UTF8" => without_arguments(Command::Utf8),
+        "STAT" => without_arguments(Command::Stat),
+        "RSET" => without_arguments(Command::Rset),
+        "NOOP" => without_arguments(Command::Noop),
+        "QUIT" => without_arguments(Command::Quit),
         "USER" => match rest_of_line.trim_ascii() {
-            "" => Err(NAME),
+            "" => Err(EXPECTED_NAME),
             name => Ok(Command::User(name.to_owned())),
         },
         // The argument is not trimmed, because spaces are part of the password.
-        "PASS" => rest.map(|password| Command::Pass(password.to_owned())).ok_or(NAME),
+        "PASS" => rest.map(|password| Command::Pass(password.to_owned())).ok_or(EXPECTED_NAME),
         "AUTH" => auth(rest_of_line),
-        "LIST" => Ok(Command::List(optional(rest_of_line)?)),
-        "UIDL" => Ok(Command::Uidl(optional(rest_of_line)?)),
-        "RETR" => Ok(Command::Retr(optional(rest_of_line)?.ok_or(MESSAGE)?)),
-        "DELE" => Ok(Command::Dele(optional(rest_of_line)?.ok_or(MESSAGE)?)),
+        "LIST" => Ok(Command::List(optional_number(rest_of_line)?)),
+        "UIDL" => Ok(Command::Uidl(optional_number(rest_of_line)?)),
+        "RETR" => Ok(Command::Retr(optional_number(rest_of_line)?.ok_or(EXPECTED_MESSAGE_NUMBER)?)),
+        "DELE" => Ok(Command::Dele(optional_number(rest_of_line)?.ok_or(EXPECTED_MESSAGE_NUMBER)?)),
         "TOP" => match rest_of_line.split_ascii_whitespace().collect::<Vec<_>>().as_slice() {
             [message, lines] => {
-                let lines = number(lines).ok_or(MESSAGE_AND_LINES)?;
-                Ok(Command::Top(number(message).ok_or(MESSAGE_AND_LINES)?, lines))
+                let lines = number(lines).ok_or(EXPECTED_MESSAGE_AND_LINES)?;
+                Ok(Command::Top(number(message).ok_or(EXPECTED_MESSAGE_AND_LINES)?, lines))
             }
-            _ => Err(MESSAGE_AND_LINES),
+            _ => Err(EXPECTED_MESSAGE_AND_LINES),
         },
-        _ => Err(BadCommand::Unknown),
+        _ => Err(ParseError::Unknown),
     }
 }
 
-fn auth(rest: &str) -> Result<Command, BadCommand> {
+fn auth(rest: &str) -> Result<Command, ParseError> {
     let mut words = rest.split_ascii_whitespace();
     let mechanism = words.next().map(str::to_owned);
     let initial = words.next().map(|word| word.as_bytes().to_vec());
     match words.next() {
         None => Ok(Command::Auth { mechanism, initial }),
-        Some(_) => Err(MECHANISM),
+        Some(_) => Err(EXPECTED_MECHANISM),
     }
 }
 
-fn optional(rest: &str) -> Result<Option<u32>, BadCommand> {
+fn optional_number(rest: &str) -> Result<Option<u32>, ParseError> {
     match rest.trim_ascii() {
         "" => Ok(None),
-        text => number(text).map(Some).ok_or(MESSAGE),
+        text => number(text).map(Some).ok_or(EXPECTED_MESSAGE_NUMBER),
     }
 }
 

@@ -4,63 +4,63 @@ use std::time::Duration;
 
 /// The maximum length of a command line in bytes, without its line ending. RFC 2449 §4 specifies
 /// 255, but user names and passwords in UTF-8 can be longer.
-pub const LINE: usize = 1024;
+pub const MAX_LINE: usize = 1024;
 /// The maximum size of a decoded SASL message, in bytes.
-pub const SASL: usize = 64 * 1024;
+pub const MAX_SASL_MESSAGE: usize = 64 * 1024;
 /// The maximum length of a base64-encoded SASL line, in bytes, including room for the AUTH command.
-pub const SASL_LINE: usize = SASL / 3 * 4 + 256;
+pub const MAX_SASL_LINE: usize = MAX_SASL_MESSAGE / 3 * 4 + 256;
 /// The number of failed logins after which the connection is closed.
-pub const FAILED_SIGN_ONS: u32 = 5;
+pub const MAX_FAILED_LOGINS: u32 = 5;
 /// The number of consecutive invalid commands after which the connection is closed.
-pub const BAD_COMMANDS: u32 = 20;
+pub const MAX_BAD_COMMANDS: u32 = 20;
 /// The maximum number of messages in a maildrop. A session lists the oldest ones.
-pub const MESSAGES: usize = 500_000;
+pub const MAX_MESSAGES: usize = 500_000;
 /// The time allowed before login for each command line, TLS handshake and SASL response.
-pub const WAIT_BEFORE: Duration = Duration::from_secs(60);
+pub const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time after connecting within which a client must log in.
-pub const SIGN_ON: Duration = Duration::from_secs(300);
+pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The inactivity timeout after login, unless the setting is lower. It is short because an idle
 /// client keeps the mailbox locked. RFC 1939 §3 requires at least 10 minutes.
-pub const WAIT_IDLE: Duration = Duration::from_secs(600);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The time within which a client must accept [`WRITE_CHUNK`] bytes.
-pub const WAIT_WRITE: Duration = Duration::from_secs(60);
+pub const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum download rate in bytes per second. A client must accept a whole message within
 /// [`WRITE_TIMEOUT`] plus the time that its size takes at this rate.
-pub const RATE: u64 = 16 * 1024;
+pub const MIN_TRANSFER_RATE: u64 = 16 * 1024;
 /// The approximate size in bytes of the chunks in which output is written to the network.
 pub const WRITE_CHUNK: usize = 64 * 1024;
 /// The memory in bytes that all connections together may use for messages that are being sent.
-pub const MEMORY: usize = 512 << 20;
+pub const MAX_MESSAGE_MEMORY: usize = 512 << 20;
 /// The time that RETR or TOP waits for memory before it fails.
-pub const WAIT_MEMORY: Duration = Duration::from_secs(30);
+pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The timeouts of a connection. Tests use shorter values.
 #[derive(Clone, Copy, Debug)]
-pub struct Waits {
+pub struct Timeouts {
     /// Defaults to [`PRE_LOGIN_TIMEOUT`].
-    pub before: Duration,
+    pub pre_login: Duration,
     /// Defaults to [`LOGIN_TIMEOUT`].
-    pub sign_on: Duration,
+    pub login: Duration,
     /// Defaults to [`IDLE_TIMEOUT`].
     pub idle: Duration,
     /// Defaults to [`WRITE_TIMEOUT`].
     pub write: Duration,
     /// Defaults to [`MIN_TRANSFER_RATE`].
-    pub rate: u64,
+    pub min_transfer_rate: u64,
 }
 
-impl Waits {
-    pub const STANDARD: Self = Self {
-        before: WAIT_BEFORE,
-        sign_on: SIGN_ON,
-        idle: WAIT_IDLE,
-        write: WAIT_WRITE,
-        rate: RATE,
+impl Timeouts {
+    pub const DEFAULT: Self = Self {
+        pre_login: PRE_LOGIN_TIMEOUT,
+        login: LOGIN_TIMEOUT,
+        idle: IDLE_TIMEOUT,
+        write: WRITE_TIMEOUT,
+        min_transfer_rate: MIN_TRANSFER_RATE,
     };
 
     /// Returns the time within which a client must accept a message of `size` bytes.
-    pub fn message(&self, size: usize) -> Duration {
-        self.write + Duration::from_secs_f64(size as f64 / self.rate.max(1) as f64)
+    pub fn message_timeout(&self, size: usize) -> Duration {
+        self.write + Duration::from_secs_f64(size as f64 / self.min_transfer_rate.max(1) as f64)
     }
 }
 
@@ -68,38 +68,42 @@ impl Waits {
 #[derive(Clone, Copy, Debug)]
 pub struct LimitSpec {
     /// The limited quantity and its unit.
-    pub what: &'static str,
+    pub description: &'static str,
     pub value: u64,
-    pub beyond: &'static str,
+    pub when_exceeded: &'static str,
 }
 
-const fn row(what: &'static str, value: u64, beyond: &'static str) -> LimitSpec {
-    LimitSpec { what, value, beyond }
+const fn row(description: &'static str, value: u64, when_exceeded: &'static str) -> LimitSpec {
+    LimitSpec { description, value, when_exceeded }
 }
 
 /// The table of limits that appears in the guide.
 pub const LIMITS: &[LimitSpec] = &[
-    row("command line, bytes", LINE as u64, "-ERR, connection closed"),
-    row("SASL message, bytes", SASL as u64, "-ERR"),
-    row("failed sign-ons on one connection", FAILED_SIGN_ONS as u64, "connection closed"),
-    row("bad commands in a row", BAD_COMMANDS as u64, "connection closed"),
-    row("messages that one session shows", MESSAGES as u64, "the oldest ones are shown"),
+    row("command line, bytes", MAX_LINE as u64, "-ERR, connection closed"),
+    row("SASL message, bytes", MAX_SASL_MESSAGE as u64, "-ERR"),
+    row("failed sign-ons on one connection", MAX_FAILED_LOGINS as u64, "connection closed"),
+    row("bad commands in a row", MAX_BAD_COMMANDS as u64, "connection closed"),
+    row("messages that one session shows", MAX_MESSAGES as u64, "the oldest ones are shown"),
     row(
         "command line, handshake, SASL answer before sign-on, seconds",
-        WAIT_BEFORE.as_secs(),
+        PRE_LOGIN_TIMEOUT.as_secs(),
         "connection closed",
     ),
-    row("time until sign-on, seconds", SIGN_ON.as_secs(), "connection closed"),
+    row("time until sign-on, seconds", LOGIN_TIMEOUT.as_secs(), "connection closed"),
     row(
         "silence after sign-on, seconds (or `sessions.idle_seconds`, if less)",
-        WAIT_IDLE.as_secs(),
+        IDLE_TIMEOUT.as_secs(),
         "connection closed, nothing deleted",
     ),
-    row("time to take 64 KiB of output, seconds", WAIT_WRITE.as_secs(), "connection closed"),
-    row("bytes of a message a second, 60 s later at the latest", RATE, "connection closed"),
+    row("time to take 64 KiB of output, seconds", WRITE_TIMEOUT.as_secs(), "connection closed"),
+    row(
+        "bytes of a message a second, 60 s later at the latest",
+        MIN_TRANSFER_RATE,
+        "connection closed",
+    ),
     row(
         "memory for messages being sent, all connections, bytes",
-        MEMORY as u64,
+        MAX_MESSAGE_MEMORY as u64,
         "waits, then -ERR [SYS/TEMP]",
     ),
 ];

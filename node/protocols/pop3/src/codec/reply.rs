@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 
 /// Extended response codes, which tell a client why a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Code {
+pub enum ResponseCode {
     /// Another session holds the maildrop lock (RFC 2449 §8.1.2).
     InUse,
     /// The user name or password is wrong (RFC 3206 §4.3).
@@ -17,9 +17,9 @@ pub enum Code {
     SysPerm,
 }
 
-impl Code {
+impl ResponseCode {
     /// Returns the code as it is sent, without brackets.
-    pub const fn text(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::InUse => "IN-USE",
             Self::Auth => "AUTH",
@@ -31,9 +31,9 @@ impl Code {
 
 /// A buffer in which responses are encoded.
 #[derive(Debug, Default)]
-pub struct Writer(BytesMut);
+pub struct ResponseWriter(BytesMut);
 
-impl Writer {
+impl ResponseWriter {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -65,15 +65,15 @@ impl Writer {
     }
 
     /// Appends an `-ERR` response.
-    pub fn err(&mut self, code: Option<Code>, text: impl fmt::Display) {
+    pub fn err(&mut self, code: Option<ResponseCode>, text: impl fmt::Display) {
         match code {
-            Some(code) => self.line(format_args!("-ERR [{}] {text}", code.text())),
+            Some(code) => self.line(format_args!("-ERR [{}] {text}", code.as_str())),
             None => self.line(format_args!("-ERR {text}")),
         }
     }
 
     /// Appends the line that terminates a multi-line response.
-    pub fn end(&mut self) {
+    pub fn end_multiline(&mut self) {
         self.bytes(b".\r\n");
     }
 }

@@ -4,28 +4,31 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn user(name: &str) -> Result<Command, BadCommand> {
+fn user(name: &str) -> Result<Command, ParseError> {
     Ok(Command::User(name.to_owned()))
 }
 
-fn auth(mechanism: Option<&str>, initial: Option<&str>) -> Result<Command, BadCommand> {
+fn auth(mechanism: Option<&str>, initial: Option<&str>) -> Result<Command, ParseError> {
     let initial = initial.map(|text| text.as_bytes().to_vec());
     Ok(Command::Auth { mechanism: mechanism.map(str::to_owned), initial })
 }
 
 /// Compares two parse results, ignoring the text of argument errors. `assert_eq!` cannot be used,
 /// because commands do not implement `Debug`.
-fn agree(got: &Result<Command, BadCommand>, wanted: &Result<Command, BadCommand>) -> bool {
-    match (got, wanted) {
-        (Err(BadCommand::Arguments(_)), Err(BadCommand::Arguments(_))) => true,
-        (got, wanted) => got == wanted,
+fn results_match(
+    actual: &Result<Command, ParseError>,
+    expected: &Result<Command, ParseError>,
+) -> bool {
+    match (actual, expected) {
+        (Err(ParseError::Arguments(_)), Err(ParseError::Arguments(_))) => true,
+        (actual, expected) => actual == expected,
     }
 }
 
 #[test]
-fn lines_are_commands_or_are_refused_with_a_reason() {
-    let arguments = || Err(BadCommand::Arguments(""));
-    for (line, wanted) in [
+fn lines_parse_to_commands_or_errors() {
+    let arguments = || Err(ParseError::Arguments(""));
+    for (line, expected) in [
         (&b"STAT"[..], Ok(Command::Stat)),
         (b"sTaT ", Ok(Command::Stat)),
         (b"STAT 1", arguments()),
@@ -48,7 +51,7 @@ fn lines_are_commands_or_are_refused_with_a_reason() {
         (b"USER ", arguments()),
         (b"USER anna@example.test", user("anna@example.test")),
         ("USER j\u{fc}rgen".as_bytes(), user("j\u{fc}rgen")),
-        (b"USER j\xfcrgen", Err(BadCommand::NotUtf8)),
+        (b"USER j\xfcrgen", Err(ParseError::NotUtf8)),
         (b"PASS", arguments()),
         (b"PASS ", Ok(Command::Pass(String::new()))),
         (b"PASS  two  words ", Ok(Command::Pass(" two  words ".into()))),
@@ -56,53 +59,53 @@ fn lines_are_commands_or_are_refused_with_a_reason() {
         (b"AUTH PLAIN", auth(Some("PLAIN"), None)),
         (b"AUTH PLAIN =", auth(Some("PLAIN"), Some("="))),
         (b"AUTH PLAIN AGEAYg== x", arguments()),
-        (b"APOP anna c4c9334bac560ecc979e58001b3e22fb", Err(BadCommand::Unknown)),
-        (b"", Err(BadCommand::Unknown)),
-        (b" STAT", Err(BadCommand::Unknown)),
-        (b"STAT\0", Err(BadCommand::Unknown)),
-        (b"XYZZY 1", Err(BadCommand::Unknown)),
+        (b"APOP anna c4c9334bac560ecc979e58001b3e22fb", Err(ParseError::Unknown)),
+        (b"", Err(ParseError::Unknown)),
+        (b" STAT", Err(ParseError::Unknown)),
+        (b"STAT\0", Err(ParseError::Unknown)),
+        (b"XYZZY 1", Err(ParseError::Unknown)),
     ] {
-        assert!(agree(&parse(line), &wanted), "{}", String::from_utf8_lossy(line));
+        assert!(results_match(&parse(line), &expected), "{}", String::from_utf8_lossy(line));
     }
 }
 
 #[test]
-fn lines_end_by_lf_with_or_without_cr_and_at_a_stated_length() {
-    let long = "x".repeat(limits::LINE);
-    let sasl = format!("aUtH PLAIN {}", "A".repeat(limits::SASL_LINE - 11));
-    for (bytes, may_sign_on, lines) in [
+fn lines_end_at_lf_or_crlf_and_are_limited_in_length() {
+    let long = "x".repeat(limits::MAX_LINE);
+    let sasl = format!("aUtH PLAIN {}", "A".repeat(limits::MAX_SASL_LINE - 11));
+    for (bytes, allow_auth, lines) in [
         ("STAT\r\nLIST\nNO", true, Ok(vec!["STAT", "LIST"])),
         ("A\rB\r\n\r\n\n", true, Ok(vec!["A\rB", "", ""])),
         (&format!("{long}\r\n"), true, Ok(vec![&*long])),
-        (&format!("{long}x\r\n"), true, Err(TooLong)),
-        (&format!("{long}xx"), true, Err(TooLong)),
+        (&format!("{long}x\r\n"), true, Err(LineTooLongError)),
+        (&format!("{long}xx"), true, Err(LineTooLongError)),
         (&format!("{sasl}\r\n"), true, Ok(vec![&*sasl])),
-        (&format!("{sasl}A\r\n"), true, Err(TooLong)),
-        (&format!("{sasl}\r\n"), false, Err(TooLong)),
+        (&format!("{sasl}A\r\n"), true, Err(LineTooLongError)),
+        (&format!("{sasl}\r\n"), false, Err(LineTooLongError)),
     ] {
         // Feed the input all at once, and then byte by byte.
         for size in [usize::MAX, 1] {
-            let mut input = Input::default();
-            let mut got = Ok(Vec::new());
+            let mut input = LineBuffer::default();
+            let mut actual = Ok(Vec::new());
             for chunk in bytes.as_bytes().chunks(size) {
-                input.bytes().extend_from_slice(chunk);
-                while let (Ok(lines), next) = (&mut got, input.next(may_sign_on)) {
+                input.buffer_mut().extend_from_slice(chunk);
+                while let (Ok(lines), next) = (&mut actual, input.next_command(allow_auth)) {
                     match next {
                         Ok(Some(line)) => lines.push(String::from_utf8_lossy(&line).into_owned()),
                         Ok(None) => break,
-                        Err(error) => got = Err(error),
+                        Err(error) => actual = Err(error),
                     }
                 }
             }
-            let got = got.as_ref().map(|l| l.iter().map(String::as_str).collect::<Vec<_>>());
-            let got = got.map_err(|_| TooLong);
-            assert_eq!(got, lines, "{} bytes", bytes.len());
+            let actual = actual.as_ref().map(|l| l.iter().map(String::as_str).collect::<Vec<_>>());
+            let actual = actual.map_err(|_| LineTooLongError);
+            assert_eq!(actual, lines, "{} bytes", bytes.len());
         }
     }
 }
 
 #[test]
-fn what_is_sent_ends_once_and_where_it_should() {
+fn encoded_message_has_exactly_one_terminator() {
     for (message, sent) in [
         ("a: b\r\n\r\ntext\r\n", "a: b\r\n\r\ntext\r\n.\r\n"),
         (".\r\n", "..\r\n.\r\n"),
@@ -117,14 +120,14 @@ fn what_is_sent_ends_once_and_where_it_should() {
         ("a\n.\r\n", "a\r\n..\r\n.\r\n"),
         ("a\r.\r\n", "a\r.\r\n.\r\n"),
     ] {
-        let got = stuffed(message.as_bytes().chunks(usize::MAX));
-        assert_eq!(String::from_utf8_lossy(&got), sent, "{message:?}");
+        let actual = dot_stuff(message.as_bytes().chunks(usize::MAX));
+        assert_eq!(String::from_utf8_lossy(&actual), sent, "{message:?}");
         fuzz_message(message.as_bytes());
     }
 }
 
 #[test]
-fn top_is_the_header_and_as_many_lines_as_were_asked_for() {
+fn top_returns_header_and_requested_body_lines() {
     let message = "a: b\r\n c\r\n\r\n1\r\n2\r\n\r\n3";
     for (lines, expected) in [
         (0, "a: b\r\n c\r\n\r\n"),
@@ -142,13 +145,13 @@ fn top_is_the_header_and_as_many_lines_as_were_asked_for() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_taken_apart_within_the_limits(bytes in proptest::collection::vec(any::<u8>(), 0..3000)) {
+    fn arbitrary_input_is_handled_within_limits(bytes in proptest::collection::vec(any::<u8>(), 0..3000)) {
         fuzz_command(&bytes);
         fuzz_message(&bytes);
     }
 
     #[test]
-    fn dots_and_line_ends_in_any_order_read_back_as_the_message(text in "[.\r\na]{0,40}") {
+    fn dot_stuffing_round_trips(text in "[.\r\na]{0,40}") {
         fuzz_message(text.as_bytes());
     }
 }

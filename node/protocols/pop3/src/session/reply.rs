@@ -4,47 +4,47 @@ use std::borrow::Cow;
 
 use posthouse_store::{Refusal, StoreError};
 
-use super::out::Closed;
-use crate::codec::{Code, Writer};
+use super::output::ClosedError;
+use crate::codec::{ResponseCode, ResponseWriter};
 
 /// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fail {
+pub enum CommandError {
     /// The command is refused, and the session continues.
-    Refused(Option<Code>, Cow<'static, str>),
+    Refused(Option<ResponseCode>, Cow<'static, str>),
     /// The connection is closed, so no response can be sent.
     Closed,
 }
 
-impl Fail {
+impl CommandError {
     /// Returns an error without a response code.
     pub(crate) const fn new(text: &'static str) -> Self {
         Self::Refused(None, Cow::Borrowed(text))
     }
 
     /// Logs and returns the error for a store response that does not match the request.
-    pub(crate) fn unexpected() -> Self {
+    pub(crate) fn unexpected_response() -> Self {
         tracing::error!(target: "error", "the store gave an answer that does not fit the question");
-        Self::Refused(Some(Code::SysPerm), "internal error".into())
+        Self::Refused(Some(ResponseCode::SysPerm), "internal error".into())
     }
 
     /// Writes the error response.
-    pub fn answer(&self, out: &mut Writer) -> Result<(), Closed> {
+    pub fn write_response(&self, out: &mut ResponseWriter) -> Result<(), ClosedError> {
         match self {
             Self::Refused(code, text) => out.err(*code, text),
-            Self::Closed => return Err(Closed),
+            Self::Closed => return Err(ClosedError),
         }
         Ok(())
     }
 }
 
-impl From<Closed> for Fail {
-    fn from(_: Closed) -> Self {
+impl From<ClosedError> for CommandError {
+    fn from(_: ClosedError) -> Self {
         Self::Closed
     }
 }
 
-impl From<Refusal> for Fail {
+impl From<Refusal> for CommandError {
     fn from(refusal: Refusal) -> Self {
         let code = match &refusal {
             Refusal::NotFound => return Self::new("the message is gone"),
@@ -53,30 +53,31 @@ impl From<Refusal> for Fail {
             | Refusal::NoSuchMailbox(_)
             | Refusal::Moving(_)
             | Refusal::Moved { .. }
-            | Refusal::OutOfStep(_)
-            | Refusal::MoveOver
-            | Refusal::Changed
-            | Refusal::SameIdent(_)
-            | Refusal::Forgotten => Code::SysTemp,
+            | Refusal::OutOfSequence(_)
+            | Refusal::MoveFinished
+            | Refusal::PreconditionFailed
+            | Refusal::UidConflict(_)
+            | Refusal::StateTooOld => ResponseCode::SysTemp,
             Refusal::FolderExists
             | Refusal::FolderInUse
             | Refusal::BadName
-            | Refusal::OverQuota(_) => Code::SysPerm,
+            | Refusal::OverQuota(_) => ResponseCode::SysPerm,
         };
         Self::Refused(Some(code), refusal.to_string().into())
     }
 }
 
-impl From<StoreError> for Fail {
+impl From<StoreError> for CommandError {
     fn from(error: StoreError) -> Self {
         tracing::error!(target: "error", %error, "the store did not answer");
         match error {
-            StoreError::Unavailable(text) | StoreError::OutOfReach(text) => {
-                Self::Refused(Some(Code::SysTemp), format!("{text}; try again later").into())
-            }
-            StoreError::Storage(_) => Self::later("storage failed"),
+            StoreError::Unavailable(text) | StoreError::Unreachable(text) => Self::Refused(
+                Some(ResponseCode::SysTemp),
+                format!("{text}; try again later").into(),
+            ),
+            StoreError::Storage(_) => Self::temporary("storage failed"),
             StoreError::Damaged(_) => {
-                Self::Refused(Some(Code::SysPerm), "stored data is damaged".into())
+                Self::Refused(Some(ResponseCode::SysPerm), "stored data is damaged".into())
             }
         }
     }

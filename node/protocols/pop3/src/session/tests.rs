@@ -11,12 +11,12 @@ use super::*;
 use crate::codec::parse;
 
 /// A store with an INBOX, which the tests modify as another client would.
-struct Fake {
-    state: Mutex<State>,
-    can_remove: bool,
+struct FakeStore {
+    state: Mutex<FakeInbox>,
+    supports_remove: bool,
 }
 
-struct State {
+struct FakeInbox {
     folder: u64,
     uid_validity: u32,
     /// The content and system flags of each message, by UID.
@@ -25,21 +25,21 @@ struct State {
     /// The modifying requests received, each as the first word of its `Debug` output.
     changes: Vec<String>,
     /// The available memory in bytes.
-    room: u32,
+    free_memory: u32,
 }
 
-impl Fake {
-    fn with(texts: &[&str]) -> Self {
+impl FakeStore {
+    fn with_messages(texts: &[&str]) -> Self {
         let items = texts.iter().zip(1..).map(|(text, uid)| (uid * 2, ((*text).to_owned(), 0)));
-        let state = State {
+        let state = FakeInbox {
             folder: 7,
             uid_validity: 9,
             items: items.collect(),
             is_down: false,
             changes: vec![],
-            room: 1_000_000,
+            free_memory: 1_000_000,
         };
-        Self { state: Mutex::new(state), can_remove: true }
+        Self { state: Mutex::new(state), supports_remove: true }
     }
 
     fn uids(&self) -> Vec<u32> {
@@ -47,7 +47,7 @@ impl Fake {
     }
 }
 
-impl State {
+impl FakeInbox {
     fn item(&self, uid: u32, text: &str, system: u8) -> Item {
         let mut hash = [0; 32];
         hash[..4].copy_from_slice(&uid.to_be_bytes());
@@ -78,7 +78,7 @@ impl State {
         }
     }
 
-    fn answer(&mut self, request: Request) -> Response {
+    fn handle(&mut self, request: Request) -> Response {
         let at = match &request {
             Request::Items { folder, .. }
             | Request::Remove { folder, .. }
@@ -130,75 +130,76 @@ impl State {
     }
 }
 
-impl Port for &Fake {
-    type Room = ();
+impl SessionBackend for &FakeStore {
+    type MemoryPermit = ();
 
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
         let mut state = self.state.lock();
         match state.is_down {
             true => Err(StoreError::Unavailable("no leader".into())),
-            false => Ok(state.answer(request)),
+            false => Ok(state.handle(request)),
         }
     }
 
-    async fn room(&self, bytes: u32) -> Option<()> {
-        (bytes <= self.state.lock().room).then_some(())
+    async fn reserve_memory(&self, bytes: u32) -> Option<()> {
+        (bytes <= self.state.lock().free_memory).then_some(())
     }
 
-    fn can_remove(&self) -> bool {
-        self.can_remove
+    fn supports_remove(&self) -> bool {
+        self.supports_remove
     }
 }
 
-fn wait<T>(future: impl Future<Output = T>) -> T {
+fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
-struct Lab<'a> {
-    session: Session<&'a Fake>,
-    out: Out<Vec<u8>>,
+struct TestSession<'a> {
+    session: Pop3Session<&'a FakeStore>,
+    out: ResponseOutput<Vec<u8>>,
     is_closed: bool,
 }
 
-impl<'a> Lab<'a> {
-    fn new(fake: &'a Fake) -> Self {
-        let mut session = Session::new(fake);
+impl<'a> TestSession<'a> {
+    fn new(store: &'a FakeStore) -> Self {
+        let mut session = Pop3Session::new(store);
         session.capabilities = Capabilities { tls: true, mechanisms: vec!["GSSAPI", "PLAIN"] };
-        Self { session, out: Out::new(vec![]), is_closed: false }
+        Self { session, out: ResponseOutput::new(vec![]), is_closed: false }
     }
 
-    fn open(fake: &'a Fake) -> Self {
-        let mut lab = Self::new(fake);
+    fn open(store: &'a FakeStore) -> Self {
+        let mut test = Self::new(store);
         let mailbox = MailboxId(uuid::Uuid::from_u128(1));
-        wait(lab.session.open(mailbox, &mut lab.out)).unwrap();
-        lab
+        block_on(test.session.open(mailbox, &mut test.out)).unwrap();
+        test
     }
 
     /// Executes a command and returns all output since it was last taken.
-    fn say(&mut self, line: &str) -> String {
+    fn command(&mut self, line: &str) -> String {
         let Ok(command) = parse(line.as_bytes()) else { panic!("{line}") };
-        let flow = wait(self.session.run(command, &mut self.out)).unwrap();
-        self.is_closed = matches!(flow, Flow::Close);
-        self.take()
+        let action = block_on(self.session.run(command, &mut self.out)).unwrap();
+        self.is_closed = matches!(action, NextAction::Close);
+        self.take_output()
     }
 
-    fn flow(&mut self, line: &str) -> Flow {
+    fn next_action(&mut self, line: &str) -> NextAction {
         let Ok(command) = parse(line.as_bytes()) else { panic!("{line}") };
-        wait(self.session.run(command, &mut self.out)).unwrap()
+        block_on(self.session.run(command, &mut self.out)).unwrap()
     }
 
-    fn take(&mut self) -> String {
-        wait(self.out.flush()).unwrap();
-        String::from_utf8_lossy(&std::mem::take(&mut self.out.wire)).into_owned()
+    fn take_output(&mut self) -> String {
+        block_on(self.out.flush()).unwrap();
+        String::from_utf8_lossy(&std::mem::take(&mut self.out.stream)).into_owned()
     }
 }
 
 #[test]
-fn a_session_as_in_the_examples_of_rfc_1939() {
-    let fake = Fake::with(&["a: 1\r\n\r\n.one\r\n", "a: 2\r\n\r\nx\r\ny\r\n", "a: 3\r\n"]);
-    let mut lab = Lab::open(&fake);
-    assert_eq!(lab.take(), "+OK 3 messages (34 octets)\r\n");
-    for (line, answer) in [
+fn session_follows_the_examples_of_rfc1939() {
+    let store =
+        FakeStore::with_messages(&["a: 1\r\n\r\n.one\r\n", "a: 2\r\n\r\nx\r\ny\r\n", "a: 3\r\n"]);
+    let mut test = TestSession::open(&store);
+    assert_eq!(test.take_output(), "+OK 3 messages (34 octets)\r\n");
+    for (line, expected) in [
         ("STAT", "+OK 3 34\r\n"),
         ("LIST", "+OK 3 messages (34 octets)\r\n1 14\r\n2 14\r\n3 6\r\n.\r\n"),
         ("LIST 2", "+OK 2 14\r\n"),
@@ -220,72 +221,74 @@ fn a_session_as_in_the_examples_of_rfc_1939() {
         ("STLS", "-ERR not after sign-on\r\n"),
         ("DELE 3", "+OK message 3 goes with QUIT\r\n"),
     ] {
-        assert_eq!(lab.say(line), answer, "{line}");
+        assert_eq!(test.command(line), expected, "{line}");
     }
-    assert_eq!(fake.uids(), [2, 4, 6], "nothing is deleted before QUIT");
-    assert_eq!(lab.say("QUIT"), "+OK 1 messages deleted, good bye\r\n");
-    assert!(lab.is_closed);
-    assert_eq!(fake.uids(), [2, 4]);
-    assert_eq!(fake.state.lock().changes, ["Remove"], "one step");
+    assert_eq!(store.uids(), [2, 4, 6], "nothing is deleted before QUIT");
+    assert_eq!(test.command("QUIT"), "+OK 1 messages deleted, good bye\r\n");
+    assert!(test.is_closed);
+    assert_eq!(store.uids(), [2, 4]);
+    assert_eq!(store.state.lock().changes, ["Remove"], "one step");
 }
 
 #[test]
 fn a_connection_that_ends_without_quit_deletes_nothing() {
-    let fake = Fake::with(&["one", "two"]);
-    let mut lab = Lab::open(&fake);
-    lab.say("DELE 1");
-    drop(lab);
-    assert_eq!(fake.uids(), [2, 4]);
-    assert!(fake.state.lock().changes.is_empty());
+    let store = FakeStore::with_messages(&["one", "two"]);
+    let mut test = TestSession::open(&store);
+    test.command("DELE 1");
+    drop(test);
+    assert_eq!(store.uids(), [2, 4]);
+    assert!(store.state.lock().changes.is_empty());
 }
 
 #[test]
-fn before_sign_on_nothing_is_shown_and_without_tls_no_password_is_read() {
-    let fake = Fake::with(&["one"]);
-    let mut lab = Lab::new(&fake);
+fn maildrop_requires_login_and_login_requires_tls() {
+    let store = FakeStore::with_messages(&["one"]);
+    let mut test = TestSession::new(&store);
     for line in ["STAT", "LIST", "UIDL 1", "RETR 1", "TOP 1 1", "DELE 1", "RSET", "NOOP"] {
-        assert_eq!(lab.say(line), "-ERR sign on first\r\n", "{line}");
+        assert_eq!(test.command(line), "-ERR sign on first\r\n", "{line}");
     }
-    assert_eq!(lab.say("PASS x"), "-ERR USER comes first\r\n");
-    assert_eq!(lab.say("AUTH"), "+OK mechanisms follow\r\nGSSAPI\r\nPLAIN\r\n.\r\n");
-    assert_eq!(lab.say("STLS"), "-ERR already under TLS\r\n");
-    assert_eq!(lab.say("USER anna"), "+OK and the password\r\n");
-    let Flow::SignOn(SignOn::Password { user, password }) = lab.flow("PASS  a b ") else {
+    assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n");
+    assert_eq!(test.command("AUTH"), "+OK mechanisms follow\r\nGSSAPI\r\nPLAIN\r\n.\r\n");
+    assert_eq!(test.command("STLS"), "-ERR already under TLS\r\n");
+    assert_eq!(test.command("USER anna"), "+OK and the password\r\n");
+    let NextAction::Login(LoginRequest::Password { user, password }) =
+        test.next_action("PASS  a b ")
+    else {
         panic!("no sign-on")
     };
     assert_eq!((user.as_str(), password.as_str()), ("anna", " a b "));
     // Each USER command is valid for only one PASS.
-    assert_eq!(lab.say("PASS x"), "-ERR USER comes first\r\n");
+    assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n");
 
-    lab.session.capabilities.tls = false;
+    test.session.capabilities.tls = false;
     for line in ["USER anna", "PASS secret"] {
-        assert_eq!(lab.say(line), "-ERR begin TLS first\r\n", "{line}");
+        assert_eq!(test.command(line), "-ERR begin TLS first\r\n", "{line}");
     }
-    assert!(matches!(lab.flow("STLS"), Flow::StartTls));
-    assert_eq!(lab.say("QUIT"), "+OK begin TLS\r\n+OK good bye\r\n");
+    assert!(matches!(test.next_action("STLS"), NextAction::StartTls));
+    assert_eq!(test.command("QUIT"), "+OK begin TLS\r\n+OK good bye\r\n");
 }
 
 #[test]
-fn a_name_that_came_before_tls_or_another_sign_on_is_forgotten() {
-    let fake = Fake::with(&[]);
+fn stls_and_auth_discard_the_pending_user_name() {
+    let store = FakeStore::with_messages(&[]);
     for line in ["STLS", "AUTH PLAIN"] {
-        let mut lab = Lab::new(&fake);
-        lab.say("USER anna");
-        lab.session.capabilities.tls = line != "STLS";
-        lab.flow(line);
-        lab.session.capabilities.tls = true;
-        lab.take();
-        assert_eq!(lab.say("PASS x"), "-ERR USER comes first\r\n", "{line}");
+        let mut test = TestSession::new(&store);
+        test.command("USER anna");
+        test.session.capabilities.tls = line != "STLS";
+        test.next_action(line);
+        test.session.capabilities.tls = true;
+        test.take_output();
+        assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n", "{line}");
     }
 }
 
 #[test]
 fn capabilities_follow_the_state_of_the_connection() {
-    let fake = Fake::with(&[]);
-    let mut lab = Lab::new(&fake);
-    let tls = lab.say("CAPA");
-    lab.session.capabilities = Capabilities { tls: false, mechanisms: vec![] };
-    let clear = lab.say("CAPA");
+    let store = FakeStore::with_messages(&[]);
+    let mut test = TestSession::new(&store);
+    let tls = test.command("CAPA");
+    test.session.capabilities = Capabilities { tls: false, mechanisms: vec![] };
+    let clear = test.command("CAPA");
     let has = |text: &str, line: &str| text.lines().any(|l| l == line);
     for (line, in_tls, in_clear) in [
         ("USER", true, false),
@@ -305,80 +308,83 @@ fn capabilities_follow_the_state_of_the_connection() {
 }
 
 #[test]
-fn numbers_stay_with_their_messages_while_others_change_the_folder() {
-    let fake = Fake::with(&["one\r\n", "two\r\n", "three\r\n"]);
-    let mut lab = Lab::open(&fake);
-    lab.take();
+fn message_numbers_are_stable_during_concurrent_changes() {
+    let store = FakeStore::with_messages(&["one\r\n", "two\r\n", "three\r\n"]);
+    let mut test = TestSession::open(&store);
+    test.take_output();
     {
-        let mut state = fake.state.lock();
+        let mut state = store.state.lock();
         state.items.remove(&2);
         state.items.insert(50, ("new\r\n".into(), 0));
         // The mailbox has moved to another store.
         state.folder = 8;
     }
-    assert_eq!(lab.say("STAT"), "+OK 3 17\r\n");
-    assert_eq!(lab.say("RETR 1"), "-ERR the message is gone\r\n");
-    assert_eq!(lab.say("RETR 2"), "+OK 5 octets\r\ntwo\r\n.\r\n");
-    lab.say("DELE 1");
-    lab.say("DELE 2");
-    assert_eq!(lab.say("QUIT"), "+OK 2 messages deleted, good bye\r\n");
-    assert_eq!(fake.uids(), [6, 50]);
+    assert_eq!(test.command("STAT"), "+OK 3 17\r\n");
+    assert_eq!(test.command("RETR 1"), "-ERR the message is gone\r\n");
+    assert_eq!(test.command("RETR 2"), "+OK 5 octets\r\ntwo\r\n.\r\n");
+    test.command("DELE 1");
+    test.command("DELE 2");
+    assert_eq!(test.command("QUIT"), "+OK 2 messages deleted, good bye\r\n");
+    assert_eq!(store.uids(), [6, 50]);
 }
 
 #[test]
-fn a_folder_with_other_uids_is_not_taken_for_the_one_that_was_shown() {
-    let fake = Fake::with(&["one\r\n"]);
-    let mut lab = Lab::open(&fake);
-    lab.take();
+fn changed_uidvalidity_prevents_deletion() {
+    let store = FakeStore::with_messages(&["one\r\n"]);
+    let mut test = TestSession::open(&store);
+    test.take_output();
     {
-        let mut state = fake.state.lock();
+        let mut state = store.state.lock();
         (state.folder, state.uid_validity) = (8, 10);
     }
-    lab.say("DELE 1");
-    assert_eq!(lab.say("RETR 1"), "-ERR no such message\r\n");
-    assert!(lab.say("QUIT").starts_with("-ERR"));
-    assert_eq!(fake.uids(), [2]);
+    test.command("DELE 1");
+    assert_eq!(test.command("RETR 1"), "-ERR no such message\r\n");
+    assert!(test.command("QUIT").starts_with("-ERR"));
+    assert_eq!(store.uids(), [2]);
 }
 
 #[test]
-fn messages_marked_as_deleted_elsewhere_are_not_shown() {
-    let fake = Fake::with(&["one", "two", "three"]);
-    fake.state.lock().items.get_mut(&4).unwrap().1 = Flags::DELETED | Flags::SEEN;
-    let mut lab = Lab::open(&fake);
-    lab.take();
-    assert_eq!(lab.say("LIST"), "+OK 2 messages (8 octets)\r\n1 3\r\n2 5\r\n.\r\n");
-    lab.say("DELE 1");
-    lab.say("QUIT");
-    assert_eq!(fake.uids(), [4, 6], "and are not deleted by POP3 either");
+fn messages_flagged_deleted_by_other_clients_are_hidden() {
+    let store = FakeStore::with_messages(&["one", "two", "three"]);
+    store.state.lock().items.get_mut(&4).unwrap().1 = Flags::DELETED | Flags::SEEN;
+    let mut test = TestSession::open(&store);
+    test.take_output();
+    assert_eq!(test.command("LIST"), "+OK 2 messages (8 octets)\r\n1 3\r\n2 5\r\n.\r\n");
+    test.command("DELE 1");
+    test.command("QUIT");
+    assert_eq!(store.uids(), [4, 6], "and are not deleted by POP3 either");
 }
 
 #[test]
-fn in_a_cluster_with_older_nodes_messages_are_marked_and_then_expunged() {
-    let mut fake = Fake::with(&["one", "two"]);
-    fake.can_remove = false;
-    let mut lab = Lab::open(&fake);
-    lab.say("DELE 1");
-    lab.say("QUIT");
-    assert_eq!(fake.uids(), [4]);
-    assert_eq!(fake.state.lock().changes, ["SetFlags", "Expunge"]);
+fn deletion_falls_back_to_flag_and_expunge_with_older_nodes() {
+    let mut store = FakeStore::with_messages(&["one", "two"]);
+    store.supports_remove = false;
+    let mut test = TestSession::open(&store);
+    test.command("DELE 1");
+    test.command("QUIT");
+    assert_eq!(store.uids(), [4]);
+    assert_eq!(store.state.lock().changes, ["SetFlags", "Expunge"]);
 }
 
 #[test]
-fn a_store_that_does_not_answer_and_a_full_memory_are_temporary() {
-    let fake = Fake::with(&["one", "two"]);
-    let mut lab = Lab::open(&fake);
-    lab.take();
-    fake.state.lock().room = 2;
-    assert!(lab.say("RETR 1").starts_with("-ERR [SYS/TEMP]"));
-    fake.state.lock().is_down = true;
-    fake.state.lock().room = 100;
-    assert!(lab.say("RETR 1").starts_with("-ERR [SYS/TEMP]"));
-    lab.say("DELE 1");
-    let answer = lab.say("QUIT");
-    assert!(answer.starts_with("-ERR [SYS/TEMP]") && lab.is_closed, "{answer}");
-    let mut late = Lab::new(&fake);
+fn unavailable_store_and_memory_shortage_are_temporary_errors() {
+    let store = FakeStore::with_messages(&["one", "two"]);
+    let mut test = TestSession::open(&store);
+    test.take_output();
+    store.state.lock().free_memory = 2;
+    assert!(test.command("RETR 1").starts_with("-ERR [SYS/TEMP]"));
+    store.state.lock().is_down = true;
+    store.state.lock().free_memory = 100;
+    assert!(test.command("RETR 1").starts_with("-ERR [SYS/TEMP]"));
+    test.command("DELE 1");
+    let response = test.command("QUIT");
+    assert!(response.starts_with("-ERR [SYS/TEMP]") && test.is_closed, "{response}");
+    let mut late = TestSession::new(&store);
     let mailbox = MailboxId(uuid::Uuid::from_u128(1));
-    let opened = wait(late.session.open(mailbox, &mut late.out));
-    assert!(matches!(opened, Err(Fail::Refused(Some(Code::SysTemp), _))), "{opened:?}");
+    let opened = block_on(late.session.open(mailbox, &mut late.out));
+    assert!(
+        matches!(opened, Err(CommandError::Refused(Some(ResponseCode::SysTemp), _))),
+        "{opened:?}"
+    );
     assert!(late.session.maildrop.is_none());
 }

@@ -5,27 +5,27 @@ use std::{
     time::{Duration, Instant},
 };
 
-use posthouse_pop3::{codec::limits::Waits, serve::Terms};
+use posthouse_pop3::{codec::limits::Timeouts, server::LockConfig};
 
 use crate::support;
-use crate::support::Server;
+use crate::support::TestServer;
 
 /// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_injected_before_tls_close_the_connection() {
-    let server = Server::start().await;
-    for behind in ["NOOP\r\n", "USER ada\r\n", "x"] {
-        let mut c = server.connect_clear().await;
-        c.send(format!("STLS\r\n{behind}").as_bytes()).await;
-        assert_eq!(c.end().await, "", "{behind:?}");
+    let server = TestServer::start().await;
+    for injected in ["NOOP\r\n", "USER ada\r\n", "x"] {
+        let mut c = server.connect_plaintext().await;
+        c.send(format!("STLS\r\n{injected}").as_bytes()).await;
+        assert_eq!(c.read_to_end().await, "", "{injected:?}");
     }
 }
 
 /// A14: Hostile input before and after login is rejected at a documented limit, and other clients
 /// are still served.
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_lines_are_refused_and_harm_nobody_else() {
-    let server = Server::start().await;
+async fn hostile_input_is_rejected_without_affecting_other_clients() {
+    let server = TestServer::start().await;
     server.deliver(server.ada, b"Subject: x\r\n\r\nhello\r\n").await;
     let long = "x".repeat(2_000);
     let million = vec![b'A'; 1 << 20];
@@ -43,60 +43,63 @@ async fn hostile_lines_are_refused_and_harm_nobody_else() {
         // The server may close the connection before the write completes.
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, &wire).await;
         let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, b"\r\nQUIT\r\n").await;
-        let seen = c.end().await;
-        assert!(seen.contains(expected), "{expected}: {seen}");
-        assert!(seen.len() < 4_000, "{} bytes", seen.len());
+        let output = c.read_to_end().await;
+        assert!(output.contains(expected), "{expected}: {output}");
+        assert!(output.len() < 4_000, "{} bytes", output.len());
     }
-    let mut c = server.sign_on("ada").await;
+    let mut c = server.login("ada").await;
     for line in ["RETR 4294967297", "RETR 0", "TOP 1 -1", "LIST 1 1", "DELE 2", "UIDL x", "TOP 9 9"]
     {
-        assert!(c.say(line).await.starts_with("-ERR"), "{line}");
+        assert!(c.command(line).await.starts_with("-ERR"), "{line}");
     }
-    assert_eq!(c.lines("TOP 1 4294967295").await.last().map(String::as_str), Some("hello"));
+    assert_eq!(
+        c.multiline_command("TOP 1 4294967295").await.last().map(String::as_str),
+        Some("hello")
+    );
 }
 
 /// A14: A hundred concurrent sessions for one mailbox each try to list and delete every message.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hundred_sessions_at_once_get_each_message_once() {
-    let server = std::sync::Arc::new(Server::start().await);
+async fn concurrent_sessions_get_each_message_exactly_once() {
+    let server = std::sync::Arc::new(TestServer::start().await);
     for number in 0..20 {
         server.deliver(server.ada, format!("Subject: {number}\r\n\r\n").as_bytes()).await;
     }
-    let begin = Instant::now();
+    let started = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..100 {
         let server = server.clone();
         tasks.spawn(async move {
             let mut c = server.connect().await;
-            let answer = c.sign_on("ada").await;
-            if !answer.starts_with("+OK") {
-                assert!(answer.starts_with("-ERR [IN-USE]"), "{answer}");
+            let response = c.login("ada").await;
+            if !response.starts_with("+OK") {
+                assert!(response.starts_with("-ERR [IN-USE]"), "{response}");
                 return vec![];
             }
-            let ids = c.lines("UIDL").await;
+            let ids = c.multiline_command("UIDL").await;
             for number in 1..ids.len() {
-                assert!(c.say(&format!("DELE {number}")).await.starts_with("+OK"));
+                assert!(c.command(&format!("DELE {number}")).await.starts_with("+OK"));
             }
-            assert!(c.say("QUIT").await.starts_with("+OK"));
+            assert!(c.command("QUIT").await.starts_with("+OK"));
             ids[1..].iter().map(|line| line.split_once(' ').unwrap().1.to_owned()).collect()
         });
     }
-    let (mut seen, mut got) = (BTreeSet::new(), 0);
+    let (mut seen, mut total) = (BTreeSet::new(), 0);
     while let Some(ids) = tasks.join_next().await {
         let ids = ids.unwrap();
-        got += ids.len();
+        total += ids.len();
         seen.extend(ids);
     }
-    println!("100 sessions: {:?}", begin.elapsed());
-    assert_eq!((got, seen.len()), (20, 20));
+    println!("100 sessions: {:?}", started.elapsed());
+    assert_eq!((total, seen.len()), (20, 20));
     assert!(server.uids(server.ada).await.is_empty());
 }
 
 /// A14: A unique id always refers to the same message, even if mail is delivered and deleted while
 /// sessions start and end.
 #[tokio::test(flavor = "multi_thread")]
-async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
-    let server = std::sync::Arc::new(Server::start().await);
+async fn unique_ids_are_stable_during_delivery_and_deletion() {
+    let server = std::sync::Arc::new(TestServer::start().await);
     let deliveries = tokio::spawn({
         let server = server.clone();
         async move {
@@ -110,21 +113,21 @@ async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
     let mut deleted = BTreeSet::new();
     loop {
         let is_last = deliveries.is_finished();
-        let mut c = server.sign_on("ada").await;
-        let ids = c.lines("UIDL").await;
+        let mut c = server.login("ada").await;
+        let ids = c.multiline_command("UIDL").await;
         for line in &ids[1..] {
             let (number, id) = line.split_once(' ').unwrap();
-            let top = c.lines(&format!("TOP {number} 0")).await[1].clone();
+            let top = c.multiline_command(&format!("TOP {number} 0")).await[1].clone();
             assert!(!deleted.contains(id), "{id} is back");
             let before = known.insert(id.to_owned(), top.clone());
             assert!(before.is_none_or(|before| before == top), "{id}");
             // Delete every second message.
             if known.len() % 2 == 0 {
-                c.say(&format!("DELE {number}")).await;
+                c.command(&format!("DELE {number}")).await;
                 deleted.insert(id.to_owned());
             }
         }
-        assert!(c.say("QUIT").await.starts_with("+OK"));
+        assert!(c.command("QUIT").await.starts_with("+OK"));
         if is_last {
             break;
         }
@@ -135,19 +138,19 @@ async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_has_a_bounded_number_of_connections() {
-    let server = Server::start().await;
+async fn connections_per_address_are_limited() {
+    let server = TestServer::start().await;
     server.set("sessions.per_address", "5").await;
     let mut open = Vec::new();
     for _ in 0..5 {
-        open.push(server.connect_clear().await);
+        open.push(server.connect_plaintext().await);
     }
-    let mut refused = server.connect_clear().await;
+    let mut refused = server.connect_plaintext().await;
     assert!(refused.greeting.starts_with("-ERR [SYS/TEMP] too many"), "{}", refused.greeting);
-    assert_eq!(refused.end().await, "");
+    assert_eq!(refused.read_to_end().await, "");
     open.clear();
-    let deadline = Instant::now() + support::PATIENCE;
-    while !server.connect_clear().await.greeting.starts_with("+OK") {
+    let deadline = Instant::now() + support::TEST_TIMEOUT;
+    while !server.connect_plaintext().await.greeting.starts_with("+OK") {
         assert!(Instant::now() < deadline);
     }
 }
@@ -155,46 +158,46 @@ async fn an_address_has_a_bounded_number_of_connections() {
 /// A50: Clients that send nothing or read nothing time out. The lock is released, and nothing is
 /// deleted.
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_and_slow_clients_are_gone_in_time() {
+async fn idle_and_slow_clients_time_out() {
     let short = Duration::from_millis(700);
-    let waits =
-        Waits { before: short, sign_on: short, idle: short, write: short, ..Waits::STANDARD };
-    let server = Server::with(waits, Terms::STANDARD).await;
+    let timeouts =
+        Timeouts { pre_login: short, login: short, idle: short, write: short, ..Timeouts::DEFAULT };
+    let server = TestServer::with_timeouts(timeouts, LockConfig::DEFAULT).await;
     server.deliver(server.ada, &[b'x'; 8 << 20]).await;
-    let begin = Instant::now();
-    let mut silent = server.connect_clear().await;
+    let started = Instant::now();
+    let mut silent = server.connect_plaintext().await;
     let mut half = server.connect().await;
     half.send(b"USER a").await;
-    let mut signed_on = server.sign_on("bob").await;
-    let mut taking = server.sign_on("ada").await;
-    taking.say("DELE 1").await;
-    taking.say("RSET").await;
-    taking.send(b"RETR 1\r\n").await;
-    assert_eq!(silent.end().await, "");
-    assert_eq!(half.end().await, "");
-    assert_eq!(signed_on.end().await, "");
-    while server.gate.connections() > 0 {
+    let mut authenticated = server.login("bob").await;
+    let mut stalled_reader = server.login("ada").await;
+    stalled_reader.command("DELE 1").await;
+    stalled_reader.command("RSET").await;
+    stalled_reader.send(b"RETR 1\r\n").await;
+    assert_eq!(silent.read_to_end().await, "");
+    assert_eq!(half.read_to_end().await, "");
+    assert_eq!(authenticated.read_to_end().await, "");
+    while server.limiter.connections() > 0 {
         assert!(
-            begin.elapsed() < Duration::from_secs(10),
+            started.elapsed() < Duration::from_secs(10),
             "{} are left",
-            server.gate.connections()
+            server.limiter.connections()
         );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let mut again = server.sign_on("ada").await;
-    assert!(again.say("STAT").await.starts_with("+OK 1 "));
+    let mut again = server.login("ada").await;
+    assert!(again.command("STAT").await.starts_with("+OK 1 "));
 }
 
 /// A4 and A29: Unknown users and wrong passwords get identical responses.
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_to_sign_ons_tell_no_names() {
-    let server = Server::start().await;
+async fn login_responses_do_not_reveal_whether_a_user_exists() {
+    let server = TestServer::start().await;
     let mut seen = BTreeSet::new();
     for name in ["ada", "nobody", "ada@example.test", "*", ""] {
         let mut c = server.connect().await;
-        let user = c.say(&format!("USER {name}")).await;
+        let user = c.command(&format!("USER {name}")).await;
         if user.starts_with("+OK") {
-            seen.insert((user, c.say("PASS wrong").await));
+            seen.insert((user, c.command("PASS wrong").await));
         }
     }
     assert_eq!(seen.len(), 1, "{seen:?}");

@@ -4,13 +4,15 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_auth::{AuthOptions, Authenticator, Gate, ServerTls};
+use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    SettingChange, State, User, fresh_id,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, Domain, DomainId, SettingChange, User, new_id,
 };
-use posthouse_pop3::{Context, Mode, Services, codec::limits::Waits, serve, serve::Terms};
+use posthouse_pop3::{
+    Pop3Context, Pop3Services, TlsMode, codec::limits::Timeouts, serve, server::LockConfig,
+};
 use posthouse_store::{
     Envelope, LocalRecipient, MailboxId, Message, Quota, Request, Response, Store, StoreOptions,
     Stores,
@@ -27,49 +29,49 @@ use tokio_util::sync::CancellationToken;
 pub const HOST: &str = "mail.example.test";
 pub const PASSWORD: &str = "correct horse";
 /// A timeout that is longer than any operation in these tests.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub struct Server {
+pub struct TestServer {
     pub directory: Directory,
     pub stores: Stores,
     pub auth: Authenticator,
     pub ada: MailboxId,
     pub bob: MailboxId,
-    pub clear: SocketAddr,
+    pub plaintext: SocketAddr,
     pub tls: SocketAddr,
     pub stop: CancellationToken,
-    pub gate: Gate,
+    pub limiter: ConnectionLimiter,
     server_tls: ServerTls,
-    terms: Terms,
+    lock_config: LockConfig,
     connector: TlsConnector,
     _node: Node,
-    _folder: tempfile::TempDir,
+    _temp_dir: tempfile::TempDir,
 }
 
 fn actor() -> Actor {
     Actor::System("test".into())
 }
 
-impl Server {
+impl TestServer {
     pub async fn start() -> Self {
-        Self::with(Waits::STANDARD, Terms::STANDARD).await
+        Self::with_timeouts(Timeouts::DEFAULT, LockConfig::DEFAULT).await
     }
 
-    pub async fn with(waits: Waits, terms: Terms) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+    pub async fn with_timeouts(timeouts: Timeouts, lock_config: LockConfig) -> Self {
+        let temp_dir = tempfile::tempdir().unwrap();
         let env = Environment::real();
-        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let options = NodeOptions::standalone(NodeId(1), temp_dir.path().join("log"));
         let node = Node::open(env.clone(), options).await.unwrap();
-        let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
+        let options = DirectoryOptions { folder: temp_dir.path().join("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let options = StoreOptions {
             group: GroupId(1),
-            folder: folder.path().join("store"),
+            folder: temp_dir.path().join("store"),
             bootstrap: true,
             readers: 2,
         };
         let stores = Stores::single(Store::open(&node, options).await.unwrap());
-        let options = AuthOptions { folder: folder.path().join("auth"), host: HOST.into() };
+        let options = AuthOptions { folder: temp_dir.path().join("auth"), host: HOST.into() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
 
         let key = rcgen::KeyPair::generate().unwrap();
@@ -86,7 +88,7 @@ impl Server {
             .with_root_certificates(roots)
             .with_no_client_auth();
 
-        let domain = DomainId(fresh_id());
+        let domain = DomainId(new_id());
         let change = Change::PutDomain(Domain {
             id: domain,
             name: "example.test".into(),
@@ -99,16 +101,19 @@ impl Server {
         let mut ids = Vec::new();
         for name in ["ada", "bob"] {
             let account = Account {
-                id: AccountId(fresh_id()),
+                id: AccountId(new_id()),
                 domain,
                 name: name.into(),
                 display_name: name.into(),
                 addresses: vec![],
-                origin: Origin::Local,
-                state: State::Enabled,
+                origin: AccountOrigin::Local,
+                state: AccountState::Enabled,
                 published: true,
                 description: String::new(),
-                kind: Kind::User(User { password: Some(verifier.clone()), ..User::default() }),
+                kind: AccountKind::User(User {
+                    password: Some(verifier.clone()),
+                    ..User::default()
+                }),
                 created: Timestamp(0),
                 changed: Timestamp(0),
             };
@@ -119,20 +124,20 @@ impl Server {
             directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
         }
 
-        let gate = Gate::new();
-        let services = Services {
+        let limiter = ConnectionLimiter::new();
+        let services = Pop3Services {
             directory: directory.clone(),
             auth: auth.clone(),
             stores: stores.clone(),
             tls: tls.clone(),
-            gate: gate.clone(),
+            limiter: limiter.clone(),
             env,
             host: HOST.into(),
         };
-        let context = Context::with(services, waits, terms);
+        let context = Pop3Context::with_timeouts(services, timeouts, lock_config);
         let stop = CancellationToken::new();
         let mut addresses = Vec::new();
-        for mode in [Mode::StartTls, Mode::Tls] {
+        for mode in [TlsMode::StartTls, TlsMode::Implicit] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.push(listener.local_addr().unwrap());
             tokio::spawn(serve(listener, mode, context.clone(), stop.clone()));
@@ -143,15 +148,15 @@ impl Server {
             auth,
             ada: ids[0],
             bob: ids[1],
-            clear: addresses[0],
+            plaintext: addresses[0],
             tls: addresses[1],
             stop,
-            gate,
+            limiter,
             server_tls: tls,
-            terms,
+            lock_config,
             connector: TlsConnector::from(Arc::new(config)),
             _node: node,
-            _folder: folder,
+            _temp_dir: temp_dir,
         }
     }
 
@@ -161,7 +166,7 @@ impl Server {
     }
 
     pub async fn disable(&self, mailbox: MailboxId) {
-        let state = State::Disabled("left the company".into());
+        let state = AccountState::Disabled("left the company".into());
         let change = Change::SetState { account: AccountId(mailbox.0), state };
         self.directory.change(actor(), change).await.unwrap();
     }
@@ -198,12 +203,12 @@ impl Server {
     }
 
     /// Writes a lock entry as a session on `host` would.
-    pub async fn leave_lock(&self, mailbox: MailboxId, host: &str, term: Duration) {
+    pub async fn insert_lock(&self, mailbox: MailboxId, host: &str, ttl: Duration) {
         let change = Change::PutEphemeral {
             space: "pop3".into(),
             key: mailbox.0.as_bytes().to_vec(),
             value: Some(format!("{host} {:032x}", 1).into_bytes()),
-            expires: Environment::real().clock.now().after(term),
+            expires: Environment::real().clock.now().after(ttl),
             only_new: false,
         };
         self.directory.change(actor(), change).await.unwrap();
@@ -212,70 +217,70 @@ impl Server {
     /// Starts a second listener that acts as another node for logins and locks. It shares the
     /// directory and the mailboxes.
     pub async fn second_node(&self, host: &str) -> SocketAddr {
-        let services = Services {
+        let services = Pop3Services {
             directory: self.directory.clone(),
             auth: self.auth.clone(),
             stores: self.stores.clone(),
             tls: self.server_tls.clone(),
-            gate: Gate::new(),
+            limiter: ConnectionLimiter::new(),
             env: Environment::real(),
             host: host.into(),
         };
-        let context = Context::with(services, Waits::STANDARD, self.terms);
+        let context = Pop3Context::with_timeouts(services, Timeouts::DEFAULT, self.lock_config);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        tokio::spawn(serve(listener, Mode::Tls, context, self.stop.clone()));
+        tokio::spawn(serve(listener, TlsMode::Implicit, context, self.stop.clone()));
         address
     }
 
-    pub async fn connect_clear(&self) -> Client {
-        let stream = TcpStream::connect(self.clear).await.unwrap();
-        Client::new(stream).await
+    pub async fn connect_plaintext(&self) -> TestClient {
+        let stream = TcpStream::connect(self.plaintext).await.unwrap();
+        TestClient::new(stream).await
     }
 
-    pub async fn connect(&self) -> Client {
+    pub async fn connect(&self) -> TestClient {
         self.connect_to(self.tls).await
     }
 
-    pub async fn connect_to(&self, address: SocketAddr) -> Client {
+    pub async fn connect_to(&self, address: SocketAddr) -> TestClient {
         let stream = TcpStream::connect(address).await.unwrap();
         stream.set_nodelay(true).unwrap();
         let name = ServerName::try_from(HOST).unwrap();
-        Client::new(self.connector.connect(name, stream).await.unwrap()).await
+        TestClient::new(self.connector.connect(name, stream).await.unwrap()).await
     }
 
-    pub async fn sign_on(&self, name: &str) -> Client {
+    pub async fn login(&self, name: &str) -> TestClient {
         let mut client = self.connect().await;
-        let answer = client.sign_on(name).await;
-        assert!(answer.starts_with("+OK"), "{answer}");
+        let response = client.login(name).await;
+        assert!(response.starts_with("+OK"), "{response}");
         client
     }
 
     /// Performs the TLS handshake after STLS has succeeded.
-    pub async fn upgrade(&self, client: Client) -> Client {
+    pub async fn upgrade(&self, client: TestClient) -> TestClient {
         let name = ServerName::try_from(HOST).unwrap();
         let stream = self.connector.connect(name, client.stream).await.unwrap();
-        Client { stream: Box::new(stream), ..Client::empty() }
+        TestClient { stream: Box::new(stream), ..TestClient::empty() }
     }
 }
 
 pub trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
-pub struct Client {
+pub struct TestClient {
     pub stream: Box<dyn Io>,
     pub greeting: String,
     buffer: Vec<u8>,
 }
 
-impl Client {
+impl TestClient {
     fn empty() -> Self {
         Self { stream: Box::new(tokio::io::empty()), greeting: String::new(), buffer: vec![] }
     }
 
     async fn new(stream: impl Io + 'static) -> Self {
         let mut client = Self { stream: Box::new(stream), ..Self::empty() };
-        client.greeting = client.line().await.unwrap_or_default();
+        client.greeting = client.read_line().await.unwrap_or_default();
         client
     }
 
@@ -285,14 +290,14 @@ impl Client {
     }
 
     /// Returns the next line without its CRLF, or `None` when the connection is closed.
-    pub async fn line(&mut self) -> Option<String> {
+    pub async fn read_line(&mut self) -> Option<String> {
         loop {
             if let Some(at) = self.buffer.windows(2).position(|pair| pair == b"\r\n") {
                 let line: Vec<u8> = self.buffer.drain(..at + 2).collect();
                 return Some(String::from_utf8_lossy(&line[..at]).into_owned());
             }
             let mut chunk = vec![0; 64 * 1024];
-            let read = timeout(PATIENCE, self.stream.read(&mut chunk)).await;
+            let read = timeout(TEST_TIMEOUT, self.stream.read(&mut chunk)).await;
             match read.expect("the server says nothing") {
                 Ok(count) if count > 0 => self.buffer.extend_from_slice(&chunk[..count]),
                 _ => return None,
@@ -301,16 +306,16 @@ impl Client {
     }
 
     /// Sends a command and reads a single-line response.
-    pub async fn say(&mut self, line: &str) -> String {
+    pub async fn command(&mut self, line: &str) -> String {
         self.send(format!("{line}\r\n").as_bytes()).await;
-        self.line().await.unwrap_or_default()
+        self.read_line().await.unwrap_or_default()
     }
 
     /// Sends a command and reads a multi-line response, without its terminator.
-    pub async fn lines(&mut self, line: &str) -> Vec<String> {
-        let mut all = vec![self.say(line).await];
+    pub async fn multiline_command(&mut self, line: &str) -> Vec<String> {
+        let mut all = vec![self.command(line).await];
         if all[0].starts_with("+OK") {
-            while let Some(line) = self.line().await {
+            while let Some(line) = self.read_line().await {
                 if line == "." {
                     break;
                 }
@@ -320,16 +325,16 @@ impl Client {
         all
     }
 
-    pub async fn sign_on(&mut self, name: &str) -> String {
-        let answer = self.say(&format!("USER {name}")).await;
-        assert!(answer.starts_with("+OK"), "{answer}");
-        self.say(&format!("PASS {PASSWORD}")).await
+    pub async fn login(&mut self, name: &str) -> String {
+        let response = self.command(&format!("USER {name}")).await;
+        assert!(response.starts_with("+OK"), "{response}");
+        self.command(&format!("PASS {PASSWORD}")).await
     }
 
     /// Reads until the connection is closed.
-    pub async fn end(&mut self) -> String {
+    pub async fn read_to_end(&mut self) -> String {
         let mut all = String::new();
-        while let Some(line) = self.line().await {
+        while let Some(line) = self.read_line().await {
             all.push_str(&line);
             all.push('\n');
         }

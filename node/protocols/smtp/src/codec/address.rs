@@ -23,21 +23,21 @@ pub struct Address {
 pub struct Path {
     pub address: Address,
     /// The path contains non-ASCII characters and therefore requires the SMTPUTF8 parameter.
-    pub international: bool,
+    pub is_international: bool,
     /// The path has no domain. The address has an empty domain until the session qualifies it.
-    pub bare: bool,
+    pub unqualified: bool,
 }
 
 impl Path {
     /// Parses the address of a MAIL or RCPT command. The domain is optional, because devices and
     /// scripts omit it.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let bare = || {
+        let unqualified = || {
             let fits = (1..=MAX_PATH).contains(&text.len()) && is_dot_string(text);
             let address = Address { local: text.to_owned(), domain: String::new() };
-            fits.then(|| Self { address, international: !text.is_ascii(), bare: true })
+            fits.then(|| Self { address, is_international: !text.is_ascii(), unqualified: true })
         };
-        Address::parse(text).or_else(bare)
+        Address::parse(text).or_else(unqualified)
     }
 }
 
@@ -59,7 +59,7 @@ impl Address {
             return None;
         }
         let address = Self { local, domain };
-        Some(Path { address, international: !text.is_ascii(), bare: false })
+        Some(Path { address, is_international: !text.is_ascii(), unqualified: false })
     }
 
     /// Returns the local part as it appears in a path, quoted if necessary.
@@ -84,7 +84,7 @@ impl Address {
 
     /// Returns the address with the local part quoted if its dots require it, for parsers that
     /// accept only the strict syntax.
-    pub fn strict(&self) -> String {
+    pub fn to_strict_string(&self) -> String {
         if self.is_strict() {
             self.to_string()
         } else {

@@ -5,7 +5,7 @@ use std::fmt;
 use base64::{Engine, engine::general_purpose::STANDARD};
 
 use super::{
-    Path, Refused, Reply,
+    Path, Rejection, Reply,
     address::{MAX_DOMAIN, is_domain},
     parameter::{MailParameters, RcptParameters},
 };
@@ -18,12 +18,12 @@ pub struct HeloName(String);
 
 impl HeloName {
     fn parse(text: &str) -> Self {
-        let shown = |c: char| match c {
+        let sanitise = |c: char| match c {
             ' ' | '\t' => '_',
             c if c.is_ascii_alphanumeric() || "-._:[]".contains(c) => c,
             _ => '?',
         };
-        let name: String = text.trim().chars().take(MAX_DOMAIN).map(shown).collect();
+        let name: String = text.trim().chars().take(MAX_DOMAIN).map(sanitise).collect();
         Self(if name.is_empty() { "unknown".to_owned() } else { name })
     }
 }
@@ -100,7 +100,7 @@ pub enum Command {
 
 impl Command {
     /// Parses a command line without its CRLF. The error contains the reply to send.
-    pub fn parse(line: &[u8]) -> Result<Self, Refused> {
+    pub fn parse(line: &[u8]) -> Result<Self, Rejection> {
         // Invalid UTF-8 becomes the replacement character, which no address may contain.
         let line = String::from_utf8_lossy(line);
         let line = line.trim_matches([' ', '\t']);
@@ -135,23 +135,24 @@ impl Command {
     }
 }
 
-fn mail_from(rest: &str) -> Result<Command, Refused> {
+fn mail_from(rest: &str) -> Result<Command, Rejection> {
     let (path, rest) = path(keyword(rest, "FROM")?).ok_or(Reply::BadSender)?;
     let path = match path {
         "" => None,
         path => Some(Path::parse(path).ok_or(Reply::BadSender)?),
     };
     let parameters = MailParameters::parse(rest)?;
-    if path.as_ref().is_some_and(|path| path.international) && !parameters.utf8 {
+    if path.as_ref().is_some_and(|path| path.is_international) && !parameters.utf8 {
         return Err(Reply::NeedsUtf8.into());
     }
     Ok(Command::MailFrom(MailFrom { path, parameters }))
 }
 
-fn rcpt_to(rest: &str) -> Result<Command, Refused> {
+fn rcpt_to(rest: &str) -> Result<Command, Rejection> {
     let (path, rest) = path(keyword(rest, "TO")?).ok_or(Reply::BadRecipient)?;
     let path = Path::parse(path).ok_or(Reply::BadRecipient)?;
-    let bare_postmaster = path.bare && path.address.local().eq_ignore_ascii_case("postmaster");
+    let bare_postmaster =
+        path.unqualified && path.address.local().eq_ignore_ascii_case("postmaster");
     let parameters = RcptParameters::parse(rest)?;
     Ok(Command::RcptTo(RcptTo { path, bare_postmaster, parameters }))
 }
@@ -180,11 +181,11 @@ fn path(text: &str) -> Option<(&str, &str)> {
     let named = inner.split_once(" <").filter(|(name, _)| is_name(name));
     let doubled = || text.starts_with("<<").then_some(0);
     if let Some(at) = named.map(|(name, _)| name.len() + 1).or_else(doubled) {
-        let (path, rest) = angle(inner.get(at..)?)?;
+        let (path, rest) = split_angle_addr(inner.get(at..)?)?;
         return Some((path, rest.strip_prefix('>').unwrap_or(rest)));
     }
     if text.starts_with('<') {
-        return angle(text);
+        return split_angle_addr(text);
     }
     let end = text.find([' ', '\t']).unwrap_or(text.len());
     let (path, rest) = text.split_at_checked(end)?;
@@ -192,7 +193,7 @@ fn path(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the text between the angle brackets and the remaining input.
-fn angle(text: &str) -> Option<(&str, &str)> {
+fn split_angle_addr(text: &str) -> Option<(&str, &str)> {
     let inner = text.strip_prefix('<')?;
     let (mut quoted, mut escaped) = (false, false);
     let end = inner.char_indices().find_map(|(at, c)| {

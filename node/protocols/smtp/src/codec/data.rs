@@ -6,7 +6,7 @@
 
 /// The reason why message data is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flaw {
+pub enum DataError {
     /// The message contains a NUL byte.
     Nul,
     /// The message exceeds the size limit.
@@ -17,71 +17,71 @@ pub enum Flaw {
 
 /// Accumulates a message and normalises its line endings to CRLF.
 #[derive(Debug)]
-struct Text {
+struct MessageBuffer {
     bytes: Vec<u8>,
     max: u64,
     /// The number of trailing CRs not yet appended. If an LF follows, they form a single line
     /// ending, as produced by clients that convert line endings twice.
-    returns: usize,
-    flaw: Option<Flaw>,
+    pending_crs: usize,
+    error: Option<DataError>,
 }
 
-impl Text {
+impl MessageBuffer {
     fn new(max: u64) -> Self {
-        Self { bytes: Vec::new(), max, returns: 0, flaw: None }
+        Self { bytes: Vec::new(), max, pending_crs: 0, error: None }
     }
 
-    fn flawed(&mut self, flaw: Flaw) {
-        self.flaw.get_or_insert(flaw);
+    fn fail(&mut self, error: DataError) {
+        self.error.get_or_insert(error);
         self.bytes = Vec::new();
     }
 
-    fn keep(&mut self, bytes: &[u8]) {
-        if self.flaw.is_none() && (self.bytes.len() + bytes.len()) as u64 > self.max {
-            self.flawed(Flaw::TooLarge);
+    fn append(&mut self, bytes: &[u8]) {
+        if self.error.is_none() && (self.bytes.len() + bytes.len()) as u64 > self.max {
+            self.fail(DataError::TooLarge);
         }
-        if self.flaw.is_none() {
+        if self.error.is_none() {
             self.bytes.extend_from_slice(bytes);
         }
     }
 
     /// Appends one line ending for each pending CR that no LF followed.
-    fn end_returns(&mut self) {
-        while self.returns > 0 && self.flaw.is_none() {
-            self.returns -= 1;
-            self.keep(b"\r\n");
+    fn flush_pending_crs(&mut self) {
+        while self.pending_crs > 0 && self.error.is_none() {
+            self.pending_crs -= 1;
+            self.append(b"\r\n");
         }
-        self.returns = 0;
+        self.pending_crs = 0;
     }
 
     /// Processes a CR, LF or NUL byte.
     fn push(&mut self, byte: u8) {
         match byte {
-            b'\r' => self.returns += 1,
+            b'\r' => self.pending_crs += 1,
             b'\n' => {
-                self.returns = 0;
-                self.keep(b"\r\n");
+                self.pending_crs = 0;
+                self.append(b"\r\n");
             }
             _ => {
-                self.end_returns();
-                self.flawed(Flaw::Nul);
+                self.flush_pending_crs();
+                self.fail(DataError::Nul);
             }
         }
     }
 
     /// Appends a run of bytes that contains no CR, LF or NUL.
     fn push_plain(&mut self, run: &[u8]) {
-        if self.returns > 0 {
-            self.end_returns();
+        if self.pending_crs > 0 {
+            self.flush_pending_crs();
         }
-        self.keep(run);
+        self.append(run);
     }
 
     /// Returns the message, adding the final CRLF if it is missing.
-    fn finish(mut self) -> Result<Vec<u8>, Flaw> {
-        self.end_returns();
-        if let Some(flaw) = self.flaw {
-            return Err(flaw);
+    fn finish(mut self) -> Result<Vec<u8>, DataError> {
+        self.flush_pending_crs();
+        if let Some(error) = self.error {
+            return Err(error);
         }
         if !self.bytes.is_empty() && !self.bytes.ends_with(b"\r\n") {
             self.bytes.extend_from_slice(b"\r\n");
@@ -91,12 +91,12 @@ impl Text {
 }
 
 /// Returns the number of bytes before the next CR, LF or NUL.
-fn plain(input: &[u8]) -> usize {
+fn plain_run_len(input: &[u8]) -> usize {
     input.iter().position(|b| matches!(b, b'\r' | b'\n' | 0)).unwrap_or(input.len())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum At {
+enum DataState {
     /// After a CRLF, or at the start of the data.
     LineStart,
     /// After a dot at the start of a line.
@@ -114,20 +114,20 @@ enum At {
 /// Reads the data that follows DATA, up to CRLF.CRLF.
 #[derive(Debug)]
 pub struct DataReader {
-    text: Text,
-    at: At,
+    text: MessageBuffer,
+    state: DataState,
     /// The most recently received bytes.
     tail: Vec<u8>,
 }
 
 /// The number of bytes needed to recognise an end-of-data sequence with non-standard line endings,
 /// including the preceding byte.
-const TAIL: usize = 6;
+const TAIL_LEN: usize = 6;
 
 impl DataReader {
     /// Creates a reader for a message of at most `max` bytes.
     pub fn new(max: u64) -> Self {
-        Self { text: Text::new(max), at: At::LineStart, tail: b"\r\n".to_vec() }
+        Self { text: MessageBuffer::new(max), state: DataState::LineStart, tail: b"\r\n".to_vec() }
     }
 
     /// Consumes input. Returns the number of bytes consumed and whether the last of them ended the
@@ -135,63 +135,64 @@ impl DataReader {
     pub fn feed(&mut self, input: &[u8]) -> (usize, bool) {
         let mut rest = input;
         while let Some((&byte, tail)) = rest.split_first() {
-            match (self.at, byte) {
-                (At::LineStart, b'.') => self.at = At::Dot,
-                (At::Dot, b'\r') => self.at = At::DotCr,
-                (At::DotCr, b'\n') => return (input.len() - tail.len(), true),
-                (At::DotCr, _) => {
+            match (self.state, byte) {
+                (DataState::LineStart, b'.') => self.state = DataState::Dot,
+                (DataState::Dot, b'\r') => self.state = DataState::DotCr,
+                (DataState::DotCr, b'\n') => return (input.len() - tail.len(), true),
+                (DataState::DotCr, _) => {
                     // `.CR` without LF is a line that consists of a dot and has a non-standard line
                     // ending.
                     self.text.push_plain(b".");
                     self.text.push(b'\r');
-                    self.at = At::Inside;
+                    self.state = DataState::Inside;
                     continue;
                 }
-                (At::Dot, b'\n') => {
+                (DataState::Dot, b'\n') => {
                     self.text.push_plain(b".");
-                    self.at = At::Inside;
+                    self.state = DataState::Inside;
                     continue;
                 }
-                (At::BareStart, b'.') => self.at = At::BareDot,
-                (At::BareDot, _) => {
+                (DataState::BareStart, b'.') => self.state = DataState::BareDot,
+                (DataState::BareDot, _) => {
                     // The first of two dots is dot-stuffing. A single dot is data from a client
                     // that does not treat a bare LF as a line ending.
                     self.text.push_plain(b".");
-                    self.at = At::Inside;
+                    self.state = DataState::Inside;
                     if byte != b'.' {
                         continue;
                     }
                 }
                 _ => {
-                    let run = plain(rest);
+                    let run = plain_run_len(rest);
                     if run > 0 {
                         self.text.push_plain(rest.get(..run).unwrap_or(rest));
-                        self.at = At::Inside;
+                        self.state = DataState::Inside;
                         rest = rest.get(run..).unwrap_or_default();
                         continue;
                     }
-                    self.at = match byte {
-                        b'\n' if self.text.returns > 0 => At::LineStart,
-                        b'\n' => At::BareStart,
-                        _ => At::Inside,
+                    self.state = match byte {
+                        b'\n' if self.text.pending_crs > 0 => DataState::LineStart,
+                        b'\n' => DataState::BareStart,
+                        _ => DataState::Inside,
                     };
                     self.text.push(byte);
                 }
             }
             rest = tail;
         }
-        self.remember(input);
+        self.update_tail(input);
         (input.len(), false)
     }
 
-    fn remember(&mut self, input: &[u8]) {
-        self.tail.extend_from_slice(input.get(input.len().saturating_sub(TAIL)..).unwrap_or(input));
-        self.tail.drain(..self.tail.len().saturating_sub(TAIL));
+    fn update_tail(&mut self, input: &[u8]) {
+        self.tail
+            .extend_from_slice(input.get(input.len().saturating_sub(TAIL_LEN)..).unwrap_or(input));
+        self.tail.drain(..self.tail.len().saturating_sub(TAIL_LEN));
     }
 
     /// Returns whether the last line is a dot that fails to end the data only because its line
     /// endings are not CRLF. If the client sends nothing more, it is waiting for the reply.
-    pub fn seems_ended(&self) -> bool {
+    pub fn has_bare_terminator(&self) -> bool {
         let is_end = |byte: &u8| matches!(byte, b'\r' | b'\n');
         let line = self.tail.iter().rposition(|byte| !is_end(byte)).unwrap_or(0);
         line + 1 < self.tail.len()
@@ -200,22 +201,22 @@ impl DataReader {
     }
 
     /// Returns the error detected so far. The data is still read to its end.
-    pub fn flaw(&self) -> Option<Flaw> {
-        self.text.flaw
+    pub fn error(&self) -> Option<DataError> {
+        self.text.error
     }
 
     /// Returns the number of bytes held in memory.
-    pub fn held(&self) -> usize {
+    pub fn buffered_len(&self) -> usize {
         self.text.bytes.len()
     }
 
     /// Frees the buffer. The rest of the message is read and discarded.
     pub fn drop_content(&mut self) {
-        self.text.flawed(Flaw::NoMemory);
+        self.text.fail(DataError::NoMemory);
     }
 
     /// Returns the message without dot-stuffing and without the end-of-data sequence.
-    pub fn finish(self) -> Result<Vec<u8>, Flaw> {
+    pub fn finish(self) -> Result<Vec<u8>, DataError> {
         self.text.finish()
     }
 }
@@ -223,27 +224,27 @@ impl DataReader {
 /// Reads the chunks that follow BDAT commands.
 #[derive(Debug)]
 pub struct ChunkReader {
-    text: Text,
-    left: u64,
+    text: MessageBuffer,
+    remaining: u64,
 }
 
 impl ChunkReader {
     /// Creates a reader for a message of at most `max` bytes.
     pub fn new(max: u64) -> Self {
-        Self { text: Text::new(max), left: 0 }
+        Self { text: MessageBuffer::new(max), remaining: 0 }
     }
 
     /// Prepares for a chunk of `size` octets.
     pub fn expect(&mut self, size: u64) {
-        self.left = size;
+        self.remaining = size;
     }
 
     /// Consumes input. Returns the number of bytes consumed and whether the chunk is complete.
     pub fn feed(&mut self, input: &[u8]) -> (usize, bool) {
-        let take = usize::try_from(self.left).unwrap_or(usize::MAX).min(input.len());
+        let take = usize::try_from(self.remaining).unwrap_or(usize::MAX).min(input.len());
         let mut rest = input.get(..take).unwrap_or_default();
         while let Some(&byte) = rest.first() {
-            let run = plain(rest);
+            let run = plain_run_len(rest);
             if run > 0 {
                 self.text.push_plain(rest.get(..run).unwrap_or(rest));
             } else {
@@ -251,27 +252,27 @@ impl ChunkReader {
             }
             rest = rest.get(run.max(1)..).unwrap_or_default();
         }
-        self.left -= take as u64;
-        (take, self.left == 0)
+        self.remaining -= take as u64;
+        (take, self.remaining == 0)
     }
 
     /// Returns the error detected so far.
-    pub fn flaw(&self) -> Option<Flaw> {
-        self.text.flaw
+    pub fn error(&self) -> Option<DataError> {
+        self.text.error
     }
 
     /// Returns the number of bytes held in memory.
-    pub fn held(&self) -> usize {
+    pub fn buffered_len(&self) -> usize {
         self.text.bytes.len()
     }
 
     /// Frees the buffer. The remaining chunks are read and discarded.
     pub fn drop_content(&mut self) {
-        self.text.flawed(Flaw::NoMemory);
+        self.text.fail(DataError::NoMemory);
     }
 
     /// Returns the complete message.
-    pub fn finish(self) -> Result<Vec<u8>, Flaw> {
+    pub fn finish(self) -> Result<Vec<u8>, DataError> {
         self.text.finish()
     }
 }

@@ -3,7 +3,7 @@
 //! These parameters are optional. An unusable value is ignored and never causes a rejection,
 //! because many clients copy arbitrary settings into them.
 
-use super::{Address, Refused, Reply, decode_xtext};
+use super::{Address, Rejection, Reply, decode_xtext};
 
 /// Maximum length of a MAIL or RCPT line in bytes: 512 (RFC 5321 §4.5.3.1.4) plus the allowances
 /// for SIZE (26), BODY (16), SMTPUTF8 (10), AUTH (500) and DSN (500 each), rounded up.
@@ -49,7 +49,7 @@ const MAX_ORCPT: usize = 500;
 /// The default for NOTIFY: FAILURE and DELAY.
 const DEFAULT_NOTIFY: u8 = 6;
 /// Maximum length of a parameter name that is echoed in a reply.
-const MAX_SHOWN: usize = 40;
+const MAX_ECHOED_NAME: usize = 40;
 
 /// Splits `text` into `NAME[=value]` pairs.
 fn pairs(text: &str) -> impl Iterator<Item = (String, &str)> {
@@ -61,14 +61,14 @@ fn pairs(text: &str) -> impl Iterator<Item = (String, &str)> {
 
 /// Rejects a parameter that the server did not advertise. It cannot be ignored, because it may
 /// change the meaning of the message.
-fn unknown(name: &str) -> Refused {
-    let word = name.chars().filter(char::is_ascii_graphic).take(MAX_SHOWN).collect();
-    Refused { reply: Reply::UnknownParameter, word: Some(word) }
+fn unknown_parameter(name: &str) -> Rejection {
+    let detail = name.chars().filter(char::is_ascii_graphic).take(MAX_ECHOED_NAME).collect();
+    Rejection { reply: Reply::UnknownParameter, detail: Some(detail) }
 }
 
 impl MailParameters {
     /// Parses the text after the path of a MAIL command.
-    pub fn parse(text: &str) -> Result<Self, Refused> {
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
         let mut parsed = Self::default();
         for (name, value) in pairs(text) {
             match name.as_str() {
@@ -79,8 +79,8 @@ impl MailParameters {
                 // trusts no client.
                 "AUTH" => {}
                 "RET" => parsed.return_full = value.eq_ignore_ascii_case("FULL"),
-                "ENVID" => parsed.envelope_id = plain(value, MAX_ENVID),
-                _ => return Err(unknown(&name)),
+                "ENVID" => parsed.envelope_id = decode_lenient(value, MAX_ENVID),
+                _ => return Err(unknown_parameter(&name)),
             }
         }
         Ok(parsed)
@@ -89,13 +89,13 @@ impl MailParameters {
 
 impl RcptParameters {
     /// Parses the text after the path of a RCPT command.
-    pub fn parse(text: &str) -> Result<Self, Refused> {
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
         let mut parsed = Self { notify: DEFAULT_NOTIFY, original: None };
         for (name, value) in pairs(text) {
             match name.as_str() {
                 "NOTIFY" => parsed.notify = notify(value).unwrap_or(DEFAULT_NOTIFY),
                 "ORCPT" => parsed.original = original(value),
-                _ => return Err(unknown(&name)),
+                _ => return Err(unknown_parameter(&name)),
             }
         }
         Ok(parsed)
@@ -107,11 +107,11 @@ fn size(value: &str) -> Option<u64> {
     is_number.then(|| value.parse().unwrap_or(u64::MAX))
 }
 
-fn body_type(value: &str) -> Result<BodyType, Refused> {
+fn body_type(value: &str) -> Result<BodyType, Rejection> {
     match value.to_ascii_uppercase().as_str() {
         "" | "7BIT" => Ok(BodyType::SevenBit),
         "8BITMIME" | "8BIT" => Ok(BodyType::EightBitMime),
-        other => Err(unknown(&format!("BODY={other}"))),
+        other => Err(unknown_parameter(&format!("BODY={other}"))),
     }
 }
 
@@ -133,16 +133,16 @@ fn notify(value: &str) -> Option<u8> {
 fn original(value: &str) -> Option<String> {
     let (kind, address) = value.split_once(';').unwrap_or(("rfc822", value));
     let is_atom = |b: u8| b.is_ascii_alphanumeric() || b == b'-';
-    let address = plain(address, MAX_ORCPT)?;
-    let fits = match kind.eq_ignore_ascii_case("rfc822") {
+    let address = decode_lenient(address, MAX_ORCPT)?;
+    let is_valid = match kind.eq_ignore_ascii_case("rfc822") {
         true => Address::parse(&address).is_some_and(|path| path.address.is_strict()),
         false => !kind.is_empty() && kind.bytes().all(is_atom),
     };
-    fits.then(|| format!("{kind};{address}"))
+    is_valid.then(|| format!("{kind};{address}"))
 }
 
 /// Decodes xtext, or returns the value unchanged if the client did not encode it.
-fn plain(value: &str, max: usize) -> Option<String> {
+fn decode_lenient(value: &str, max: usize) -> Option<String> {
     let as_given = || value.is_ascii().then(|| value.to_owned());
     decode_xtext(value).or_else(as_given).filter(|text| (1..=max).contains(&text.len()))
 }

@@ -28,7 +28,7 @@ replies! {
     /// The reply to QUIT.
     Bye = 221, "2.0.0", "bye";
     /// Authentication succeeded.
-    SignedOn = 235, "2.7.0", "signed on";
+    AuthSucceeded = 235, "2.7.0", "signed on";
     /// The command succeeded.
     Ok = 250, "2.0.0", "ok";
     /// The sender was accepted.
@@ -39,7 +39,7 @@ replies! {
     Accepted = 250, "2.0.0", "message accepted";
     /// A quorum has the message on disk, but the store of a mailbox is unreachable, so its copy
     /// waits in the spool.
-    AcceptedWaiting = 250, "2.0.0", "message accepted; it waits here for a mailbox that cannot be reached at the moment";
+    AcceptedQueued = 250, "2.0.0", "message accepted; it waits here for a mailbox that cannot be reached at the moment";
     /// The reply to ETRN.
     QueueStarted = 250, "2.0.0", "what waits for this domain is sent now";
     /// The reply to a BDAT chunk other than the last.
@@ -49,31 +49,31 @@ replies! {
     /// The reply to DATA.
     StartMail = 354, "", "end with <CRLF>.<CRLF>";
     /// The server is shutting down and closes the connection.
-    Stopping = 421, "4.3.2", "service is stopping";
+    ShuttingDown = 421, "4.3.2", "service is stopping";
     /// The client timed out, and the server closes the connection.
-    TooSlow = 421, "4.4.2", "waited too long";
+    Timeout = 421, "4.4.2", "waited too long";
     /// The connection limit is reached, and the server closes the connection.
     TooManyConnections = 421, "4.7.0", "too many connections";
     /// The per-user connection limit is reached, and the server closes the connection.
-    TooManyOfUser = 421, "4.7.0", "too many connections of this user";
+    TooManyUserConnections = 421, "4.7.0", "too many connections of this user";
     /// The error limit is reached, and the server closes the connection.
     TooManyErrors = 421, "4.7.0", "too many errors";
     /// The limit on unknown recipients is reached, and the server closes the connection.
-    TooManyUnknown = 421, "4.7.0", "too many unknown recipients";
+    TooManyUnknownRecipients = 421, "4.7.0", "too many unknown recipients";
     /// The command limit is reached, and the server closes the connection.
     TooManyCommands = 421, "4.7.0", "too many commands without a message";
     /// The authenticated account was disabled, and the server closes the connection.
-    AccountOver = 421, "4.7.0", "the account is no longer enabled";
+    AccountDisabled = 421, "4.7.0", "the account is no longer enabled";
     /// The session's credentials or rights were revoked, and the server closes the connection.
-    SignOnOver = 421, "4.7.0", "the password or the rights of the account were changed, sign on anew";
+    AuthRevoked = 421, "4.7.0", "the password or the rights of the account were changed, sign on anew";
     /// The virus scanner is unavailable or too slow.
-    ScannerAway = 451, "4.7.1", "mail cannot be checked for viruses at the moment, try again later";
+    ScannerUnavailable = 451, "4.7.1", "mail cannot be checked for viruses at the moment, try again later";
     /// Content filtering timed out.
-    NotJudged = 451, "4.7.1", "this message could not be checked in time, try again later";
+    FilterTimeout = 451, "4.7.1", "this message could not be checked in time, try again later";
     /// The other server of a split domain did not answer the recipient callout.
-    ElsewhereAway = 451, "4.4.1", "the server that may have this address does not answer at the moment, try again";
+    CalloutFailed = 451, "4.4.1", "the server that may have this address does not answer at the moment, try again";
     /// The user has reached the limit on external recipients.
-    TooManyOutside = 451, "4.7.1", "you have written to too many recipients outside: try again later, or ask your administrator";
+    OutboundLimitExceeded = 451, "4.7.1", "you have written to too many recipients outside: try again later, or ask your administrator";
     /// The store has no quorum or no leader, or a disk has failed.
     StoreUnavailable = 451, "4.3.0", "mail storage is not available at the moment, try again";
     /// The disk is full.
@@ -85,11 +85,11 @@ replies! {
     /// The transaction has reached the recipient limit.
     TooManyRecipients = 452, "4.5.3", "too many recipients, send the rest in another transaction";
     /// The directory is unavailable.
-    SignOnUnavailable = 454, "4.7.0", "sign-on is not available at the moment, try again later";
+    AuthUnavailable = 454, "4.7.0", "sign-on is not available at the moment, try again later";
     /// The server has no certificate.
     TlsUnavailable = 454, "4.7.0", "TLS is not available";
     /// ETRN named a domain that is not routed to another server.
-    NotKeptHere = 459, "4.7.1", "mail for this domain is not kept for another server here";
+    EtrnNotAllowed = 459, "4.7.1", "mail for this domain is not kept for another server here";
     /// The command is not recognised.
     UnknownCommand = 500, "5.5.2", "command not recognised";
     /// The command line exceeds the length limit.
@@ -117,45 +117,45 @@ replies! {
     /// A command contains a bare CR or LF.
     BareLineEnding = 521, "5.5.2", "lines end with CR LF";
     /// The command requires authentication.
-    SignOnRequired = 530, "5.7.0", "sign on first";
+    AuthRequired = 530, "5.7.0", "sign on first";
     /// The command requires TLS.
     TlsRequired = 530, "5.7.0", "STARTTLS first";
     /// Authentication failed. The reply does not distinguish a wrong name, a wrong password and
     /// other causes.
-    SignOnFailed = 535, "5.7.8", "sign-on failed";
+    AuthFailed = 535, "5.7.8", "sign-on failed";
     /// The password is correct but must be changed.
     PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it on the web pages first";
     /// The recipient is unknown.
     NoSuchMailbox = 550, "5.1.1", "no such mailbox";
     /// The leaver policy rejects mail for this recipient.
-    HasLeft = 550, "5.1.6", "this person has left, mail is no longer taken";
+    RecipientHasLeft = 550, "5.1.6", "this person has left, mail is no longer taken";
     /// The message failed DMARC, and the policy of the From domain is to reject it.
-    NotFromThere = 550, "5.7.1", "this domain wants mail refused that it has neither sent nor signed";
+    DmarcRejected = 550, "5.7.1", "this domain wants mail refused that it has neither sent nor signed";
     /// The spam score reached the rejection threshold.
-    LooksLikeSpam = 550, "5.7.1", "this looks like spam; if it is none, write to postmaster here";
+    SpamRejected = 550, "5.7.1", "this looks like spam; if it is none, write to postmaster here";
     /// A block list or an administrator's rule rejected the message.
-    NotWanted = 550, "5.7.1", "mail of this sender is not wanted here; write to postmaster if that is wrong";
+    SenderBlocked = 550, "5.7.1", "mail of this sender is not wanted here; write to postmaster if that is wrong";
     /// A virus scanner reported a virus.
-    HasVirus = 550, "5.7.1", "a virus scanner has found something in this message";
+    VirusFound = 550, "5.7.1", "a virus scanner has found something in this message";
     /// The message has an attachment of a blocked type.
-    HasProgram = 550, "5.7.1", "attachments of this kind are not taken, as they can do harm";
+    AttachmentBlocked = 550, "5.7.1", "attachments of this kind are not taken, as they can do harm";
     /// The address accepts only DMARC and TLS reports, and the message is neither.
-    NoReport = 550, "5.7.1", "this address takes reports of mail servers only";
+    NotAReport = 550, "5.7.1", "this address takes reports of mail servers only";
     /// The account is locked for sending because it far exceeded its limit on external recipients.
     SendingLocked = 550, "5.7.1", "your account has tried to write to far too many recipients outside and is locked for that: ask your administrator";
     /// The recipient domain is not local, and the client has not authenticated.
     RelayDenied = 550, "5.7.1", "relaying denied";
     /// The From or Sender field contains an address that the user does not own.
-    FromNotYours = 550, "5.7.1", "From or Sender is not an address of yours";
+    FromNotOwned = 550, "5.7.1", "From or Sender is not an address of yours";
     /// The account is restricted to its own domain, and the address resolves to an external
     /// recipient.
     OwnDomainOnly = 550, "5.7.1", "your account sends mail inside its own domain only, and this address leads outside";
     /// The list or user accepts mail only from certain senders, and the authenticated sender is not
     /// among them.
-    MayNotWrite = 550, "5.7.1", "only some people may write to this address: ask its owner or your administrator";
+    RecipientRestricted = 550, "5.7.1", "only some people may write to this address: ask its owner or your administrator";
     /// The recipient accepts mail only from its own domain or from authenticated users. External
     /// senders get no further detail.
-    NotFromOutside = 550, "5.7.1", "this address does not take mail from outside";
+    ExternalSenderDenied = 550, "5.7.1", "this address does not take mail from outside";
     /// The mailbox is over quota.
     MailboxFull = 552, "5.2.2", "mailbox full";
     /// The message exceeds the server's size limit.
@@ -163,7 +163,7 @@ replies! {
     /// The message exceeds the account's size limit.
     TooLargeForAccount = 552, "5.3.4", "message is larger than your account may send";
     /// The user does not own the envelope sender address.
-    SenderNotYours = 553, "5.7.1", "sender is not an address of yours";
+    SenderNotOwned = 553, "5.7.1", "sender is not an address of yours";
     /// The address is not ASCII, and the client did not specify SMTPUTF8.
     NeedsUtf8 = 553, "5.6.7", "address needs SMTPUTF8";
     /// No RCPT was accepted.
@@ -171,7 +171,7 @@ replies! {
     /// The message has too many Received fields, or an alias expansion does not terminate.
     Loop = 554, "5.4.6", "mail loop";
     /// The client is waiting for a reply after a dot that is not a valid end-of-data sequence.
-    NotEnded = 554, "5.6.0", "a message ends with CR LF . CR LF, and this one has no such end";
+    BadEndOfData = 554, "5.6.0", "a message ends with CR LF . CR LF, and this one has no such end";
     /// The message contains a NUL byte.
     NulInMessage = 554, "5.6.0", "message has a NUL";
     /// The header exceeds the size limit.
@@ -179,30 +179,30 @@ replies! {
     /// The header of a submitted message is malformed.
     BadHeader = 554, "5.6.0", "message header is malformed";
     /// A submitted message repeats a field that must be unique, such as From.
-    DoubleField = 554, "5.6.0", "message has From, Sender, Date or Message-ID more than once";
+    DuplicateField = 554, "5.6.0", "message has From, Sender, Date or Message-ID more than once";
     /// A MAIL or RCPT parameter is not recognised.
     UnknownParameter = 555, "5.5.4", "parameter not recognised";
 }
 
 /// The rejection of a command or a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct Rejection {
     /// The reply to send.
     pub reply: Reply,
     /// Text appended to the reply that names the cause or a remedy.
-    pub word: Option<String>,
+    pub detail: Option<String>,
 }
 
-impl Refused {
+impl Rejection {
     /// Creates a rejection whose detail names the cause or a remedy.
-    pub fn new(reply: Reply, word: impl Into<String>) -> Self {
-        Self { reply, word: Some(word.into()) }
+    pub fn new(reply: Reply, detail: impl Into<String>) -> Self {
+        Self { reply, detail: Some(detail.into()) }
     }
 }
 
-impl From<Reply> for Refused {
+impl From<Reply> for Rejection {
     fn from(reply: Reply) -> Self {
-        Self { reply, word: None }
+        Self { reply, detail: None }
     }
 }
 
@@ -218,13 +218,14 @@ impl Reply {
     /// Appends the reply as one line with a detail, such as the offending parameter or address.
     /// Characters that are not allowed in a reply (RFC 5321 §4.2) are removed, and an overlong line
     /// is truncated.
-    pub fn write_with(self, word: Option<&str>, out: &mut Vec<u8>) {
+    pub fn write_with(self, detail: Option<&str>, out: &mut Vec<u8>) {
         let (code, enhanced, text) = self.parts();
         let gap = if enhanced.is_empty() { "" } else { " " };
-        let word = word
-            .map(|word| if self.is_error() { format!(": {word}") } else { format!(" ({word})") });
-        let word = word.unwrap_or_default();
-        let printable = word.chars().filter(|c| *c == ' ' || c.is_ascii_graphic());
+        let detail = detail.map(|detail| {
+            if self.is_error() { format!(": {detail}") } else { format!(" ({detail})") }
+        });
+        let detail = detail.unwrap_or_default();
+        let printable = detail.chars().filter(|c| *c == ' ' || c.is_ascii_graphic());
         let line = format!("{code} {enhanced}{gap}{text}");
         out.extend(line.chars().chain(printable).take(MAX_LINE).map(|c| c as u8));
         out.extend_from_slice(b"\r\n");

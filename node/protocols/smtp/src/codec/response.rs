@@ -3,15 +3,15 @@
 //! would be sent repeatedly.
 
 /// Maximum size of a reply in bytes, over all its lines.
-const MAX_ANSWER: usize = 64 * 1024;
+const MAX_RESPONSE_SIZE: usize = 64 * 1024;
 /// Maximum number of lines kept from one reply.
 const MAX_LINES: usize = 128;
 /// Maximum number of bytes read from an unterminated line.
-const MAX_REST: usize = 1000;
+const MAX_PARTIAL_LINE: usize = 1000;
 
 /// A complete reply from a next hop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Response {
+pub struct SmtpResponse {
     /// The reply code of the first line.
     pub code: u16,
     /// The lines without code and separator. This text is untrusted and must be escaped for
@@ -19,7 +19,7 @@ pub struct Response {
     pub lines: Vec<String>,
 }
 
-impl Response {
+impl SmtpResponse {
     /// Returns whether the code is 2xx.
     pub fn is_positive(&self) -> bool {
         (200..300).contains(&self.code)
@@ -63,42 +63,42 @@ impl Response {
 #[derive(Debug, Default)]
 pub struct ResponseReader {
     /// The number of bytes of the buffer that have been scanned.
-    seen: usize,
+    scanned: usize,
     /// The number of bytes of the current reply that have been removed from the buffer.
-    taken: usize,
+    consumed: usize,
     code: u16,
     lines: Vec<String>,
     /// The peer has sent a reply code and therefore speaks SMTP. Later lines without a code are
     /// skipped.
-    speaks: bool,
+    seen_code: bool,
 }
 
 impl ResponseReader {
     /// Removes the next reply from `buffer` and returns it, or `None` if more input is needed. The
     /// error describes the protocol violation.
-    pub fn next(&mut self, buffer: &mut Vec<u8>) -> Result<Option<Response>, &'static str> {
+    pub fn next(&mut self, buffer: &mut Vec<u8>) -> Result<Option<SmtpResponse>, &'static str> {
         loop {
-            let found = buffer.iter().skip(self.seen).position(|byte| *byte == b'\n');
-            let end = found.map_or(buffer.len(), |at| self.seen + at);
-            if self.taken + end > MAX_ANSWER {
+            let found = buffer.iter().skip(self.scanned).position(|byte| *byte == b'\n');
+            let end = found.map_or(buffer.len(), |at| self.scanned + at);
+            if self.consumed + end > MAX_RESPONSE_SIZE {
                 return Err("its answer has no end");
             }
             if found.is_none() {
-                self.seen = end;
+                self.scanned = end;
                 return Ok(None);
             }
             let line: Vec<u8> = buffer.drain(..=end).collect();
-            (self.seen, self.taken) = (0, self.taken + line.len());
-            if self.add(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']))? {
+            (self.scanned, self.consumed) = (0, self.consumed + line.len());
+            if self.add_line(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']))? {
                 return Ok(self.take());
             }
         }
     }
 
     /// Returns the part of a reply that was received before the connection failed or timed out.
-    pub fn rest(&mut self, buffer: &mut Vec<u8>) -> Option<Response> {
+    pub fn take_partial(&mut self, buffer: &mut Vec<u8>) -> Option<SmtpResponse> {
         // The beginning of an unterminated line is sufficient.
-        buffer.truncate(MAX_REST);
+        buffer.truncate(MAX_PARTIAL_LINE);
         if !buffer.is_empty() {
             buffer.push(b'\n');
         }
@@ -106,11 +106,11 @@ impl ResponseReader {
     }
 
     /// Adds a line to the current reply and returns whether it was the last line.
-    fn add(&mut self, line: &str) -> Result<bool, &'static str> {
-        let Some((code, rest)) = split(line) else {
-            return if self.speaks { Ok(false) } else { Err("it does not speak SMTP") };
+    fn add_line(&mut self, line: &str) -> Result<bool, &'static str> {
+        let Some((code, rest)) = split_code(line) else {
+            return if self.seen_code { Ok(false) } else { Err("it does not speak SMTP") };
         };
-        self.speaks = true;
+        self.seen_code = true;
         if self.lines.is_empty() {
             self.code = code;
         }
@@ -120,15 +120,15 @@ impl ResponseReader {
         Ok(!rest.starts_with('-'))
     }
 
-    fn take(&mut self) -> Option<Response> {
-        self.taken = 0;
+    fn take(&mut self) -> Option<SmtpResponse> {
+        self.consumed = 0;
         let lines = std::mem::take(&mut self.lines);
-        (!lines.is_empty()).then_some(Response { code: self.code, lines })
+        (!lines.is_empty()).then_some(SmtpResponse { code: self.code, lines })
     }
 }
 
 /// Splits a line into its three-digit code and the remaining text.
-fn split(line: &str) -> Option<(u16, &str)> {
+fn split_code(line: &str) -> Option<(u16, &str)> {
     let (code, rest) = line.split_at_checked(3)?;
     let digits = code.bytes().all(|byte| byte.is_ascii_digit());
     let fits = digits && !rest.starts_with(|c: char| c.is_ascii_digit());

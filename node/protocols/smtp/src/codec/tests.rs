@@ -10,7 +10,7 @@ fn reply(line: &str) -> Option<Reply> {
 }
 
 #[test]
-fn commands_are_read_or_get_the_reply_that_they_deserve() {
+fn commands_parse_or_get_the_correct_error_reply() {
     for (line, expected) in [
         ("EHLO mail.example.test", None),
         ("ehlo [192.0.2.1]", None),
@@ -58,7 +58,7 @@ fn commands_are_read_or_get_the_reply_that_they_deserve() {
 }
 
 #[test]
-fn clients_call_themselves_anything_and_it_breaks_no_header() {
+fn helo_names_are_sanitised() {
     for (line, shown) in [
         (&b"EHLO mail.example.test"[..], "mail.example.test"),
         (b"HELO My Scanner", "My_Scanner"),
@@ -81,7 +81,7 @@ fn clients_call_themselves_anything_and_it_breaks_no_header() {
 
 /// These forms are sent by real devices, scripts and clients.
 #[test]
-fn paths_are_taken_as_they_are_meant() {
+fn non_standard_paths_are_accepted() {
     for line in [
         "MAIL FROM:<raid@x.test>",
         "MAIL FROM:raid@x.test",
@@ -108,14 +108,14 @@ fn paths_are_taken_as_they_are_meant() {
         [("RCPT TO:scanner", true), ("RCPT TO:<scanner>", true), ("RCPT TO:scanner@x.test", false)]
     {
         match Command::parse(line.as_bytes()) {
-            Ok(Command::RcptTo(rcpt)) => assert_eq!(rcpt.path.bare, bare, "{line:?}"),
+            Ok(Command::RcptTo(rcpt)) => assert_eq!(rcpt.path.unqualified, bare, "{line:?}"),
             other => panic!("{line:?}: {other:?}"),
         }
     }
 }
 
 #[test]
-fn parameters_that_cannot_be_used_are_left_out() {
+fn unusable_parameter_values_are_ignored() {
     let mail = |text: &str| MailParameters::parse(text).unwrap();
     for (text, size) in [("SIZE=7", Some(7)), ("SIZE=x", None), ("SIZE", None), ("SIZE=", None)] {
         assert_eq!(mail(text).size, size, "{text}");
@@ -150,19 +150,22 @@ fn parameters_that_cannot_be_used_are_left_out() {
         let read = RcptParameters::parse(text).unwrap();
         assert_eq!((read.notify, read.original.as_deref()), (notify, original), "{text}");
     }
-    for (text, word) in [
+    for (text, detail) in [
         ("BODY=BINARYMIME", "BODY=BINARYMIME"),
         ("size=1 holdfor=60", "HOLDFOR"),
         ("=x", ""),
         ("\u{fc}ber=1", "BER"),
     ] {
         let refused = MailParameters::parse(text).unwrap_err();
-        assert_eq!((refused.reply, refused.word.as_deref()), (Reply::UnknownParameter, Some(word)));
+        assert_eq!(
+            (refused.reply, refused.detail.as_deref()),
+            (Reply::UnknownParameter, Some(detail))
+        );
     }
 }
 
 #[test]
-fn addresses_have_one_form() {
+fn addresses_are_canonicalised() {
     for (given, form) in [
         ("Anna@Example.TEST", Some("Anna@example.test")),
         ("\"anna\"@example.test", Some("anna@example.test")),
@@ -189,7 +192,7 @@ fn addresses_have_one_form() {
         assert_eq!(read.as_deref(), form, "{given:?}");
     }
     for (given, strict) in [("ken.@x.test", "\"ken.\"@x.test"), ("ken@x.test", "ken@x.test")] {
-        assert_eq!(Address::parse(given).unwrap().address.strict(), strict);
+        assert_eq!(Address::parse(given).unwrap().address.to_strict_string(), strict);
     }
     // Senders that encode the recipient and a key in the return path (VERP) use long local parts.
     assert!(Address::parse(&format!("{}@x.test", "a".repeat(247))).is_some());
@@ -198,7 +201,7 @@ fn addresses_have_one_form() {
 }
 
 #[test]
-fn addresses_that_are_too_long_once_their_domain_is_in_a_labels_are_refused() {
+fn address_length_limit_applies_after_idna_conversion() {
     let address = |labels: usize| format!("a@{}test", "bücher.".repeat(labels));
     assert!(Address::parse(&address(17)).is_some());
     let long = address(18);
@@ -206,7 +209,7 @@ fn addresses_that_are_too_long_once_their_domain_is_in_a_labels_are_refused() {
 }
 
 /// Feeds `input` in pieces of `step` bytes. Returns the number of bytes consumed and the message.
-fn data(input: &[u8], step: usize) -> Option<(usize, Result<Vec<u8>, Flaw>)> {
+fn data(input: &[u8], step: usize) -> Option<(usize, Result<Vec<u8>, DataError>)> {
     let mut reader = DataReader::new(1 << 20);
     let mut used = 0;
     for piece in input.chunks(step) {
@@ -220,7 +223,7 @@ fn data(input: &[u8], step: usize) -> Option<(usize, Result<Vec<u8>, Flaw>)> {
 }
 
 #[test]
-fn only_crlf_dot_crlf_ends_data_and_every_other_line_end_becomes_crlf() {
+fn only_crlf_dot_crlf_ends_data_and_line_endings_are_normalised() {
     for (middle, stored) in [
         (&b"\n.\n"[..], &b"\r\n.\r\n"[..]),
         (b"\n.\r\n", b"\r\n.\r\n"),
@@ -260,13 +263,13 @@ fn only_crlf_dot_crlf_ends_data_and_every_other_line_end_becomes_crlf() {
     for nul in [&b"\r\n.\0\r\n"[..], b"\0\r\n", b"\n.\0\n"] {
         let input = [b"first", nul, b"\r\n.\r\n"].concat();
         for step in 1..=input.len() {
-            assert_eq!(data(&input, step).unwrap().1, Err(Flaw::Nul), "{nul:?} by {step}");
+            assert_eq!(data(&input, step).unwrap().1, Err(DataError::Nul), "{nul:?} by {step}");
         }
     }
 }
 
 #[test]
-fn a_dot_that_ends_nothing_is_noticed_when_nothing_follows() {
+fn bare_terminator_is_detected_at_end_of_input() {
     for (input, seems) in [
         (&b"a\n.\n"[..], true),
         (b"a\r\n.\n", true),
@@ -284,7 +287,7 @@ fn a_dot_that_ends_nothing_is_noticed_when_nothing_follows() {
         for step in 1..=input.len().max(1) {
             let mut reader = DataReader::new(100);
             input.chunks(step).for_each(|piece| assert!(!reader.feed(piece).1));
-            assert_eq!(reader.seems_ended(), seems, "{input:?} by {step}");
+            assert_eq!(reader.has_bare_terminator(), seems, "{input:?} by {step}");
         }
     }
 }
@@ -306,19 +309,19 @@ fn dots_are_unstuffed_at_line_starts_only() {
 }
 
 #[test]
-fn what_follows_the_end_of_data_is_left_alone() {
+fn input_after_end_of_data_is_not_consumed() {
     let (used, _) = data(b"a\r\n.\r\nQUIT\r\n", 100).unwrap();
     assert_eq!(used, 6);
 }
 
 #[test]
-fn chunks_end_by_their_length_and_their_lines_with_crlf_wherever_they_are_cut() {
+fn chunks_end_by_length_and_line_endings_are_normalised() {
     for (input, text) in [
         (&b"a\r\n.\r\nb\r\n"[..], Ok(&b"a\r\n.\r\nb\r\n"[..])),
         (b"a\n.\nb", Ok(b"a\r\n.\r\nb\r\n")),
         (b"a\r.\rb", Ok(b"a\r\n.\r\nb\r\n")),
         (b"a\r\n..\r\r\nb\r", Ok(b"a\r\n..\r\nb\r\n")),
-        (b"a\0", Err(Flaw::Nul)),
+        (b"a\0", Err(DataError::Nul)),
     ] {
         for cut in 0..=input.len() {
             let mut reader = ChunkReader::new(100);
@@ -332,7 +335,7 @@ fn chunks_end_by_their_length_and_their_lines_with_crlf_wherever_they_are_cut() 
 }
 
 #[test]
-fn lines_have_any_length_and_messages_a_bound() {
+fn message_size_is_limited_but_line_length_is_not() {
     let long = [&vec![b'a'; 700_000][..], b"\r\n.\r\n"].concat();
     assert_eq!(data(&long, 1000).unwrap().1.unwrap().len(), 700_002);
     // Line endings count towards the limit after normalisation.
@@ -340,9 +343,9 @@ fn lines_have_any_length_and_messages_a_bound() {
         for step in 1..=input.len() {
             let mut reader = DataReader::new(10);
             input.chunks(step).for_each(|piece| assert!(!reader.feed(piece).1));
-            assert!(reader.held() <= 10);
+            assert!(reader.buffered_len() <= 10);
             assert!(reader.feed(b"\r\n.\r\n").1);
-            assert_eq!(reader.finish(), Err(Flaw::TooLarge), "{input:?}");
+            assert_eq!(reader.finish(), Err(DataError::TooLarge), "{input:?}");
         }
     }
 }
@@ -363,11 +366,11 @@ fn lines_end_with_crlf_only() {
 }
 
 #[test]
-fn three_digits_are_the_answer_of_a_next_hop() {
+fn reply_code_is_parsed_from_malformed_responses() {
     let read = |text: &str| {
         let (mut reader, mut buffer) = (ResponseReader::default(), text.as_bytes().to_vec());
         let response = reader.next(&mut buffer).unwrap();
-        response.or_else(|| reader.rest(&mut buffer)).map(|r| (r.code, r.lines.join("|")))
+        response.or_else(|| reader.take_partial(&mut buffer)).map(|r| (r.code, r.lines.join("|")))
     };
     for (text, code, lines) in [
         ("250-a\r\n250-SIZE 5\r\n250 b\r\n", 250, "a|SIZE 5|b"),
@@ -393,7 +396,7 @@ fn three_digits_are_the_answer_of_a_next_hop() {
 }
 
 #[test]
-fn answers_of_next_hops_are_bounded() {
+fn response_size_is_limited() {
     let read = |text: &str| ResponseReader::default().next(&mut text.as_bytes().to_vec());
     assert_eq!(read("550 5.1.1 no\r\n").unwrap().unwrap().enhanced(), Some("5.1.1"));
     assert_eq!(read("550 4.1.1 no\r\n").unwrap().unwrap().enhanced(), None);
@@ -406,7 +409,7 @@ fn answers_of_next_hops_are_bounded() {
     let (mut reader, mut buffer) = (ResponseReader::default(), b"250-".to_vec());
     buffer.resize(100_000, b'x');
     assert!(reader.next(&mut buffer).is_err());
-    assert_eq!(reader.rest(&mut buffer).unwrap().code, 250);
+    assert_eq!(reader.take_partial(&mut buffer).unwrap().code, 250);
 }
 
 #[test]
@@ -420,7 +423,7 @@ fn xtext_round_trips() {
 }
 
 #[test]
-fn every_reply_has_codes_of_one_class() {
+fn enhanced_status_class_matches_reply_code() {
     for reply in Reply::ALL {
         let (code, enhanced, text) = reply.parts();
         assert!(
@@ -432,7 +435,7 @@ fn every_reply_has_codes_of_one_class() {
 }
 
 #[test]
-fn mutated_commands_and_data_never_break_the_parsers() {
+fn parsers_survive_mutated_commands_and_data() {
     let mut random = StdRng::seed_from_u64(25);
     let commands: [&[u8]; 8] = [
         b"MAIL FROM:<\"a b\"@x.test> SIZE=10 BODY=8BITMIME SMTPUTF8 RET=FULL ENVID=a+2Bb",

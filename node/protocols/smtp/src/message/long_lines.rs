@@ -4,23 +4,23 @@
 
 use std::ops::Range;
 
-use posthouse_mime::{Fields, Part, Structure};
+use posthouse_mime::{BodyPart, Fields, MessageStructure};
 
 /// Maximum length of a line in bytes, without its CRLF.
 const MAX_LINE: usize = 998;
 /// Maximum length of an encoded line (RFC 2045 §6.7, §6.8).
-const ENCODED_LINE: usize = 76;
+const MAX_ENCODED_LINE: usize = 76;
 
 /// A byte range of a message and its replacement.
 type Edit = (Range<usize>, Vec<u8>);
 
 /// Returns the message with its long lines removed where possible. This function is CPU-intensive
 /// and must not run on the async runtime.
-pub fn shorten(message: Vec<u8>) -> Vec<u8> {
-    let structure = Structure::parse(&message);
-    let mut writer = Writer { message: &message, edits: Vec::new(), parts: 0 };
+pub fn wrap_long_lines(message: Vec<u8>) -> Vec<u8> {
+    let structure = MessageStructure::parse(&message);
+    let mut writer = LineWrapper { message: &message, edits: Vec::new(), parts: 0 };
     writer.part(&structure.root, true);
-    if writer.parts >= Structure::MAX_PARTS {
+    if writer.parts >= MessageStructure::MAX_PARTS {
         // The parser reached its limit, so the last part may really be several parts.
         return message;
     }
@@ -45,19 +45,19 @@ pub fn has_long_line(bytes: &[u8]) -> bool {
     memchr::memchr_iter(b'\n', bytes).chain([bytes.len() + 1]).any(is_long)
 }
 
-struct Writer<'a> {
+struct LineWrapper<'a> {
     message: &'a [u8],
     edits: Vec<Edit>,
     parts: usize,
 }
 
-impl Writer<'_> {
-    fn part(&mut self, part: &Part, is_message: bool) {
+impl LineWrapper<'_> {
+    fn part(&mut self, part: &BodyPart, is_message: bool) {
         self.parts += 1;
         let (start, body, end) = (part.header as usize, part.body as usize, part.end as usize);
         let bytes = |range| self.message.get(range).unwrap_or_default();
         let (header, text) = (bytes(start..body), bytes(body..end));
-        let is_signed = Fields::of(header).any(|field| field.is("DKIM-Signature"));
+        let is_signed = Fields::new(header).any(|field| field.is("DKIM-Signature"));
         if is_signed || (part.kind == "multipart" && part.subtype == "signed") {
             return;
         }
@@ -65,14 +65,14 @@ impl Writer<'_> {
         let encoded = match part.encoding.as_str() {
             _ if !is_leaf || !has_long_line(text) || is_composite(header) => None,
             "base64" => Some((base64(text), false)),
-            "quoted-printable" => Some((soft_breaks(text), false)),
+            "quoted-printable" => Some((insert_soft_breaks(text), false)),
             "7bit" | "8bit" | "binary" => Some((quoted_printable(text), true)),
             _ => None,
         };
-        let renamed = encoded.as_ref().is_some_and(|(_, is_new)| *is_new);
-        if renamed || has_long_line(header) {
-            let charset = renamed.then(|| charset(text));
-            self.edits.push((start..body, fields(header, charset, is_message)));
+        let encoding_changed = encoded.as_ref().is_some_and(|(_, is_new)| *is_new);
+        if encoding_changed || has_long_line(header) {
+            let charset = encoding_changed.then(|| charset(text));
+            self.edits.push((start..body, rewrite_header(header, charset, is_message)));
         }
         if let Some((text, _)) = encoded {
             self.edits.push((body..end, text));
@@ -93,7 +93,7 @@ fn is_composite(header: &[u8]) -> bool {
         let value = value.trim_ascii_start().to_ascii_lowercase();
         value.starts_with(b"multipart") || value.starts_with(b"message")
     };
-    Fields::of(header).any(|field| field.is("Content-Type") && is_one(field.value))
+    Fields::new(header).any(|field| field.is("Content-Type") && is_one(field.value))
 }
 
 fn charset(text: &[u8]) -> &'static str {
@@ -106,10 +106,10 @@ fn charset(text: &[u8]) -> &'static str {
 
 /// Returns the header with its long lines folded. If `charset` is given, the result also declares a
 /// quoted-printable body.
-fn fields(header: &[u8], charset: Option<&str>, is_message: bool) -> Vec<u8> {
-    let has = |name: &str| Fields::of(header).any(|field| field.is(name));
+fn rewrite_header(header: &[u8], charset: Option<&str>, is_message: bool) -> Vec<u8> {
+    let has = |name: &str| Fields::new(header).any(|field| field.is(name));
     let mut out = Vec::with_capacity(header.len() + 256);
-    for line in Fields::of(header).lines() {
+    for line in Fields::new(header).lines() {
         let raw = match line {
             Ok(field) if charset.is_some() && field.is("Content-Transfer-Encoding") => continue,
             Ok(field) => field.raw,
@@ -166,7 +166,7 @@ fn quoted_printable(text: &[u8]) -> Vec<u8> {
             let plain = matches!(byte, b'!'..=b'<' | b'>'..=b'~')
                 || (matches!(byte, b' ' | b'\t') && !is_last);
             let size = if plain { 1 } else { 3 };
-            if length + size >= ENCODED_LINE {
+            if length + size >= MAX_ENCODED_LINE {
                 out.extend_from_slice(b"=\r\n");
                 length = 0;
             }
@@ -183,15 +183,15 @@ fn quoted_printable(text: &[u8]) -> Vec<u8> {
 }
 
 /// Inserts soft line breaks into quoted-printable text that lacks them.
-fn soft_breaks(text: &[u8]) -> Vec<u8> {
+fn insert_soft_breaks(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len() + text.len() / 16);
     for mut line in text.split_inclusive(|byte| *byte == b'\n') {
         while line.len() > MAX_LINE + 2 {
             // The break must not split an escape such as `=3D`.
-            let at = match line.get(..ENCODED_LINE - 1) {
-                Some([.., b'=']) => ENCODED_LINE - 2,
-                Some([.., b'=', _]) => ENCODED_LINE - 3,
-                _ => ENCODED_LINE - 1,
+            let at = match line.get(..MAX_ENCODED_LINE - 1) {
+                Some([.., b'=']) => MAX_ENCODED_LINE - 2,
+                Some([.., b'=', _]) => MAX_ENCODED_LINE - 3,
+                _ => MAX_ENCODED_LINE - 1,
             };
             let Some((piece, rest)) = line.split_at_checked(at) else { break };
             out.extend_from_slice(piece);
@@ -208,7 +208,7 @@ fn base64(text: &[u8]) -> Vec<u8> {
     let letters: Vec<u8> =
         text.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect();
     let mut out = Vec::with_capacity(letters.len() + letters.len() / 32);
-    for line in letters.chunks(ENCODED_LINE) {
+    for line in letters.chunks(MAX_ENCODED_LINE) {
         out.extend_from_slice(line);
         out.extend_from_slice(b"\r\n");
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_too_long_is_written_anew() {
+    fn only_parts_with_long_lines_are_re_encoded() {
         let long = format!("Grüße = {} \r\nshort\r\n", "wort ".repeat(400));
         let picture = "QUJD".repeat(1000);
         let message = format!(
@@ -238,7 +238,7 @@ mod tests {
              Content-Type: image/png\r\nContent-Transfer-Encoding: base64\r\n\r\n{picture}\r\n--b--\r\n",
             "somebody@example.test,".repeat(100)
         );
-        let short = shorten(message.clone().into_bytes());
+        let short = wrap_long_lines(message.clone().into_bytes());
         assert!(longest(&short) <= MAX_LINE + 1, "{}", String::from_utf8_lossy(&short));
         let (before, after) = (
             MessageParser::default().parse(&message).unwrap(),
@@ -254,9 +254,9 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_message_says_what_it_has_become() {
+    fn re_encoded_plain_message_gets_mime_fields() {
         let text = format!("{}ä\r\n", "x".repeat(2000));
-        let short = shorten(format!("Subject: x\r\n\r\n{text}").into_bytes());
+        let short = wrap_long_lines(format!("Subject: x\r\n\r\n{text}").into_bytes());
         let parsed = MessageParser::default().parse(&short).unwrap();
         assert_eq!(parsed.body_text(0).unwrap(), text);
         assert!(String::from_utf8_lossy(&short).starts_with(
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_signed_or_short_stays_as_it_is() {
+    fn signed_or_short_messages_are_unchanged() {
         let long = "x".repeat(2000);
         for message in [
             format!("DKIM-Signature: x\r\n\r\n{long}\r\n"),
@@ -275,7 +275,7 @@ mod tests {
             format!("Content-Type: multipart/mixed\r\n\r\n--b\r\n\r\n{long}\r\n"),
             format!("Subject: x\r\n\r\n{}\r\n", "x".repeat(998)),
         ] {
-            assert_eq!(shorten(message.clone().into_bytes()), message.as_bytes());
+            assert_eq!(wrap_long_lines(message.clone().into_bytes()), message.as_bytes());
         }
     }
 }

@@ -1,50 +1,53 @@
 //! Validates a submitted message and adds missing header fields (RFC 6409 §8).
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::{Field, Header, address_list, addresses, fields::is_mbox, write_addresses};
+use posthouse_mime::{
+    Field, Header, address_list, fields::is_mbox_from_line, parse_addresses, write_addresses,
+};
 
-use super::{MAX_HEADER, claims, date_time};
-use crate::codec::{Address, Refused, Reply};
+use super::{MAX_HEADER, date_time, originator};
+use crate::codec::{Address, Rejection, Reply};
 
 /// A submitted message after validation and completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Completed {
+pub struct CompletedMessage {
     /// The originator addresses, each of which must belong to the user.
-    pub claimed: Vec<String>,
+    pub originators: Vec<String>,
     /// The message with Date and Message-ID and without Bcc. Long lines have not been wrapped.
     pub message: Vec<u8>,
 }
 
 /// Fields that may occur only once (RFC 5322 §3.6) and that identify the author and the date.
-const SINGLE: [&str; 4] = ["From", "Sender", "Date", "Message-ID"];
+const UNIQUE_FIELDS: [&str; 4] = ["From", "Sender", "Date", "Message-ID"];
 /// Fields that recipients must not see.
-const PRIVATE: [&str; 3] = ["Bcc", "Resent-Bcc", "Return-Path"];
+const STRIPPED_FIELDS: [&str; 3] = ["Bcc", "Resent-Bcc", "Return-Path"];
 /// Address fields that replies are sent to.
-const LISTS: [&str; 5] = ["To", "Cc", "Reply-To", "Resent-To", "Resent-Cc"];
+const ADDRESS_FIELDS: [&str; 5] = ["To", "Cc", "Reply-To", "Resent-To", "Resent-Cc"];
 
 /// Validates and completes a message. A missing Message-ID is built from `id`, and a missing From
 /// is set to `sender`.
-pub fn complete(
+pub fn complete_submission(
     message: &[u8],
     sender: Option<&str>,
     host: &str,
     id: &str,
     at: Timestamp,
-) -> Result<Completed, Refused> {
-    let header = Header::of(message);
+) -> Result<CompletedMessage, Rejection> {
+    let header = Header::parse(message);
     if header.bytes().len() > MAX_HEADER {
         return Err(Reply::HeaderTooLarge.into());
     }
-    if let Some(name) = SINGLE.iter().find(|name| header.all(name).count() > 1) {
-        return Err(Refused::new(Reply::DoubleField, (*name).to_owned()));
+    if let Some(name) = UNIQUE_FIELDS.iter().find(|name| header.all(name).count() > 1) {
+        return Err(Rejection::new(Reply::DuplicateField, (*name).to_owned()));
     }
-    let claims = claims::read(&header, sender)?;
-    let mut out = Out { bytes: Vec::with_capacity(message.len() + 256), last: Last::Left };
-    let says_from =
-        |field: Field<'_>| claims.of(&field).is_none_or(|claim| !claim.addresses.is_empty());
-    if !header.all("From").any(says_from) {
+    let claims = originator::read(&header, sender)?;
+    let mut out =
+        HeaderWriter { bytes: Vec::with_capacity(message.len() + 256), last: LastField::Omitted };
+    let has_address =
+        |field: Field<'_>| claims.get(&field).is_none_or(|claim| !claim.addresses.is_empty());
+    if !header.all("From").any(has_address) {
         let missing = "From is missing; write it as From: Name <name@example.net>";
-        let sender = sender.ok_or_else(|| Refused::new(Reply::BadHeader, missing))?;
+        let sender = sender.ok_or_else(|| Rejection::new(Reply::BadHeader, missing))?;
         out.line("From", &format!("<{sender}>"));
     }
     if header.all("Date").next().is_none() {
@@ -59,69 +62,69 @@ pub fn complete(
         let field = match line {
             Ok(field) => field,
             Err(line) => {
-                out.cut(line)?;
+                out.stray_line(line)?;
                 continue;
             }
         };
-        if PRIVATE.iter().any(|name| field.is(name)) {
-            out.last = Last::Left;
-        } else if let Some(claim) = claims.of(&field) {
-            match &claim.value {
+        if STRIPPED_FIELDS.iter().any(|name| field.is(name)) {
+            out.last = LastField::Omitted;
+        } else if let Some(claim) = claims.get(&field) {
+            match &claim.rewritten {
                 _ if claim.addresses.is_empty() => {}
                 Some(value) => out.line(field.name, value),
                 None => out.field(field.raw),
             }
-            out.last = Last::Addresses;
-        } else if !is_signed && LISTS.iter().any(|name| field.is(name)) {
-            match proper(&header.text(&field)) {
+            out.last = LastField::Addresses;
+        } else if !is_signed && ADDRESS_FIELDS.iter().any(|name| field.is(name)) {
+            match repair_address_list(&header.text(&field)) {
                 Some(value) if value.is_empty() => {}
                 Some(value) => out.line(field.name, &value),
                 None => out.field(field.raw),
             }
-            out.last = Last::Addresses;
+            out.last = LastField::Addresses;
         } else {
             out.field(field.raw);
-            out.last = Last::Text;
+            out.last = LastField::Other;
         }
     }
-    let Out { mut bytes, .. } = out;
+    let HeaderWriter { mut bytes, .. } = out;
     bytes.extend_from_slice(b"\r\n");
     bytes.extend_from_slice(message.get(header.bytes().len()..).unwrap_or_default());
-    Ok(Completed { claimed: claims.addresses(), message: bytes })
+    Ok(CompletedMessage { originators: claims.addresses(), message: bytes })
 }
 
 /// Returns a valid replacement for a malformed address list whose meaning is unambiguous. Other
 /// servers would misinterpret the original field or treat the message as spam.
-fn proper(value: &str) -> Option<String> {
+fn repair_address_list(value: &str) -> Option<String> {
     let is_address = |text: &str| Address::parse(text).is_some();
     if address_list(value).is_some_and(|list| list.iter().all(|text| is_address(text))) {
         return None;
     }
-    let list = addresses(value, usize::MAX);
-    let is_clear = list.iter().all(|one| match (&one.mailbox, &one.host) {
+    let list = parse_addresses(value, usize::MAX);
+    let is_unambiguous = list.iter().all(|one| match (&one.mailbox, &one.host) {
         (Some(local), Some(host)) => is_address(&format!("{local}@{host}")),
         _ => true,
     });
-    is_clear.then(|| write_addresses(&list))
+    is_unambiguous.then(|| write_addresses(&list))
 }
 
 /// Builds the header of the completed message.
-struct Out {
+struct HeaderWriter {
     bytes: Vec<u8>,
-    last: Last,
+    last: LastField,
 }
 
 /// The kind of field that was processed last.
-enum Last {
+enum LastField {
     /// The field was removed.
-    Left,
+    Omitted,
     /// The field contains addresses.
     Addresses,
     /// Any other field.
-    Text,
+    Other,
 }
 
-impl Out {
+impl HeaderWriter {
     fn line(&mut self, name: &str, value: &str) {
         self.bytes.extend_from_slice(format!("{name}: {value}\r\n").as_bytes());
     }
@@ -141,21 +144,21 @@ impl Out {
 
     /// Handles a header line that is not a field by treating it as a continuation of the previous
     /// field. After an address field the line is rejected, because its meaning would be a guess.
-    fn cut(&mut self, line: &[u8]) -> Result<(), Refused> {
+    fn stray_line(&mut self, line: &[u8]) -> Result<(), Rejection> {
         match self.last {
-            _ if is_mbox(line) => Ok(()),
-            Last::Left => Ok(()),
-            Last::Text => {
+            _ if is_mbox_from_line(line) => Ok(()),
+            LastField::Omitted => Ok(()),
+            LastField::Other => {
                 self.bytes.push(b' ');
                 self.field(line);
                 Ok(())
             }
-            Last::Addresses => {
-                let line = claims::short(String::from_utf8_lossy(line).trim_end());
+            LastField::Addresses => {
+                let line = originator::excerpt(String::from_utf8_lossy(line).trim_end());
                 let text = format!(
                     "the line {line:?} is no field; begin it with a space if it belongs to the one before, or put an empty line before the text"
                 );
-                Err(Refused::new(Reply::BadHeader, text))
+                Err(Rejection::new(Reply::BadHeader, text))
             }
         }
     }

@@ -5,12 +5,12 @@ use posthouse_mime::{Header, mailbox_list};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::*;
-use crate::codec::{Address, Refused, Reply, has_bare_line_ending};
+use crate::codec::{Address, Rejection, Reply, has_bare_line_ending};
 
 const AT: Timestamp = Timestamp(1_795_514_400_000);
 
 #[test]
-fn submitted_messages_are_completed_or_refused() {
+fn submitted_messages_are_completed_or_rejected() {
     let added = "Date: Tue, 24 Nov 2026 10:00:00 +0000\r\nMessage-ID: <id@h.test>\r\n";
     let dated = "Date: x\r\nMessage-ID: <m>\r\n";
     for (message, expected) in [
@@ -62,12 +62,13 @@ fn submitted_messages_are_completed_or_refused() {
             format!("DKIM-Signature: x\r\nFrom: a@x.test\r\n{dated}To: b@x.test;\r\n\r\n"),
         ),
     ] {
-        let done = complete(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT).unwrap();
+        let done =
+            complete_submission(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT).unwrap();
         assert_eq!(String::from_utf8(done.message).unwrap(), expected, "{message:?}");
     }
     for (message, reply, text) in [
-        ("From: a@x.test\r\nFROM: b@x.test\r\n\r\n", Reply::DoubleField, "From"),
-        ("From: a@x.test\r\nDate: 1\r\nDate: 2\r\n\r\n", Reply::DoubleField, "Date"),
+        ("From: a@x.test\r\nFROM: b@x.test\r\n\r\n", Reply::DuplicateField, "From"),
+        ("From: a@x.test\r\nDate: 1\r\nDate: 2\r\n\r\n", Reply::DuplicateField, "Date"),
         (
             "From: a@x.test b@x.test\r\n\r\n",
             Reply::BadHeader,
@@ -84,34 +85,34 @@ fn submitted_messages_are_completed_or_refused() {
             "the line \"<b@x.test>\" is no field; begin it with a space if it belongs to the one before, or put an empty line before the text",
         ),
     ] {
-        let refusal =
-            complete(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT).unwrap_err();
+        let refusal = complete_submission(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT)
+            .unwrap_err();
         assert_eq!(
-            (refusal.reply, refusal.word.as_deref().unwrap_or_default()),
+            (refusal.reply, refusal.detail.as_deref().unwrap_or_default()),
             (reply, text),
             "{message:?}"
         );
     }
-    let nobody = complete(b"\r\nhi\r\n", None, "h.test", "id", AT).unwrap_err();
-    let word = "From is missing; write it as From: Name <name@example.net>";
-    assert_eq!(nobody, Refused::new(Reply::BadHeader, word));
+    let missing_from = complete_submission(b"\r\nhi\r\n", None, "h.test", "id", AT).unwrap_err();
+    let detail = "From is missing; write it as From: Name <name@example.net>";
+    assert_eq!(missing_from, Rejection::new(Reply::BadHeader, detail));
     let message = b"From: a@x.test\r\nSender: b@x.test\r\n\r\n";
-    let claimed = complete(message, None, "h.test", "id", AT).unwrap().claimed;
+    let claimed = complete_submission(message, None, "h.test", "id", AT).unwrap().originators;
     assert_eq!(claimed, ["a@x.test", "b@x.test"]);
     let endless = "A: 1\r\n".repeat(MAX_HEADER / 6 + 2) + "\r\n";
     assert_eq!(
-        complete(endless.as_bytes(), None, "h.test", "id", AT).unwrap_err().reply,
+        complete_submission(endless.as_bytes(), None, "h.test", "id", AT).unwrap_err().reply,
         Reply::HeaderTooLarge
     );
 }
 
 #[test]
-fn trace_fields_go_in_front_and_return_path_comes_off_again() {
-    let trace = Trace {
+fn trace_fields_are_prepended_and_return_path_is_stripped() {
+    let trace = ReceivedField {
         helo: "client.test".into(),
         address: Some("2001:db8::1".parse().unwrap()),
         host: "h.test".into(),
-        with: "ESMTPS",
+        protocol: "ESMTPS",
         tls: Some("TLS1.3 X".into()),
         id: "7".into(),
         recipient: Some("b@h.test".into()),
@@ -120,21 +121,21 @@ fn trace_fields_go_in_front_and_return_path_comes_off_again() {
     let message = with_trace("a@x.test", None, &trace, b"A: 1\r\n\r\n");
     let expected = "Received: from client.test ([IPv6:2001:db8::1])\r\n\tby h.test (Posthouse) with ESMTPS (TLS1.3 X)\r\n\tid 7\r\n\tfor <b@h.test>;\r\n\tTue, 24 Nov 2026 10:00:00 +0000\r\nA: 1\r\n\r\n";
     assert_eq!(message, format!("Return-Path: <a@x.test>\r\n{expected}").into_bytes());
-    assert_eq!(strip_last_hop(&message), expected.as_bytes());
-    assert_eq!(strip_last_hop(b"A: 1\r\n"), b"A: 1\r\n");
-    assert_eq!(Header::of(&message).hops(), 1);
+    assert_eq!(strip_delivery_fields(&message), expected.as_bytes());
+    assert_eq!(strip_delivery_fields(b"A: 1\r\n"), b"A: 1\r\n");
+    assert_eq!(Header::parse(&message).hops(), 1);
 
-    let told = with_trace("a@x.test", Some("b@h.test"), &trace, b"A: 1\r\n\r\n");
+    let delivered_to = with_trace("a@x.test", Some("b@h.test"), &trace, b"A: 1\r\n\r\n");
     let start = "Return-Path: <a@x.test>\r\nDelivered-To: b@h.test\r\nReceived: ";
-    assert!(told.starts_with(start.as_bytes()));
-    assert_eq!(strip_last_hop(&told), expected.as_bytes());
-    assert_eq!(with_delivered_to(&told, Some("b@h.test")), None);
-    assert_eq!(with_delivered_to(&told, None), Some(message.clone()));
-    assert_eq!(with_delivered_to(&message, Some("b@h.test")), Some(told));
+    assert!(delivered_to.starts_with(start.as_bytes()));
+    assert_eq!(strip_delivery_fields(&delivered_to), expected.as_bytes());
+    assert_eq!(with_delivered_to(&delivered_to, Some("b@h.test")), None);
+    assert_eq!(with_delivered_to(&delivered_to, None), Some(message.clone()));
+    assert_eq!(with_delivered_to(&message, Some("b@h.test")), Some(delivered_to));
     assert_eq!(with_delivered_to(&message, None), None);
     // A Delivered-To field that another server added is kept.
     let others = b"Delivered-To: c@x.test\r\n\r\n";
-    assert_eq!(strip_last_hop(others), others);
+    assert_eq!(strip_delivery_fields(others), others);
     assert_eq!(with_delivered_to(others, None), None);
 
     for (message, stored) in [
@@ -154,21 +155,21 @@ fn trace_fields_go_in_front_and_return_path_comes_off_again() {
     }
 }
 
-fn report(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -> Vec<u8> {
-    build_report(&ReportSpec {
+fn dsn(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -> Vec<u8> {
+    build_dsn(&DsnSpec {
         host: "h.test",
         to: "a@x.test",
         envelope_id: Some("env"),
         arrival: AT,
-        give_up: AT,
+        expires: AT,
         at: AT,
         id: "42",
         return_full,
         original,
-        recipients: &[Reported {
+        recipients: &[DsnRecipient {
             address: address.into(),
             original: Some("rfc822;o@y.test".into()),
-            action: ReportAction::Failed,
+            action: DsnAction::Failed,
             status: "5.1.1".into(),
             remote: Some("mx.y.test".into()),
             diagnostic: diagnostic.into(),
@@ -177,10 +178,10 @@ fn report(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -
 }
 
 #[test]
-fn reports_are_well_formed_whatever_the_next_hop_said() {
+fn dsn_is_well_formed_for_any_remote_reply() {
     let original = b"Return-Path: <a@x.test>\r\nSubject: s\r\n\r\nsecret body\r\n";
     for diagnostic in ["550 no", "550 \r\n\r\n--=_4--\r\nFrom: x", "550 \x1b[31m\0ü"] {
-        let bytes = report("b@y.test", diagnostic, original, false);
+        let bytes = dsn("b@y.test", diagnostic, original, false);
         assert!(!has_bare_line_ending(&bytes) && !bytes.contains(&0) && !bytes.contains(&0x1b));
         let parsed = mail_parser::MessageParser::default().parse(&bytes).unwrap();
         assert_eq!(parsed.parts.len(), 4, "{}", String::from_utf8_lossy(&bytes));
@@ -195,16 +196,16 @@ fn reports_are_well_formed_whatever_the_next_hop_said() {
         }
         assert!(!text.contains("secret") && text.matches("\r\n--=_42--\r\n").count() == 1);
     }
-    let long = report("b@y.test", &"あ".repeat(1000), original, false);
+    let long = dsn("b@y.test", &"あ".repeat(1000), original, false);
     assert!(long.split(|byte| *byte == b'\n').all(|line| line.len() <= 999));
-    let text = String::from_utf8(report("jürgen@y.test", "550 no", original, true)).unwrap();
+    let text = String::from_utf8(dsn("jürgen@y.test", "550 no", original, true)).unwrap();
     assert!(text.contains("Content-Type: message/global-delivery-status\r\n"));
     assert!(text.contains("Final-Recipient: utf-8; jürgen@y.test\r\n"));
     assert!(text.contains("Content-Type: message/rfc822\r\n") && text.contains("secret body"));
 }
 
 #[test]
-fn mutated_headers_never_break_the_parsers() {
+fn parsers_survive_mutated_headers() {
     let mut random = StdRng::seed_from_u64(5322);
     let seeds = [
         "From: \"Example, Anna\" <a@x.test> (c), b@y.test\r\nBcc: c@x.test\r\n\r\nhi\r\n",
@@ -222,8 +223,8 @@ fn mutated_headers_never_break_the_parsers() {
                 _ => bytes.insert(at, random.random()),
             }
         }
-        if let Ok(done) = complete(&bytes, Some("s@x.test"), "h.test", "id", AT) {
-            let header = Header::of(&done.message);
+        if let Ok(done) = complete_submission(&bytes, Some("s@x.test"), "h.test", "id", AT) {
+            let header = Header::parse(&done.message);
             assert_eq!(header.all("From").count(), 1);
             assert_eq!(header.all("Bcc").count(), 0);
             // The outgoing originator fields must contain the checked addresses, even for a strict
@@ -241,7 +242,7 @@ fn mutated_headers_never_break_the_parsers() {
                     .map(|a| a.to_lowercase())
                     .collect();
                 let claimed: BTreeSet<String> =
-                    done.claimed.iter().map(|a| a.to_lowercase()).collect();
+                    done.originators.iter().map(|a| a.to_lowercase()).collect();
                 assert!(
                     claimed.is_subset(&found) && found.len() <= claimed.len() + 1,
                     "{found:?} {claimed:?}"

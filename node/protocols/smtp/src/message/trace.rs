@@ -7,7 +7,7 @@ use posthouse_mime::Header;
 
 /// The content of a Received field.
 #[derive(Clone, Debug)]
-pub struct Trace {
+pub struct ReceivedField {
     /// The client's HELO name.
     pub helo: String,
     /// The client's IP address. It is `None` for authenticated users, so that their location is not
@@ -16,7 +16,7 @@ pub struct Trace {
     /// The name of this host.
     pub host: String,
     /// ESMTP or UTF8SMTP, followed by S for TLS and A for authentication (RFC 3848, RFC 6531 §4.3).
-    pub with: &'static str,
+    pub protocol: &'static str,
     /// The TLS version and cipher suite, if TLS is in use.
     pub tls: Option<String>,
     /// The log id of the transaction.
@@ -29,12 +29,12 @@ pub struct Trace {
 
 /// Formats a date and time as specified in RFC 5322 §3.3.
 pub fn date_time(at: Timestamp) -> String {
-    posthouse_mime::date_time(at.seconds())
+    posthouse_mime::format_date(at.seconds())
 }
 
-impl Trace {
+impl ReceivedField {
     /// Returns the folded Received field.
-    pub fn received(&self) -> String {
+    pub fn format(&self) -> String {
         let from = match self.address {
             Some(IpAddr::V4(address)) => format!("from {} ([{address}])\r\n\t", self.helo),
             Some(IpAddr::V6(address)) => format!("from {} ([IPv6:{address}])\r\n\t", self.helo),
@@ -43,10 +43,10 @@ impl Trace {
         let tls = self.tls.as_ref().map(|tls| format!(" ({tls})\r\n\t")).unwrap_or_default();
         let recipient =
             self.recipient.as_ref().map(|r| format!("\r\n\tfor <{r}>")).unwrap_or_default();
-        let Self { host, with, id, .. } = self;
+        let Self { host, protocol, id, .. } = self;
         let gap = if tls.is_empty() { " " } else { "" };
         format!(
-            "Received: {from}by {host} (Posthouse) with {with}{tls}{gap}id {id}{recipient};\r\n\t{}\r\n",
+            "Received: {from}by {host} (Posthouse) with {protocol}{tls}{gap}id {id}{recipient};\r\n\t{}\r\n",
             date_time(self.at)
         )
     }
@@ -57,46 +57,47 @@ impl Trace {
 pub fn with_trace(
     sender: &str,
     delivered_to: Option<&str>,
-    trace: &Trace,
+    trace: &ReceivedField,
     message: &[u8],
 ) -> Vec<u8> {
-    let to = delivered_to.map(delivered).unwrap_or_default();
-    let head = format!("Return-Path: <{sender}>\r\n{to}{}", trace.received());
-    let header = Header::of(message);
+    let to = delivered_to.map(delivered_to_field).unwrap_or_default();
+    let head = format!("Return-Path: <{sender}>\r\n{to}{}", trace.format());
+    let header = Header::parse(message);
     // A leading mbox separator line is removed.
     let mbox = header.lines().next().and_then(Result::err).map_or(0, <[u8]>::len);
     let (fields, text) = message.split_at(header.bytes().len());
-    let blank = if header.has_end() || text.is_empty() { &b""[..] } else { b"\r\n" };
+    let blank = if header.has_blank_line() || text.is_empty() { &b""[..] } else { b"\r\n" };
     [head.as_bytes(), fields.get(mbox..).unwrap_or_default(), blank, text].concat()
 }
 
 const RETURN_PATH: &[u8] = b"Return-Path:";
 const DELIVERED_TO: &[u8] = b"Delivered-To:";
 
-fn delivered(to: &str) -> String {
+fn delivered_to_field(to: &str) -> String {
     format!("Delivered-To: {to}\r\n")
 }
 
 /// Splits off the first line if it is the field `name`.
-fn cut<'a>(message: &'a [u8], name: &[u8]) -> (&'a [u8], &'a [u8]) {
+fn split_first_field<'a>(message: &'a [u8], name: &[u8]) -> (&'a [u8], &'a [u8]) {
     let line = message.windows(2).position(|pair| pair == b"\r\n").map(|at| at + 2);
-    let cut =
+    let split =
         line.filter(|_| message.starts_with(name)).and_then(|end| message.split_at_checked(end));
-    cut.unwrap_or((&[], message))
+    split.unwrap_or((&[], message))
 }
 
 /// Removes the Return-Path and Delivered-To fields that this server prepended. They are meant only
 /// for local mailboxes.
-pub fn strip_last_hop(message: &[u8]) -> &[u8] {
-    let (path, rest) = cut(message, RETURN_PATH);
-    if path.is_empty() { message } else { cut(rest, DELIVERED_TO).1 }
+pub fn strip_delivery_fields(message: &[u8]) -> &[u8] {
+    let (path, rest) = split_first_field(message, RETURN_PATH);
+    if path.is_empty() { message } else { split_first_field(rest, DELIVERED_TO).1 }
 }
 
 /// Returns a copy of the message with Delivered-To set to `to`, or `None` if the field already has
 /// that value.
 pub fn with_delivered_to(message: &[u8], to: Option<&str>) -> Option<Vec<u8>> {
-    let (path, rest) = cut(message, RETURN_PATH);
-    let (before, rest) = if path.is_empty() { (&[][..], rest) } else { cut(rest, DELIVERED_TO) };
-    let line = to.map(delivered).unwrap_or_default();
+    let (path, rest) = split_first_field(message, RETURN_PATH);
+    let (before, rest) =
+        if path.is_empty() { (&[][..], rest) } else { split_first_field(rest, DELIVERED_TO) };
+    let line = to.map(delivered_to_field).unwrap_or_default();
     (before != line.as_bytes()).then(|| [path, line.as_bytes(), rest].concat())
 }

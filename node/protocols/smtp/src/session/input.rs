@@ -1,7 +1,7 @@
 //! Parses client input into commands, message data and SASL lines.
 
-use super::{Action, MAX_SASL_LINE, Session, State, Transaction};
-use crate::codec::{ChunkReader, Command, DataReader, LineError, MAX_MAIL_LINE, Refused, Reply};
+use super::{MAX_SASL_LINE, Session, SessionAction, SessionState, Transaction};
+use crate::codec::{ChunkReader, Command, DataReader, LineError, MAX_MAIL_LINE, Rejection, Reply};
 
 impl Session {
     /// Buffers input from the client. The caller must read at most a few tens of KiB between calls
@@ -11,10 +11,12 @@ impl Session {
     }
 
     /// Returns the number of bytes of client input that the session holds in memory.
-    pub fn held(&self) -> usize {
+    pub fn buffered_len(&self) -> usize {
         let message = match &self.state {
-            State::Data(_, reader) => reader.held(),
-            State::Chunk(_, reader, _) | State::BetweenChunks(_, reader) => reader.held(),
+            SessionState::Data(_, reader) => reader.buffered_len(),
+            SessionState::Chunk(_, reader, _) | SessionState::BetweenChunks(_, reader) => {
+                reader.buffered_len()
+            }
             _ => 0,
         };
         message + self.buffer.len()
@@ -23,42 +25,46 @@ impl Session {
     /// Discards the message that is being received, for lack of memory.
     pub fn drop_message(&mut self) {
         match &mut self.state {
-            State::Data(_, reader) => reader.drop_content(),
-            State::Chunk(_, reader, _) | State::BetweenChunks(_, reader) => reader.drop_content(),
+            SessionState::Data(_, reader) => reader.drop_content(),
+            SessionState::Chunk(_, reader, _) | SessionState::BetweenChunks(_, reader) => {
+                reader.drop_content()
+            }
             _ => {}
         }
     }
 
     /// Returns the next action, or `None` if more input is needed.
-    pub fn advance(&mut self) -> Option<Action> {
+    pub fn advance(&mut self) -> Option<SessionAction> {
         loop {
             let action = match std::mem::take(&mut self.state) {
-                State::Closed => {
-                    self.state = State::Closed;
-                    return Some(Action::Close);
+                SessionState::Closed => {
+                    self.state = SessionState::Closed;
+                    return Some(SessionAction::Close);
                 }
-                state @ (State::Idle | State::Mail(_) | State::BetweenChunks(..)) => {
+                state @ (SessionState::Idle
+                | SessionState::Mail(_)
+                | SessionState::BetweenChunks(..)) => {
                     self.state = state;
                     let line = self.line(self.command_limit())?;
                     line.and_then(|line| self.on_line(&line))
                 }
-                State::Data(transaction, reader) => self.on_data(transaction, reader)?,
-                State::Chunk(transaction, reader, last) => {
+                SessionState::Data(transaction, reader) => self.on_data(transaction, reader)?,
+                SessionState::Chunk(transaction, reader, last) => {
                     self.on_chunk(transaction, reader, last)?
                 }
-                State::SkipChunk(reader, reply) => {
+                SessionState::SkipChunk(reader, reply) => {
                     self.skip_chunk(reader, reply)?;
                     None
                 }
-                State::Sasl => {
-                    self.state = State::Sasl;
+                SessionState::Sasl => {
+                    self.state = SessionState::Sasl;
                     let line = self.line(MAX_SASL_LINE)?;
                     line.and_then(|line| self.on_sasl_line(&line))
                 }
-                State::SaslLast(user) => {
-                    self.state = State::SaslLast(user.clone());
+                SessionState::SaslFinal(user) => {
+                    self.state = SessionState::SaslFinal(user.clone());
                     if self.line(MAX_SASL_LINE)?.is_some() {
-                        self.signed_on(user);
+                        self.auth_succeeded(user);
                     }
                     None
                 }
@@ -98,16 +104,16 @@ impl Session {
         }
     }
 
-    fn on_line(&mut self, line: &[u8]) -> Option<Action> {
+    fn on_line(&mut self, line: &[u8]) -> Option<SessionAction> {
         match Command::parse(line) {
             Ok(command) => self.on_command(command),
-            Err(Refused { reply, word }) => {
+            Err(Rejection { reply, detail }) => {
                 // After a malformed BDAT, the start of the next command is unknown.
                 let verb = line.trim_ascii_start().get(..4);
                 if verb.is_some_and(|verb| verb.eq_ignore_ascii_case(b"BDAT")) {
                     self.close(reply);
                 } else {
-                    self.refuse_for(reply, word.as_deref());
+                    self.reject_with(reply, detail.as_deref());
                 }
                 None
             }
@@ -118,11 +124,11 @@ impl Session {
         &mut self,
         transaction: Box<Transaction>,
         mut reader: DataReader,
-    ) -> Option<Option<Action>> {
+    ) -> Option<Option<SessionAction>> {
         let (taken, done) = reader.feed(&self.buffer);
         self.buffer.drain(..taken);
         if !done {
-            self.state = State::Data(transaction, reader);
+            self.state = SessionState::Data(transaction, reader);
             return None;
         }
         Some(self.on_message(transaction, reader.finish()))
@@ -133,24 +139,24 @@ impl Session {
         transaction: Box<Transaction>,
         mut reader: ChunkReader,
         last: bool,
-    ) -> Option<Option<Action>> {
+    ) -> Option<Option<SessionAction>> {
         let (taken, done) = reader.feed(&self.buffer);
         self.buffer.drain(..taken);
         if !done {
-            self.state = State::Chunk(transaction, reader, last);
+            self.state = SessionState::Chunk(transaction, reader, last);
             return None;
         }
         if last {
             return Some(self.on_message(transaction, reader.finish()));
         }
-        match reader.flaw() {
+        match reader.error() {
             None => {
-                self.state = State::BetweenChunks(transaction, reader);
+                self.state = SessionState::BetweenChunks(transaction, reader);
                 self.reply(Reply::ChunkOk);
             }
-            Some(flaw) => {
-                self.note_message(&transaction, flaw.into());
-                self.refuse(flaw.into());
+            Some(error) => {
+                self.record_message_rejection(&transaction, error.into());
+                self.reject(error.into());
             }
         }
         Some(None)
@@ -160,9 +166,9 @@ impl Session {
         let (taken, done) = reader.feed(&self.buffer);
         self.buffer.drain(..taken);
         if done {
-            self.refuse(reply);
+            self.reject(reply);
         } else {
-            self.state = State::SkipChunk(reader, reply);
+            self.state = SessionState::SkipChunk(reader, reply);
         }
         done.then_some(())
     }

@@ -5,49 +5,61 @@ use super::*;
 
 const ANNA: AccountId = AccountId(Uuid::from_u128(1));
 
-fn settings(mode: Mode) -> Settings {
-    Settings {
+fn settings(mode: ListenerMode) -> SessionConfig {
+    SessionConfig {
         host: "mail.example.test".into(),
         mode,
         tls_available: true,
-        tls: mode == Mode::SubmissionTls,
-        limits: Limits { message: 1000, recipients: 3, hops: 5 },
-        mechanisms: if mode == Mode::SubmissionTls { vec!["PLAIN", "LOGIN"] } else { Vec::new() },
-        home: None,
-        literal: "[192.0.2.1]".into(),
+        tls: mode == ListenerMode::SubmissionTls,
+        limits: SessionLimits { max_message_size: 1000, max_recipients: 3, max_hops: 5 },
+        mechanisms: if mode == ListenerMode::SubmissionTls {
+            vec!["PLAIN", "LOGIN"]
+        } else {
+            Vec::new()
+        },
+        default_domain: None,
+        client_literal: "[192.0.2.1]".into(),
     }
 }
 
-fn anna(largest: Option<u64>) -> User {
-    User { account: ANNA, acting: None, name: "anna".into(), largest, home: "example.test".into() }
+fn anna(max_message_size: Option<u64>) -> AuthenticatedUser {
+    AuthenticatedUser {
+        account: ANNA,
+        acting: None,
+        name: "anna".into(),
+        max_message_size,
+        default_domain: "example.test".into(),
+    }
 }
 
 /// Performs an action like a directory that has anna, ben and eve at example.test and lets anna
 /// send as herself.
-fn answer(session: &mut Session, action: Action, messages: &mut Vec<Transaction>) {
+fn answer(session: &mut Session, action: SessionAction, messages: &mut Vec<Transaction>) {
     let answer = match action {
-        Action::SignOn(auth) if auth.initial.as_deref() == Some(b"\0anna\0good") => {
-            Answer::SignOn(SignOn::Done(anna(None), Vec::new()))
+        SessionAction::StartAuth(auth) if auth.initial.as_deref() == Some(b"\0anna\0good") => {
+            ActionResult::Auth(AuthStep::Done(anna(None), Vec::new()))
         }
-        Action::SignOn(auth) if auth.initial.as_deref() == Some(b"\0anna\0small") => {
-            Answer::SignOn(SignOn::Done(anna(Some(40)), Vec::new()))
+        SessionAction::StartAuth(auth) if auth.initial.as_deref() == Some(b"\0anna\0small") => {
+            ActionResult::Auth(AuthStep::Done(anna(Some(40)), Vec::new()))
         }
-        Action::SignOn(Auth { initial: None, .. }) => {
-            Answer::SignOn(SignOn::Challenge(b"?".to_vec()))
+        SessionAction::StartAuth(Auth { initial: None, .. }) => {
+            ActionResult::Auth(AuthStep::Challenge(b"?".to_vec()))
         }
-        Action::SignOn(_) | Action::Sasl(_) => Answer::SignOn(SignOn::Failed(Reply::SignOnFailed)),
-        Action::CheckSender(address) if address.to_string() == "anna@example.test" => {
-            Answer::Checked(Reply::SenderOk)
+        SessionAction::StartAuth(_) | SessionAction::Sasl(_) => {
+            ActionResult::Auth(AuthStep::Failed(Reply::AuthFailed))
         }
-        Action::CheckSender(_) => Answer::Checked(Reply::SenderNotYours),
-        Action::Flush(domain) => {
+        SessionAction::CheckSender(address) if address.to_string() == "anna@example.test" => {
+            ActionResult::Checked(Reply::SenderOk)
+        }
+        SessionAction::CheckSender(_) => ActionResult::Checked(Reply::SenderNotOwned),
+        SessionAction::Flush(domain) => {
             assert_eq!(domain, "example.test");
-            Answer::Checked(Reply::QueueStarted)
+            ActionResult::Checked(Reply::QueueStarted)
         }
-        Action::Resolve { rcpt, .. } => {
+        SessionAction::Resolve { rcpt, .. } => {
             let address = rcpt.path.address;
             let known = ["anna", "ben", "eve"].contains(&address.local());
-            Answer::Resolved(match address.domain() {
+            ActionResult::Resolved(match address.domain() {
                 "example.test" if known => {
                     Ok(Recipient { address, original: None, notify: 6, targets: vec![] })
                 }
@@ -55,11 +67,11 @@ fn answer(session: &mut Session, action: Action, messages: &mut Vec<Transaction>
                 _ => Err(Reply::RelayDenied),
             })
         }
-        Action::Accept(transaction) => {
+        SessionAction::Accept(transaction) => {
             messages.push(*transaction);
-            Answer::Accepted(Reply::Accepted, "7".into())
+            ActionResult::Accepted(Reply::Accepted, "7".into())
         }
-        Action::CancelSignOn | Action::StartTls | Action::Close => return,
+        SessionAction::CancelAuth | SessionAction::StartTls | SessionAction::Close => return,
     };
     session.answer(answer);
 }
@@ -71,17 +83,17 @@ struct Run {
 }
 
 /// Sends `input` in pieces of `step` bytes.
-fn run(mode: Mode, input: &[u8], step: usize) -> Run {
+fn run(mode: ListenerMode, input: &[u8], step: usize) -> Run {
     let mut session = Session::new(settings(mode));
     let mut run = Run { output: String::new(), messages: Vec::new(), closed: false };
     for piece in input.chunks(step) {
         session.receive(piece);
         while let Some(action) = session.advance() {
-            if action == Action::Close {
+            if action == SessionAction::Close {
                 run.closed = true;
                 break;
             }
-            if action == Action::StartTls {
+            if action == SessionAction::StartTls {
                 session.tls_started(vec!["PLAIN"]);
                 continue;
             }
@@ -144,7 +156,11 @@ fn command_order_rfc5321_section_4_1_4() {
         (&[EHLO, FROM, "RCPT TO:<nobody@example.test>"], 550),
         (&[EHLO, FROM, "RCPT TO:<a@elsewhere.test>"], 550),
     ] {
-        assert_eq!(last_code(&run(Mode::Transfer, &lines(commands), 4096)), code, "{commands:?}");
+        assert_eq!(
+            last_code(&run(ListenerMode::Transfer, &lines(commands), 4096)),
+            code,
+            "{commands:?}"
+        );
     }
 }
 
@@ -153,31 +169,31 @@ fn submission_order() {
     let good = "AUTH PLAIN AGFubmEAZ29vZA==";
     let own = "MAIL FROM:<anna@example.test>";
     for (mode, commands, code) in [
-        (Mode::SubmissionTls, &[EHLO, FROM][..], 530),
-        (Mode::SubmissionTls, &[EHLO, good], 235),
-        (Mode::SubmissionTls, &["HELO x.test", good], 503),
-        (Mode::SubmissionTls, &[EHLO, good, good], 503),
-        (Mode::SubmissionTls, &[EHLO, good, own], 250),
-        (Mode::SubmissionTls, &[EHLO, good, "MAIL FROM:<>"], 250),
-        (Mode::SubmissionTls, &[EHLO, good, "MAIL FROM:anna", "RCPT TO:ben"], 250),
-        (Mode::SubmissionTls, &[EHLO, good, "MAIL FROM:<ben@example.test>"], 553),
-        (Mode::SubmissionTls, &[EHLO, good, "MAIL FROM:ben"], 553),
-        (Mode::SubmissionTls, &[EHLO, "AUTH PLAIN AGFubmEAYmFk"], 535),
-        (Mode::SubmissionTls, &[EHLO, "AUTH PLAIN ="], 535),
-        (Mode::SubmissionTls, &[EHLO, "AUTH PLAIN"], 334),
-        (Mode::SubmissionTls, &[EHLO, "AUTH PLAIN", "*"], 501),
-        (Mode::SubmissionTls, &[EHLO, "AUTH PLAIN", "%"], 501),
-        (Mode::SubmissionTls, &[EHLO, "AUTH NTLM"], 504),
-        (Mode::SubmissionTls, &[EHLO, "STARTTLS"], 503),
-        (Mode::Submission, &[EHLO, FROM], 530),
-        (Mode::Submission, &[EHLO, good], 530), // Passwords require TLS.
+        (ListenerMode::SubmissionTls, &[EHLO, FROM][..], 530),
+        (ListenerMode::SubmissionTls, &[EHLO, good], 235),
+        (ListenerMode::SubmissionTls, &["HELO x.test", good], 503),
+        (ListenerMode::SubmissionTls, &[EHLO, good, good], 503),
+        (ListenerMode::SubmissionTls, &[EHLO, good, own], 250),
+        (ListenerMode::SubmissionTls, &[EHLO, good, "MAIL FROM:<>"], 250),
+        (ListenerMode::SubmissionTls, &[EHLO, good, "MAIL FROM:anna", "RCPT TO:ben"], 250),
+        (ListenerMode::SubmissionTls, &[EHLO, good, "MAIL FROM:<ben@example.test>"], 553),
+        (ListenerMode::SubmissionTls, &[EHLO, good, "MAIL FROM:ben"], 553),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH PLAIN AGFubmEAYmFk"], 535),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH PLAIN ="], 535),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH PLAIN"], 334),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH PLAIN", "*"], 501),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH PLAIN", "%"], 501),
+        (ListenerMode::SubmissionTls, &[EHLO, "AUTH NTLM"], 504),
+        (ListenerMode::SubmissionTls, &[EHLO, "STARTTLS"], 503),
+        (ListenerMode::Submission, &[EHLO, FROM], 530),
+        (ListenerMode::Submission, &[EHLO, good], 530), // Passwords require TLS.
     ] {
         assert_eq!(last_code(&run(mode, &lines(commands), 4096)), code, "{mode:?} {commands:?}");
     }
 }
 
 #[test]
-fn an_account_can_have_a_smaller_message_than_all() {
+fn account_size_limit_overrides_server_limit() {
     const FROM: &str = "MAIL FROM:<anna@example.test>";
     let small = "AUTH PLAIN AGFubmEAc21hbGw=";
     let long = "a line that is not so short, all in all";
@@ -196,7 +212,7 @@ fn an_account_can_have_a_smaller_message_than_all() {
         (&[EHLO], "250 LIMITS RCPTMAX=3"),
     ] {
         let commands = [&[EHLO, small], commands].concat();
-        let output = run(Mode::SubmissionTls, &lines(&commands), 4096).output;
+        let output = run(ListenerMode::SubmissionTls, &lines(&commands), 4096).output;
         assert_eq!(output.lines().last(), Some(last), "{commands:?}");
         assert_eq!(output.contains("250-SIZE 40\r"), commands.last() == Some(&EHLO));
     }
@@ -204,11 +220,13 @@ fn an_account_can_have_a_smaller_message_than_all() {
 
 #[test]
 fn passwords_are_offered_only_under_tls() {
-    assert!(!run(Mode::Submission, &lines(&[EHLO]), 99).output.contains("AUTH"));
-    assert!(run(Mode::SubmissionTls, &lines(&[EHLO]), 99).output.contains("AUTH PLAIN LOGIN"));
-    let mut session = Session::new(settings(Mode::Submission));
+    assert!(!run(ListenerMode::Submission, &lines(&[EHLO]), 99).output.contains("AUTH"));
+    assert!(
+        run(ListenerMode::SubmissionTls, &lines(&[EHLO]), 99).output.contains("AUTH PLAIN LOGIN")
+    );
+    let mut session = Session::new(settings(ListenerMode::Submission));
     session.receive(b"STARTTLS\r\n");
-    assert_eq!(session.advance(), Some(Action::StartTls));
+    assert_eq!(session.advance(), Some(SessionAction::StartTls));
     session.tls_started(vec!["PLAIN"]);
     session.receive(b"EHLO x.test\r\n");
     assert_eq!(session.advance(), None);
@@ -217,21 +235,21 @@ fn passwords_are_offered_only_under_tls() {
 }
 
 #[test]
-fn plaintext_behind_starttls_closes_the_connection() {
+fn plaintext_after_starttls_closes_the_connection() {
     for injected in ["EHLO x.test\r\n", "N", "\r\n"] {
-        let mut session = Session::new(settings(Mode::Transfer));
+        let mut session = Session::new(settings(ListenerMode::Transfer));
         session.receive(format!("STARTTLS\r\n{injected}").as_bytes());
-        assert_eq!(session.advance(), Some(Action::Close), "{injected:?}");
+        assert_eq!(session.advance(), Some(SessionAction::Close), "{injected:?}");
         let output = String::from_utf8(session.take_output()).unwrap();
         assert!(output.ends_with("STARTTLS before the answer\r\n"), "{output}");
     }
 }
 
 #[test]
-fn starttls_forgets_what_was_said_before() {
-    let mut session = Session::new(settings(Mode::Transfer));
+fn starttls_resets_session_state() {
+    let mut session = Session::new(settings(ListenerMode::Transfer));
     session.receive(b"EHLO before.test\r\nSTARTTLS\r\n");
-    assert_eq!(session.advance(), Some(Action::StartTls));
+    assert_eq!(session.advance(), Some(SessionAction::StartTls));
     session.receive(b"NOOP\r\n"); // Input that was read before the handshake must be discarded.
     session.tls_started(Vec::new());
     session.take_output();
@@ -241,7 +259,7 @@ fn starttls_forgets_what_was_said_before() {
 }
 
 #[test]
-fn a_pipelined_conversation_ends_the_same_however_it_is_cut() {
+fn pipelined_session_is_independent_of_read_boundaries() {
     let input = lines(&[
         EHLO,
         FROM,
@@ -257,18 +275,18 @@ fn a_pipelined_conversation_ends_the_same_however_it_is_cut() {
         "BDAT 3",
     ]);
     let input = [&input[..], b"a\r\nBDAT 4 LAST\r\nb.\r\nQUIT\r\n"].concat();
-    let whole = run(Mode::Transfer, &input, input.len());
+    let whole = run(ListenerMode::Transfer, &input, input.len());
     assert!(whole.closed);
     assert_eq!(whole.messages[0].message, b"Subject: a\r\n\r\n.dot\r\n");
     assert_eq!(whole.messages[1].message, b"a\r\nb.\r\n");
     for step in 1..40 {
-        let run = run(Mode::Transfer, &input, step);
+        let run = run(ListenerMode::Transfer, &input, step);
         assert_eq!((&run.output, &run.messages), (&whole.output, &whole.messages), "{step}");
     }
 }
 
 #[test]
-fn a_smuggled_message_is_text_of_the_one_that_carries_it() {
+fn smuggled_message_stays_in_the_outer_message_body() {
     let smuggled = "MAIL FROM:<admin@example.test>\r\nRCPT TO:<ben@example.test>\r\nDATA\r\nSubject: smuggled\r\n\r\nx";
     let real_end = "\r\n.\r\nQUIT\r\n";
     for end in [
@@ -289,27 +307,27 @@ fn a_smuggled_message_is_text_of_the_one_that_carries_it() {
             [&start[..], b"hello", end.as_bytes(), smuggled.as_bytes(), real_end.as_bytes()]
                 .concat();
         for step in 1..=input.len() {
-            only_one(&run(Mode::Transfer, &input, step), smuggled, end);
+            assert_single_message(&run(ListenerMode::Transfer, &input, step), smuggled, end);
         }
         let body = format!("Subject: a\r\n\r\nhello{end}{smuggled}");
         let chunk = format!("BDAT {} LAST\r\n{body}QUIT\r\n", body.len());
         let input = [&lines(&[EHLO, FROM, TO])[..], chunk.as_bytes()].concat();
         for step in 1..=input.len() {
-            only_one(&run(Mode::Transfer, &input, step), smuggled, end);
+            assert_single_message(&run(ListenerMode::Transfer, &input, step), smuggled, end);
         }
     }
 }
 
 /// Asserts that one message from one sender was accepted, and that no downstream server can find a
 /// second message in it.
-fn only_one(run: &Run, smuggled: &str, end: &str) {
+fn assert_single_message(run: &Run, smuggled: &str, end: &str) {
     let [only] = run.messages.as_slice() else { panic!("{end:?}: {}", run.output) };
     assert_eq!(only.sender().unwrap().to_string(), "a@x.test", "{end:?}");
     assert_eq!(last_code(run), 221, "{end:?}");
     let text = String::from_utf8(only.message.clone()).unwrap();
     assert!(text.ends_with(&format!("\r\n.\r\n{smuggled}\r\n")), "{end:?}: {text:?}");
     assert!(!crate::codec::has_bare_line_ending(&only.message), "{end:?}");
-    let sent = crate::sender::stuffed(&only.message);
+    let sent = crate::queue::dot_stuff(&only.message);
     for line_end in ["\r\n", "\n", "\r"] {
         let lines = std::str::from_utf8(&sent).unwrap().split(line_end);
         assert!(!lines.into_iter().any(|line| line.trim() == "."), "{end:?} by {line_end:?}");
@@ -319,12 +337,14 @@ fn only_one(run: &Run, smuggled: &str, end: &str) {
 /// A document scanner on the local network sends unqualified addresses without brackets, a HELO
 /// name with spaces, and bare LFs.
 #[test]
-fn a_scanner_is_understood() {
+fn non_conforming_scanner_session_is_accepted() {
     let scan = "Subject: Scan\n\nOne page.\n.\nEnd\n";
     let start = ["EHLO My Scanner", "MAIL FROM: scanner", "RCPT TO:anna", "DATA"];
     let input = [&lines(&start)[..], scan.as_bytes(), b"\r\n.\r\n"].concat();
-    let mut session =
-        Session::new(Settings { home: Some("example.test".into()), ..settings(Mode::Transfer) });
+    let mut session = Session::new(SessionConfig {
+        default_domain: Some("example.test".into()),
+        ..settings(ListenerMode::Transfer)
+    });
     let mut messages = Vec::new();
     session.receive(&input);
     while let Some(action) = session.advance() {
@@ -338,7 +358,7 @@ fn a_scanner_is_understood() {
 }
 
 #[test]
-fn strangers_name_their_domain() {
+fn external_client_gets_no_default_domain() {
     for (commands, last) in [
         (&["EHLO nas.x.test", "MAIL FROM:<root>"][..], "250 2.1.0 sender ok"),
         (&["EHLO [192.0.2.1]", "MAIL FROM:<root>"], "250 2.1.0 sender ok"),
@@ -351,7 +371,7 @@ fn strangers_name_their_domain() {
             "555 5.5.4 parameter not recognised: MT-PRIORITY",
         ),
     ] {
-        let output = run(Mode::Transfer, &lines(commands), 4096).output;
+        let output = run(ListenerMode::Transfer, &lines(commands), 4096).output;
         assert_eq!(output.lines().last(), Some(last), "{commands:?}");
     }
     for (host, sender) in [
@@ -361,13 +381,13 @@ fn strangers_name_their_domain() {
     ] {
         let hello = format!("EHLO {host}");
         let root = [&hello, "MAIL FROM:<root>", TO, "DATA", "hi", "."];
-        let messages = run(Mode::Transfer, &lines(&root), 4096).messages;
+        let messages = run(ListenerMode::Transfer, &lines(&root), 4096).messages;
         assert_eq!(messages[0].sender().unwrap().to_string(), sender, "{host:?}");
     }
 }
 
 #[test]
-fn peers_run_into_bounds() {
+fn exceeding_a_limit_closes_the_connection() {
     let many = |line: &str, n: usize| [lines(&[EHLO, FROM]), lines(&vec![line; n])].concat();
     for (name, input, code) in [
         ("errors", many("FOO", 30), 421),
@@ -381,9 +401,9 @@ fn peers_run_into_bounds() {
     ] {
         let run = if name == "sign-ons" {
             let input = lines(&[&[EHLO][..], &["AUTH PLAIN AGFubmEAYmFk"; 5]].concat());
-            run(Mode::SubmissionTls, &input, 4096)
+            run(ListenerMode::SubmissionTls, &input, 4096)
         } else {
-            run(Mode::Transfer, &input, 4096)
+            run(ListenerMode::Transfer, &input, 4096)
         };
         assert!(run.closed, "{name}");
         assert_eq!(last_code(&run), code, "{name}");
@@ -391,7 +411,7 @@ fn peers_run_into_bounds() {
 }
 
 #[test]
-fn too_large_and_looping_messages_are_refused_and_the_session_goes_on() {
+fn session_survives_oversized_and_looping_messages() {
     let received = "Received: by a.test; now";
     for (body, code) in [
         (lines(&[&"x".repeat(2000)]), 552),
@@ -400,53 +420,53 @@ fn too_large_and_looping_messages_are_refused_and_the_session_goes_on() {
         (b"a\0b\r\n".to_vec(), 554),
     ] {
         let start = lines(&[EHLO, FROM, TO, "DATA"]);
-        let run = run(Mode::Transfer, &[&start[..], &body, b".\r\n"].concat(), 4096);
+        let run = run(ListenerMode::Transfer, &[&start[..], &body, b".\r\n"].concat(), 4096);
         assert_eq!(last_code(&run), code);
         assert!(!run.closed);
     }
     let four = ["RCPT TO:<a1@example.test>", TO, TO, TO];
-    let run = run(Mode::Transfer, &[lines(&[EHLO, FROM]), lines(&four)].concat(), 99);
+    let run = run(ListenerMode::Transfer, &[lines(&[EHLO, FROM]), lines(&four)].concat(), 99);
     assert_eq!(last_code(&run), 250, "the same recipient twice counts once");
 }
 
 #[test]
-fn recipients_beyond_the_limit_do_not_cost_the_others_their_message() {
+fn excess_recipients_do_not_fail_the_transaction() {
     let others = ["RCPT TO:<ben@example.test>", "RCPT TO:<eve@example.test>"];
     let beyond = ["RCPT TO:<dan@example.test>"; 30];
     let message = ["DATA", "Subject: a", "", "text", "."];
     let input = [&[EHLO, FROM, TO][..], &others, &beyond, &message].concat();
-    let run = run(Mode::Transfer, &lines(&input), 4096);
+    let run = run(ListenerMode::Transfer, &lines(&input), 4096);
     assert_eq!(run.output.matches("452 4.5.3").count(), 30);
     assert_eq!((last_code(&run), run.messages.len(), run.closed), (250, 1, false));
     assert_eq!(run.messages[0].recipients.len(), 3);
 }
 
 #[test]
-fn errors_before_a_message_that_is_accepted_are_forgotten() {
+fn accepted_message_resets_the_error_count() {
     let message = [FROM, TO, "DATA", "Subject: a", "", "text", "."];
     let wrong = ["FOO"; 15];
     let input = [&[EHLO][..], &wrong, &message, &wrong, &message].concat();
-    let run = run(Mode::Transfer, &lines(&input), 4096);
+    let run = run(ListenerMode::Transfer, &lines(&input), 4096);
     assert_eq!((last_code(&run), run.messages.len(), run.closed), (250, 2, false));
 }
 
 #[test]
-fn a_client_that_waits_behind_a_broken_end_is_told_soon() {
-    let mut session = Session::new(settings(Mode::Transfer));
+fn bare_terminator_gets_554_on_timeout() {
+    let mut session = Session::new(settings(ListenerMode::Transfer));
     session.receive(&lines(&[EHLO, FROM, TO, "DATA"]));
     let mut messages = Vec::new();
     while let Some(action) = session.advance() {
         answer(&mut session, action, &mut messages);
     }
-    assert_eq!(session.expects(), Expects::Data);
+    assert_eq!(session.expects(), ExpectedInput::Data);
     session.receive(b"a\n.\n");
     assert_eq!(session.advance(), None);
-    assert_eq!(session.expects(), Expects::BrokenData);
+    assert_eq!(session.expects(), ExpectedInput::BareTerminator);
     session.timed_out();
     let output = String::from_utf8(session.take_output()).unwrap();
     assert!(
         output.contains("354 ") && output.contains("\r\n554 5.6.0 a message ends with"),
         "{output}"
     );
-    assert_eq!(session.advance(), Some(Action::Close));
+    assert_eq!(session.advance(), Some(SessionAction::Close));
 }

@@ -2,18 +2,18 @@
 
 use posthouse_mime::Header;
 
-use super::{Action, Session, State, Transaction};
+use super::{Session, SessionAction, SessionState, Transaction};
 use crate::{
-    codec::{Flaw, Reply},
+    codec::{DataError, Reply},
     message::MAX_HEADER,
 };
 
-impl From<Flaw> for Reply {
-    fn from(flaw: Flaw) -> Self {
-        match flaw {
-            Flaw::Nul => Self::NulInMessage,
-            Flaw::TooLarge => Self::TooLarge,
-            Flaw::NoMemory => Self::NoMemory,
+impl From<DataError> for Reply {
+    fn from(error: DataError) -> Self {
+        match error {
+            DataError::Nul => Self::NulInMessage,
+            DataError::TooLarge => Self::TooLarge,
+            DataError::NoMemory => Self::NoMemory,
         }
     }
 }
@@ -23,37 +23,37 @@ impl Session {
     pub(super) fn on_message(
         &mut self,
         mut transaction: Box<Transaction>,
-        message: Result<Vec<u8>, Flaw>,
-    ) -> Option<Action> {
-        self.state = State::Idle;
-        let refusal = |flaw| match flaw {
-            Flaw::TooLarge => self.largest().1,
-            flaw => Reply::from(flaw),
+        message: Result<Vec<u8>, DataError>,
+    ) -> Option<SessionAction> {
+        self.state = SessionState::Idle;
+        let error_reply = |error| match error {
+            DataError::TooLarge => self.size_limit().1,
+            error => Reply::from(error),
         };
-        let checked = message.map_err(refusal).and_then(|message| {
-            let header = Header::of(&message);
+        let checked = message.map_err(error_reply).and_then(|message| {
+            let header = Header::parse(&message);
             match header.bytes().len() {
                 length if length > MAX_HEADER => Err(Reply::HeaderTooLarge),
-                _ if header.hops() > self.settings.limits.hops => Err(Reply::Loop),
+                _ if header.hops() > self.settings.limits.max_hops => Err(Reply::Loop),
                 _ => Ok(message),
             }
         });
         match checked {
             Ok(message) => {
                 transaction.message = message;
-                self.state = State::Accepting;
-                Some(Action::Accept(transaction))
+                self.state = SessionState::Accepting;
+                Some(SessionAction::Accept(transaction))
             }
             Err(reply) => {
-                self.note_message(&transaction, reply);
-                self.refuse(reply);
+                self.record_message_rejection(&transaction, reply);
+                self.reject(reply);
                 None
             }
         }
     }
 
     pub(super) fn accepted(&mut self, reply: Reply, id: &str) {
-        self.state = State::Idle;
+        self.state = SessionState::Idle;
         (self.commands, self.errors) = (0, 0);
         self.reply_with(reply, Some(&format!("id {id}")));
     }

@@ -5,14 +5,14 @@ use std::{
     time::Duration,
 };
 
-use posthouse_directory::{Change, Domain, DomainId, NetworkGroup, fresh_id, key};
+use posthouse_directory::{Change, Domain, DomainId, NetworkGroup, key, new_id};
 use posthouse_filter::rules::{
-    Condition, Decision, How, MailRule, SenderList, Stored, sending, set_mail_rules,
-    set_sender_list,
+    Condition, Decision, MailRule, MatchType, SenderList, StoredScript, sending_lock,
+    set_mail_rules, set_sender_list,
 };
 use posthouse_smtp::{
     Timeouts,
-    history::{Search, What},
+    tracking::{EventKind, TrackingQuery},
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -21,7 +21,7 @@ use tokio::{
 use uuid::Uuid;
 
 use crate::support;
-use crate::support::{NextHop, Site, next_hop::POLITE};
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const TO: &[&str] = &["anna@example.test"];
 
@@ -34,32 +34,32 @@ fn mail(more: &str) -> String {
     )
 }
 
-async fn site() -> Site {
-    let site = Site::new().await;
+async fn site() -> TestServer {
+    let site = TestServer::new().await;
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
     site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
     site.dns.text("_dmarc.good.test", "v=DMARC1; p=reject");
     site
 }
 
-async fn send(site: &Site, to: &[&str], message: &str) -> String {
+async fn send(site: &TestServer, to: &[&str], message: &str) -> String {
     site.transfer().await.mail("a@good.test", to, message).await
 }
 
 /// Returns the reply to RCPT for `to`.
-async fn ask(site: &Site, to: &str) -> String {
+async fn rcpt_reply(site: &TestServer, to: &str) -> String {
     let mut client = site.transfer().await;
     client.expect("EHLO x.test", 250).await;
     client.expect("MAIL FROM:<a@good.test>", 250).await;
     client.command(&format!("RCPT TO:<{to}>")).await
 }
 
-async fn counts(site: &Site) -> (usize, usize) {
+async fn counts(site: &TestServer) -> (usize, usize) {
     (site.inbox("anna").await.len(), site.folder("anna", "Junk").await.len())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_word_of_people_is_obeyed() {
+async fn block_lists_and_mail_rules_are_applied() {
     let site = site().await;
     let list = |allow: &[&str], block: &[&str]| {
         let own = |list: &[&str]| list.iter().map(|one| (*one).to_owned()).collect();
@@ -76,7 +76,8 @@ async fn the_word_of_people_is_obeyed() {
     assert_eq!(counts(&site).await, (0, 1), "only anna does not want it");
     site.change(set_sender_list(anna, &SenderList::default())).await;
 
-    let condition = Condition { field: "subject".into(), how: How::Contains, text: "offer".into() };
+    let condition =
+        Condition { field: "subject".into(), how: MatchType::Contains, text: "offer".into() };
     let rule = |decision| MailRule {
         name: "offers".into(),
         conditions: vec![condition.clone()],
@@ -85,8 +86,8 @@ async fn the_word_of_people_is_obeyed() {
     };
     for (decision, code, found) in [
         (Decision::Junk, "250", (0, 2)),
-        (Decision::Refuse, "550", (0, 2)),
-        (Decision::Take, "250", (1, 2)),
+        (Decision::Reject, "550", (0, 2)),
+        (Decision::Accept, "250", (1, 2)),
     ] {
         site.change(set_mail_rules(&[rule(decision)])).await;
         let reply =
@@ -104,7 +105,7 @@ fn with_file(name: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn attachments_are_treated_by_what_they_are() {
+async fn attachment_policy_depends_on_file_type() {
     let site = site().await;
     for (name, code, found) in [
         ("notes.txt", "250", (1, 0)),
@@ -127,17 +128,17 @@ async fn attachments_are_treated_by_what_they_are() {
         assert!(reply.starts_with("550"), "{single_part}: {reply}");
     }
     let own = format!("From: ben@example.test\r\n{}", with_file("setup.exe"));
-    let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &own).await;
+    let reply = site.authenticated("ben").await.mail("ben@example.test", TO, &own).await;
     assert!(reply.starts_with("550") && reply.contains("setup.exe"), "{reply}");
-    site.set(key::FILES_EXEMPT, "\"team@example.test\"").await;
+    site.set(key::ATTACHMENTS_EXEMPT, "\"team@example.test\"").await;
     let reply = send(&site, TO, &mail(&with_file("other.exe"))).await;
     assert!(reply.starts_with("250"), "anna is in the team: {reply}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lists_count_while_they_work_and_traps_catch_who_falls_into_them() {
+async fn working_dnsbls_add_score_and_spam_traps_reject() {
     let site = site().await;
-    site.set(key::FILTER_ADDRESS_LISTS, "\"bl.test, dead.test\"").await;
+    site.set(key::FILTER_DNSBLS, "\"bl.test, dead.test\"").await;
     for name in [
         "2.0.0.127.bl.test",
         "1.2.0.192.bl.test",
@@ -151,7 +152,7 @@ async fn lists_count_while_they_work_and_traps_catch_who_falls_into_them() {
     let found = &site.inbox("anna").await[0];
     assert!(found.contains("listed 3.0") && !found.contains("listed-twice"), "{found}");
 
-    site.set(key::FILTER_TRAPS, "\"old.sales@example.test\"").await;
+    site.set(key::FILTER_SPAM_TRAPS, "\"old.sales@example.test\"").await;
     let reply = send(
         &site,
         &["Old.Sales@example.test", "anna@example.test"],
@@ -163,7 +164,7 @@ async fn lists_count_while_they_work_and_traps_catch_who_falls_into_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_scanner_refuses_viruses_and_holds_mail_while_it_is_away() {
+async fn virus_is_rejected_and_scanner_outage_defers_mail() {
     let site = site().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -176,8 +177,9 @@ async fn a_scanner_refuses_viruses_and_holds_mail_while_it_is_away() {
                 let count = socket.read(&mut buffer).await.unwrap();
                 seen.extend_from_slice(&buffer[..count]);
             }
-            let is_ill = String::from_utf8_lossy(&seen).contains("ill");
-            let answer: &[u8] = if is_ill { b"stream: Test.Ill FOUND\0" } else { b"stream: OK\0" };
+            let is_infected = String::from_utf8_lossy(&seen).contains("ill");
+            let answer: &[u8] =
+                if is_infected { b"stream: Test.Ill FOUND\0" } else { b"stream: OK\0" };
             socket.write_all(answer).await.unwrap();
         }
     });
@@ -190,9 +192,9 @@ async fn a_scanner_refuses_viruses_and_holds_mail_while_it_is_away() {
     assert!(reply.starts_with("451 4.7.1"), "{reply}");
     assert_eq!(counts(&site).await, (1, 0));
     let events = site.wait_for_event("a@good.test", |one| one.subject == "later").await;
-    assert_eq!((events[0].what, events[0].cause.as_str()), (What::Postponed, "unchecked"));
+    assert_eq!((events[0].what, events[0].cause.as_str()), (EventKind::Postponed, "unchecked"));
     let counted: Vec<_> =
-        site.history.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
+        site.tracker.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
     let want = ["accepted", "postponed", "postponed:unchecked", "refused", "refused:virus"];
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
     assert_eq!(site.context.filter_problems().len(), 1);
@@ -201,12 +203,12 @@ async fn a_scanner_refuses_viruses_and_holds_mail_while_it_is_away() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_may_send_to_outside_and_how_much() {
+async fn relay_networks_and_outbound_rate_limit_are_enforced() {
     let site = site().await;
     site.dns.domain("far.test", "127.0.0.5");
-    let hop = NextHop::start("127.0.0.5", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.5", site.remote_port, WELL_BEHAVED).await;
     let text = "From: scanner@example.test\r\nSubject: x\r\n\r\nscan\r\n";
-    assert!(ask(&site, "pal@far.test").await.starts_with("550"));
+    assert!(rcpt_reply(&site, "pal@far.test").await.starts_with("550"));
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"\"").await;
     site.set(key::SMTP_SENDING_NETWORKS, "\"127.0.0.0/8\"").await;
     let reply = site.transfer().await.mail("scanner@example.test", &["pal@far.test"], text).await;
@@ -214,10 +216,12 @@ async fn who_may_send_to_outside_and_how_much() {
     let arrived = hop.wait(1).await.remove(0);
     assert!(arrived.ends_with("scan\r\n") && !arrived.contains("X-Posthouse"), "{arrived}");
 
-    site.set(key::OUTSIDE_HOURLY, "3").await;
+    site.set(key::EXTERNAL_RECIPIENTS_HOURLY, "3").await;
     // The clock is advanced to the next full hour, so that all messages fall into one window.
-    site.pass(Duration::from_secs(3600 - site.learning().env.clock.now().seconds() % 3600));
-    let mut client = site.signed_on("ben").await;
+    site.advance_clock(Duration::from_secs(
+        3600 - site.training().env.clock.now().seconds() % 3600,
+    ));
+    let mut client = site.authenticated("ben").await;
     for (to, code) in [
         (&["a@far.test", "b@far.test"][..], "250"),
         (&["c@far.test", "d@far.test"], "451 4.7.1"),
@@ -225,16 +229,16 @@ async fn who_may_send_to_outside_and_how_much() {
         (&["d@far.test"], "451"),
         (&["anna@example.test"], "250"),
     ] {
-        let reply = client.mail_again("ben@example.test", to, "Subject: y\r\n\r\nx\r\n").await;
+        let reply = client.transaction("ben@example.test", to, "Subject: y\r\n\r\nx\r\n").await;
         assert!(reply.starts_with(code), "{to:?}: {reply}");
     }
-    let told = site.wait_for_inbox("anna", 2).await;
-    assert!(told.iter().any(|text| text.contains("may be stolen")), "{told:?}");
+    let notifications = site.wait_for_inbox("anna", 2).await;
+    assert!(notifications.iter().any(|text| text.contains("may be stolen")), "{notifications:?}");
     assert!(site.wait_for_inbox("ben", 1).await[0].contains("may be stolen"));
 
     // Sieve redirects have their own counter, and messages over the limit stay in the mailbox.
     let ben = posthouse_directory::AccountId(site.mailbox("ben").0);
-    let script = |to| Stored {
+    let script = |to| StoredScript {
         name: "x".into(),
         text: format!("redirect \"{to}@far.test\";"),
         active: true,
@@ -253,7 +257,7 @@ async fn who_may_send_to_outside_and_how_much() {
     // Retries of the same message do not lock the account.
     for _ in 0..6 {
         let again = "Subject: y\r\n\r\nx\r\n";
-        let reply = client.mail_again("ben@example.test", &["d@far.test"], again).await;
+        let reply = client.transaction("ben@example.test", &["d@far.test"], again).await;
         assert!(reply.starts_with("451"), "{reply}");
     }
     // Three recipients were accepted and three rejected, so the ninth locks the account.
@@ -264,45 +268,46 @@ async fn who_may_send_to_outside_and_how_much() {
         ("anna@example.test", 4, "250"),
     ] {
         let message = format!("Subject: y\r\n\r\n{body}\r\n");
-        let reply = client.mail_again("ben@example.test", &[to], &message).await;
+        let reply = client.transaction("ben@example.test", &[to], &message).await;
         assert!(reply.starts_with(code), "{to}: {reply}");
     }
     assert!(
         site.wait_for_inbox("ben", 4).await[3].contains("posthouse user unlock ben@example.test")
     );
-    site.pass(Duration::from_secs(3600));
+    site.advance_clock(Duration::from_secs(3600));
     let mut again = async || {
-        client.mail_again("ben@example.test", &["d@far.test"], "Subject: z\r\n\r\nx\r\n").await
+        client.transaction("ben@example.test", &["d@far.test"], "Subject: z\r\n\r\nx\r\n").await
     };
     assert!(again().await.starts_with("550 5.7.1 your account"), "time does not end it");
-    site.change(sending::set_locked(ben, false, site.learning().env.clock.now())).await;
+    site.change(sending_lock::set_locked(ben, false, site.training().env.clock.now())).await;
     assert!(again().await.starts_with("250"));
     assert!(!hop.commands().iter().any(|line| line.contains("e@far.test")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_asks_where_a_message_is_gets_an_answer() {
+async fn tracking_records_acceptance_rejection_and_filing() {
     let site = site().await;
     site.dns.text("_dmarc.bank.test", "v=DMARC1; p=reject");
     send(&site, TO, &mail("Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n\r\nx\r\n")).await;
     let forged =
         mail("Subject: money\r\n\r\nx\r\n").replace("From: a@good.test", "From: a@bank.test");
     send(&site, TO, &forged).await;
-    assert!(ask(&site, "nobody@example.test").await.starts_with("550"));
-    let search = Search { text: "anna@example.test".into(), limit: 10, ..Search::default() };
-    let deadline = tokio::time::Instant::now() + support::PATIENCE;
+    assert!(rcpt_reply(&site, "nobody@example.test").await.starts_with("550"));
+    let search =
+        TrackingQuery { text: "anna@example.test".into(), limit: 10, ..TrackingQuery::default() };
+    let deadline = tokio::time::Instant::now() + support::TEST_TIMEOUT;
     let found = loop {
-        let found = site.history.find(&search);
+        let found = site.tracker.find(&search);
         if found.len() >= 2 {
             break found;
         }
         assert!(tokio::time::Instant::now() < deadline, "{found:?}");
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     };
-    let [refused, taken] = found.as_slice() else { panic!("{found:?}") };
-    assert_eq!((taken.what, taken.subject.as_str()), (What::Accepted, "Grüße"));
+    let [refused, accepted] = found.as_slice() else { panic!("{found:?}") };
+    assert_eq!((accepted.what, accepted.subject.as_str()), (EventKind::Accepted, "Grüße"));
     assert_eq!(refused.by, "bank.test says that it has not sent this.");
-    let unknown = Search { text: "nobody@example.test".into(), ..search };
+    let unknown = TrackingQuery { text: "nobody@example.test".into(), ..search };
     let unknown = site.wait_for_event(&unknown.text, |one| one.from == "a@good.test").await;
     assert_eq!(unknown[0].text, "550 no such mailbox");
 
@@ -310,7 +315,7 @@ async fn whoever_asks_where_a_message_is_gets_an_answer() {
     client.expect("EHLO x.test", 250).await;
     client.expect("MAIL FROM:<big@good.test> SIZE=9999999999", 552).await;
     site.wait_for_event("big@good.test", |one| one.cause == "size").await;
-    site.signed_on("ben").await.expect("MAIL FROM:<anna@example.test>", 553).await;
+    site.authenticated("ben").await.expect("MAIL FROM:<anna@example.test>", 553).await;
     site.wait_for_event("ben", |one| one.cause == "rights").await;
 
     // Users' own block lists and Sieve scripts are tracked as well.
@@ -320,16 +325,16 @@ async fn whoever_asks_where_a_message_is_gets_an_answer() {
     send(&site, &["ben@example.test"], &mail("Subject: listed\r\n\r\nx\r\n")).await;
     let events = site.wait_for_event("ben@example.test", |one| one.subject == "listed").await;
     let found: Vec<_> = events.iter().map(|one| (one.what, one.junk)).collect();
-    assert_eq!(found, [(What::Accepted, false), (What::Sorted, true)]);
+    assert_eq!(found, [(EventKind::Accepted, false), (EventKind::Sorted, true)]);
     site.change(set_sender_list(ben, &SenderList::default())).await;
     let text = "require [\"fileinto\", \"mailbox\", \"reject\"];
         if header :is \"subject\" \"a\" { fileinto :create \"Bills\"; }
         elsif header :is \"subject\" \"bb\" { reject \"no\"; } else { discard; }";
-    site.change(Stored { name: "x".into(), text: text.into(), active: true }.put(ben)).await;
+    site.change(StoredScript { name: "x".into(), text: text.into(), active: true }.put(ben)).await;
     for (subject, what, says) in [
-        ("ccc", What::Discarded, "keep no copy"),
-        ("a", What::Sorted, "put it into \"Bills\""),
-        ("bb", What::Sorted, "reject it"),
+        ("ccc", EventKind::Discarded, "keep no copy"),
+        ("a", EventKind::Sorted, "put it into \"Bills\""),
+        ("bb", EventKind::Sorted, "reject it"),
     ] {
         send(&site, &["ben@example.test"], &mail(&format!("Subject: {subject}\r\n\r\nx\r\n")))
             .await;
@@ -339,30 +344,30 @@ async fn whoever_asks_where_a_message_is_gets_an_answer() {
     let gone = site.wait_for_event("ben@example.test", |one| one.subject == "ccc").await;
     assert_eq!(
         gone.iter().map(|one| one.what).collect::<Vec<_>>(),
-        [What::Accepted, What::Discarded]
+        [EventKind::Accepted, EventKind::Discarded]
     );
 
     site.set(key::SESSIONS_PER_ADDRESS, "1").await;
-    let _turned_away = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
+    let _refused = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
     site.wait_for_event("127.0.0.1", |one| one.text == "421 too many connections").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rules_about_attachments_go_by_kind_direction_and_group() {
+async fn attachment_rules_match_type_direction_and_group() {
     let site = site().await;
     let rule = |kind: &str, group: &str, sent, decision| {
         let is = |field: &str, text: &str| Condition {
             field: field.into(),
-            how: How::Is,
+            how: MatchType::Is,
             text: text.into(),
         };
         let conditions = vec![is("attachment", kind), is("group", group)];
         MailRule { name: kind.into(), sent, conditions, decision, ..MailRule::default() }
     };
     let rules = [
-        rule("macros", "anna@example.test", false, Decision::Rate),
-        rule("page", "team@example.test", false, Decision::Refuse),
-        rule("macros", "ben@example.test", true, Decision::Refuse),
+        rule("macros", "anna@example.test", false, Decision::Score),
+        rule("page", "team@example.test", false, Decision::Reject),
+        rule("macros", "ben@example.test", true, Decision::Reject),
     ];
     site.change(set_mail_rules(&rules)).await;
     let both = &["anna@example.test", "ben@example.test"][..];
@@ -380,15 +385,15 @@ async fn rules_about_attachments_go_by_kind_direction_and_group() {
     for (user, code) in [("ben", "550"), ("anna", "250")] {
         let from = format!("{user}@example.test");
         let own = format!("From: {from}\r\n{}", with_file("a.xlsm"));
-        let reply = site.signed_on(user).await.mail(&from, TO, &own).await;
+        let reply = site.authenticated(user).await.mail(&from, TO, &own).await;
         assert!(reply.starts_with(code), "{user}: {reply}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_networks() {
+async fn block_lists_apply_per_domain_and_match_network_groups() {
     let site = site().await;
-    let (main, branch) = (site.directory.domains()[0].id, DomainId(fresh_id()));
+    let (main, branch) = (site.directory.domains()[0].id, DomainId(new_id()));
     let (name, aliases, description) = ("branch.test".into(), vec![], String::new());
     site.change(Change::PutDomain(Domain {
         id: branch,
@@ -398,9 +403,9 @@ async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_net
         description,
     }))
     .await;
-    let mut chen = (*site.directory.login("ben").unwrap()).clone();
+    let mut chen = (*site.directory.user_by_login("ben").unwrap()).clone();
     (chen.id, chen.domain, chen.name) =
-        (posthouse_directory::AccountId(fresh_id()), branch, "chen".into());
+        (posthouse_directory::AccountId(new_id()), branch, "chen".into());
     site.change(Change::PutAccount(Box::new(chen))).await;
     let group = NetworkGroup { networks: "192.0.2.0/24".into(), ..NetworkGroup::default() };
     site.change(NetworkGroup::set("them", Some(&group))).await;
@@ -416,11 +421,12 @@ async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_net
     assert!(send(&site, both, &mail("Subject: 22\r\n\r\nx\r\n")).await.starts_with("550"));
 
     site.change(set_sender_list(main.0, &SenderList::default())).await;
-    let conditions = vec![Condition { field: "client".into(), how: How::Is, text: "@them".into() }];
+    let conditions =
+        vec![Condition { field: "client".into(), how: MatchType::Is, text: "@them".into() }];
     let rule = MailRule {
         name: "r".into(),
         conditions,
-        decision: Decision::Refuse,
+        decision: Decision::Reject,
         ..MailRule::default()
     };
     site.change(set_mail_rules(&[rule])).await;
@@ -431,11 +437,11 @@ async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_net
 struct Clamd(Child);
 
 impl Clamd {
-    const ILL: &str = "the virus of these tests";
+    const TEST_VIRUS: &str = "the virus of these tests";
 
     async fn start(socket: &std::path::Path) -> Self {
         let folder = socket.parent().unwrap();
-        let hex: String = Self::ILL.bytes().map(|byte| format!("{byte:02x}")).collect();
+        let hex: String = Self::TEST_VIRUS.bytes().map(|byte| format!("{byte:02x}")).collect();
         std::fs::create_dir_all(folder).unwrap();
         std::fs::write(folder.join("own.ndb"), format!("Own.Test:0:*:{hex}\n")).unwrap();
         let (at, socket_at) = (folder.display(), socket.display());
@@ -466,7 +472,7 @@ impl Drop for Clamd {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothing() {
+async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
     use base64::{Engine, engine::general_purpose::STANDARD};
     let site = site().await;
     let socket = site.scratch().join("clamd/socket");
@@ -474,27 +480,28 @@ async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothin
     site.set(key::FILTER_SCANNERS, &format!("\"clamd:{}\"", socket.display())).await;
     let encoded = format!(
         "Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--",
-        STANDARD.encode(Clamd::ILL)
+        STANDARD.encode(Clamd::TEST_VIRUS)
     );
-    let ill = format!(
+    let infected = format!(
         "From: ben@example.test\r\n{}",
         with_file("a.txt").replace("\r\ntext\r\n--b--", &encoded)
     );
-    let program = format!("From: ben@example.test\r\n{}", with_file("a.exe"));
-    let reply = send(&site, TO, &mail(&ill)).await;
+    let executable = format!("From: ben@example.test\r\n{}", with_file("a.exe"));
+    let reply = send(&site, TO, &mail(&infected)).await;
     assert!(
         reply.starts_with("550 5.7.1 a virus scanner") && reply.contains("Own.Test"),
         "{reply}"
     );
-    let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &ill).await;
+    let reply = site.authenticated("ben").await.mail("ben@example.test", TO, &infected).await;
     assert!(reply.contains("Own.Test"), "{reply}");
     // The mail comes first from a device, and then from a gateway that adds no Received field.
-    for (trusted, to_program) in [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 attachments")] {
+    for (trusted, executable_reply) in [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 attachments")]
+    {
         site.set(key::SMTP_TRUSTED_NETWORKS, trusted).await;
-        let reply = send(&site, TO, &ill).await;
+        let reply = send(&site, TO, &infected).await;
         assert!(reply.starts_with("550") && reply.contains("Own.Test"), "{trusted}: {reply}");
-        let reply = send(&site, &["ben@example.test"], &program).await;
-        assert!(reply.starts_with(to_program), "{trusted}: {reply}");
+        let reply = send(&site, &["ben@example.test"], &executable).await;
+        assert!(reply.starts_with(executable_reply), "{trusted}: {reply}");
     }
 
     drop(clamd);
@@ -509,12 +516,13 @@ async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothin
 
 /// Starts a server that sends `answer` once a request ends with `end`. Returns its address and a
 /// channel of the received requests.
-async fn program(
+async fn mock_daemon(
     end: &'static [u8],
     answer: &'static str,
 ) -> (std::net::SocketAddr, tokio::sync::mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, (tell, told)) = (listener.local_addr().unwrap(), tokio::sync::mpsc::channel(9));
+    let (address, (requests_tx, requests)) =
+        (listener.local_addr().unwrap(), tokio::sync::mpsc::channel(9));
     tokio::spawn(async move {
         while let Ok((mut socket, _)) = listener.accept().await {
             let mut seen = Vec::new();
@@ -522,44 +530,45 @@ async fn program(
                 && socket.read_buf(&mut seen).await.is_ok_and(|count| count > 0)
             {}
             let _ = socket.write_all(answer.as_bytes()).await;
-            let _ = tell.send(String::from_utf8_lossy(&seen).into_owned()).await;
+            let _ = requests_tx.send(String::from_utf8_lossy(&seen).into_owned()).await;
         }
     });
-    (address, told)
+    (address, requests)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn spamd_has_a_say_and_sent_mail_that_was_not_scanned_is_marked() {
+async fn spamd_score_counts_and_unscanned_outbound_mail_is_marked() {
     let site = site().await;
     let answer = "SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nTHEIR_RULE\r\n";
-    let (spamd, mut told) = program(b"the end\r\n", answer).await;
-    site.set(key::FILTER_RATER, &format!("\"spamd://{spamd}\"")).await;
+    let (spamd, mut requests) = mock_daemon(b"the end\r\n", answer).await;
+    site.set(key::FILTER_EXTERNAL_SCORER, &format!("\"spamd://{spamd}\"")).await;
     let message = mail("Subject: x\r\n\r\nthe end\r\n");
     assert!(send(&site, TO, &message).await.starts_with("250"));
-    let asked = format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n{message}", message.len());
-    assert_eq!(told.recv().await, Some(asked));
+    let request =
+        format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n{message}", message.len());
+    assert_eq!(requests.recv().await, Some(request));
     assert!(site.folder("anna", "Junk").await[0].contains("your-filter 9.0"));
 
-    let (clamd, _) = program(&[0; 4], "stream: Heuristics.Encrypted.Zip FOUND\0").await;
+    let (clamd, _) = mock_daemon(&[0; 4], "stream: Heuristics.Encrypted.Zip FOUND\0").await;
     site.set(key::FILTER_SCANNERS, &format!("\"clamd://{clamd}\"")).await;
-    site.signed_on("ben").await.mail("ben@example.test", TO, "Subject: own\r\n\r\nx\r\n").await;
+    site.authenticated("ben").await.mail("ben@example.test", TO, "Subject: own\r\n\r\nx\r\n").await;
     assert!(site.inbox("anna").await[0].contains("not-scanned 0.0"));
     site.wait_for_event("ben@example.test", |one| {
-        one.because.iter().any(|why| why.name == "not-scanned")
+        one.because.iter().any(|reason| reason.name == "not-scanned")
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn judging_ends_when_its_time_is_over() {
-    let site = Site::with_timeouts(Timeouts {
-        judging: Duration::from_millis(200),
+async fn filter_timeout_defers_the_message() {
+    let site = TestServer::with_timeouts(Timeouts {
+        filtering: Duration::from_millis(200),
         ..Timeouts::default()
     })
     .await;
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
-    let (mute, _) = program(b"never", "").await;
-    site.set(key::FILTER_RATER, &format!("\"spamd://{mute}\"")).await;
+    let (mute, _) = mock_daemon(b"never", "").await;
+    site.set(key::FILTER_EXTERNAL_SCORER, &format!("\"spamd://{mute}\"")).await;
     let reply = send(&site, TO, &mail("Subject: x\r\n\r\nx\r\n")).await;
     assert!(reply.starts_with("451 4.7.1 this message could not be checked in time"), "{reply}");
     assert_eq!(counts(&site).await, (0, 0));

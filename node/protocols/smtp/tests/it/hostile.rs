@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use posthouse_directory::key;
 
-use crate::support::Site;
+use crate::support::TestServer;
 
 const TO: &[&str] = &["anna@example.test"];
 /// A time limit far above what any of these messages should need, even on a busy machine.
-const LONG: Duration = Duration::from_secs(20);
+const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 fn mail(from: &str, more: &str) -> String {
     format!(
@@ -16,8 +16,8 @@ fn mail(from: &str, more: &str) -> String {
     )
 }
 
-async fn site() -> Site {
-    let site = Site::new().await;
+async fn site() -> TestServer {
+    let site = TestServer::new().await;
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
     site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
     site.dns.text("_dmarc.good.test", "v=DMARC1; p=reject");
@@ -26,7 +26,7 @@ async fn site() -> Site {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_that_are_made_to_cost_much_are_kept_and_cost_little() {
+async fn pathological_messages_are_accepted_in_bounded_time() {
     let site = site().await;
     let nested: String = (0..10_000)
         .map(|level| {
@@ -52,14 +52,14 @@ async fn messages_that_are_made_to_cost_much_are_kept_and_cost_little() {
         let begun = Instant::now();
         let reply = site.transfer().await.mail("a@good.test", TO, &text).await;
         assert!(reply.starts_with("250"), "{number}: {reply}");
-        assert!(begun.elapsed() < LONG, "{number}: {:?}", begun.elapsed());
+        assert!(begun.elapsed() < TIME_LIMIT, "{number}: {:?}", begun.elapsed());
     }
     let kept = site.inbox("anna").await.len() + site.folder("anna", "Junk").await.len();
     assert_eq!(kept, 5);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_seems_to_be_somebody_else_by_writing_from_oddly() {
+async fn malformed_from_cannot_pass_dmarc_for_another_domain() {
     let site = site().await;
     for from in [
         "From: a@good.test\r\nFrom: a@bank.test\r\n",
@@ -82,7 +82,7 @@ async fn nobody_seems_to_be_somebody_else_by_writing_from_oddly() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn records_without_end_end() {
+async fn endless_spf_includes_give_permerror() {
     let site = site().await;
     for number in 0..40 {
         let next = number + 1;
@@ -94,7 +94,7 @@ async fn records_without_end_end() {
     let begun = Instant::now();
     let text = mail("From: a@s0.endless.test\r\n", "Subject: x\r\n\r\nx\r\n");
     let reply = site.transfer().await.mail("a@s0.endless.test", TO, &text).await;
-    assert!(reply.starts_with("250") && begun.elapsed() < LONG, "{reply}");
+    assert!(reply.starts_with("250") && begun.elapsed() < TIME_LIMIT, "{reply}");
     let found = [site.inbox("anna").await, site.folder("anna", "Junk").await].concat();
     assert!(found[0].contains("spf=permerror"), "{found:?}");
 }

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use posthouse_directory::{
-    AccountId, Actor, Change, Directory, LeaverMail, LeaverPolicy, Resolution, State, key,
+    AccountId, AccountState, Actor, Change, Directory, LeaverMail, LeaverPolicy, Resolution, key,
 };
 use posthouse_store::{Request, SpoolEntry};
 
 use crate::support;
-use crate::support::{NextHop, Site, next_hop::POLITE};
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
 const LEFT: &str = "550 5.1.6 this person has left, mail is no longer taken\r\n";
@@ -18,18 +18,18 @@ async fn change(directory: &Directory, change: Change) {
     directory.change(Actor::System("test".into()), change).await.unwrap();
 }
 
-fn id(site: &Site, name: &str) -> AccountId {
+fn id(site: &TestServer, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
 }
 
-async fn policy(site: &Site, mail: LeaverMail, outside: bool) {
+async fn policy(site: &TestServer, mail: LeaverMail, outside: bool) {
     let domain = site.directory.domains()[0].id;
     let policy = LeaverPolicy { mail, outside };
     change(&site.directory, LeaverPolicy::set(domain, Some(&policy))).await;
 }
 
-async fn leaves(site: &Site, name: &str) {
-    let state = State::Disabled("gone".into());
+async fn leaves(site: &TestServer, name: &str) {
+    let state = AccountState::Disabled("gone".into());
     change(&site.directory, Change::SetState { account: id(site, name), state }).await;
 }
 
@@ -38,32 +38,32 @@ fn forward(to: &str, copy: bool) -> LeaverMail {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_policy_decides_at_rcpt_for_strangers_and_users() {
-    let site = Site::new().await;
-    let mut stranger = site.transfer().await;
-    stranger.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
+async fn leaver_policy_applies_at_rcpt_to_all_senders() {
+    let site = TestServer::new().await;
+    let mut external = site.transfer().await;
+    external.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
     assert_eq!(site.inbox("eve").await.len(), 1, "kept as long as nobody says anything else");
     policy(&site, LeaverMail::Reject, false).await;
-    let mut user = site.signed_on("anna").await;
-    for (client, from) in [(&mut stranger, "bob@sender.test"), (&mut user, "anna@example.test")] {
+    let mut user = site.authenticated("anna").await;
+    for (client, from) in [(&mut external, "bob@sender.test"), (&mut user, "anna@example.test")] {
         client.expect(&format!("MAIL FROM:<{from}>"), 250).await;
         assert_eq!(client.command("RCPT TO:<eve@example.test>").await, LEFT);
         client.expect("RSET", 250).await;
     }
     change(&site.directory, LeaverMail::set(id(&site, "eve"), Some(&forward("ben", true)))).await;
-    stranger.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
+    external.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
     assert_eq!((site.inbox("eve").await.len(), site.inbox("ben").await.len()), (2, 1));
     // A leaver does not block mail to the group.
     leaves(&site, "ben").await;
-    stranger.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
+    external.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
     assert_eq!((site.inbox("anna").await.len(), site.inbox("ben").await.len()), (1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_forward_leaves_the_house_only_where_the_domain_allows_it_and_only_to_that_address() {
-    let site = Site::new().await;
+async fn external_forward_needs_permission_and_is_not_an_open_relay() {
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
-    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     let eve = id(&site, "eve");
     change(&site.directory, LeaverMail::set(eve, Some(&forward("eve@partner.test", false)))).await;
     let mut client = site.transfer().await;
@@ -96,35 +96,35 @@ async fn a_forward_leaves_the_house_only_where_the_domain_allows_it_and_only_to_
     client.expect("RSET", 250).await;
     // A subaddress of the leaver is forwarded to the same target.
     let own = "eve+someone=partner.test@example.test";
-    client.mail_again("bob@sender.test", &[own], MESSAGE).await;
+    client.transaction("bob@sender.test", &[own], MESSAGE).await;
     hop.wait(2).await;
-    let mut asked = hop.commands().into_iter().filter(|command| command.starts_with("RCPT"));
-    assert!(asked.all(|command| command.starts_with("RCPT TO:<eve@partner.test>")));
+    let mut rcpts = hop.commands().into_iter().filter(|command| command.starts_with("RCPT"));
+    assert!(rcpts.all(|command| command.starts_with("RCPT TO:<eve@partner.test>")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mail_that_comes_back_and_back_is_not_sent_out_again() {
-    let site = Site::new().await;
+async fn forwarding_loop_is_rejected() {
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
-    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     policy(&site, forward("eve@partner.test", false), true).await;
     let mut client = site.transfer().await;
     client.expect("EHLO client.test", 250).await;
     let mut message = MESSAGE.to_owned();
     for round in 1..=3 {
-        let reply = client.mail_again("bob@sender.test", &["eve@example.test"], &message).await;
+        let reply = client.transaction("bob@sender.test", &["eve@example.test"], &message).await;
         assert!(reply.starts_with("250"), "{round}: {reply}");
         message = String::from_utf8(hop.wait(round).await.pop().unwrap().into()).unwrap();
     }
-    let reply = client.mail_again("bob@sender.test", &["eve@example.test"], &message).await;
+    let reply = client.transaction("bob@sender.test", &["eve@example.test"], &message).await;
     assert_eq!(reply, "554 5.4.6 mail loop\r\n");
     // Local delivery succeeds however often the message has passed through this server.
-    let reply = client.mail_again("bob@sender.test", &["anna@example.test"], &message).await;
+    let reply = client.transaction("bob@sender.test", &["anna@example.test"], &message).await;
     assert!(reply.starts_with("250"), "{reply}");
 }
 
 /// Sends a message to anna and the team. The copy for `full` stays in the spool.
-async fn waits(site: &Site) -> Vec<SpoolEntry> {
+async fn queue_for_full_mailbox(site: &TestServer) -> Vec<SpoolEntry> {
     let mut client = site.transfer().await;
     let to = ["anna@example.test", "full@example.test"];
     site.set(key::QUOTA_BYTES, "0").await;
@@ -139,19 +139,19 @@ async fn waits(site: &Site) -> Vec<SpoolEntry> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mail_that_waits_follows_the_policy_of_the_time_when_it_is_delivered() {
-    for (mail, ben, sender_is_told) in
+async fn queued_mail_follows_the_policy_at_delivery_time() {
+    for (mail, ben, bounces) in
         [(forward("eve@example.test", false), 1, false), (LeaverMail::Reject, 1, true)]
     {
-        let site = Site::new().await;
-        let spool = waits(&site).await;
+        let site = TestServer::new().await;
+        let spool = queue_for_full_mailbox(&site).await;
         assert_eq!(spool[0].recipients[0].recipient.address, "full@example.test");
         leaves(&site, "full").await;
         site.dns.domain("sender.test", "127.0.0.2");
-        let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+        let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
         change(&site.directory, LeaverMail::set(id(&site, "full"), Some(&mail))).await;
-        site.pass(Duration::from_secs(120));
-        if sender_is_told {
+        site.advance_clock(Duration::from_secs(120));
+        if bounces {
             let report = String::from_utf8(hop.wait(1).await.pop().unwrap().into()).unwrap();
             assert!(report.contains("Status: 5.1.6"), "{report}");
         } else {
@@ -164,23 +164,23 @@ async fn mail_that_waits_follows_the_policy_of_the_time_when_it_is_delivered() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_that_waits_for_its_mailbox_is_forwarded_no_second_time() {
-    let site = Site::new().await;
+async fn deferred_local_copy_is_not_forwarded_twice() {
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
-    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     leaves(&site, "full").await;
     policy(&site, forward("full@partner.test", true), true).await;
-    waits(&site).await;
+    queue_for_full_mailbox(&site).await;
     hop.wait(1).await;
     let mailbox = site.mailbox("full");
     site.stores
         .request(Request::CreateMailbox { mailbox, quota: support::UNLIMITED })
         .await
         .unwrap();
-    site.pass(Duration::from_secs(120));
+    site.advance_clock(Duration::from_secs(120));
     site.wait_for_inbox("full", 1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
-    assert_eq!(hop.seen.lock().unwrap().texts.len(), 1);
+    assert_eq!(hop.seen.lock().unwrap().messages.len(), 1);
     let Resolution { targets, .. } = site.directory.resolve("full@example.test");
     assert_eq!(targets.len(), 2);
 }

@@ -12,7 +12,7 @@ use tracing::{
     span::{Attributes, Id, Record},
 };
 
-use crate::support::{NextHop, Site, next_hop::POLITE};
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 /// The fields of a log entry by name. The text is in the field `message`.
 #[derive(Default)]
@@ -50,16 +50,16 @@ impl Subscriber for Log {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_has_one_id_from_its_acceptance_to_its_last_recipient() {
+async fn log_id_is_stable_from_acceptance_to_delivery() {
     let log = Log::default();
     tracing::subscriber::set_global_default(log.clone()).unwrap();
-    let site = Site::new().await;
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
-    let _hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
-    let mut client = site.signed_on("anna").await;
+    let _hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    let mut client = site.authenticated("anna").await;
     let text = "From: anna@example.test\r\n\r\nHello\r\n";
     let to = ["friend@partner.test", "a@nowhere.test"];
-    let reply = client.mail_again("anna@example.test", &to, text).await;
+    let reply = client.transaction("anna@example.test", &to, text).await;
     let id = reply.split(['(', ')']).nth(1).and_then(|words| words.strip_prefix("id ")).unwrap();
     site.wait_for_spool(<[_]>::is_empty).await;
     let lines = log.0.lock().unwrap();

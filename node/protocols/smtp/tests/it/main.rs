@@ -2,25 +2,25 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod addresses;
+mod dns_records;
+mod failover;
 mod filtering;
-mod for_others;
-mod handed_in;
 mod hostile;
-mod judging;
-mod leaders;
+mod imip;
 mod leavers;
+mod legacy_tls;
 mod log;
-mod mail_limits;
-mod meetings;
 mod next_hops;
-mod old_partners;
-mod proven_hosts;
+mod queue;
 mod receiving;
-mod records;
 mod relay_hosts;
-mod sending;
-mod sorting;
+mod restrictions;
+mod send_as;
+mod sieve;
+mod spam;
+mod submission_service;
 mod support;
+mod tls_policy;
 mod two_stores;
 
 // The in-process cluster of the store's tests.

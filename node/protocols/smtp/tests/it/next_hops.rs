@@ -6,26 +6,26 @@ use posthouse_cluster::GroupId;
 use posthouse_smtp::{Resolver, Timeouts};
 use posthouse_store::{Request, SpoolEntry};
 
-use crate::support::{Dns, NextHop, Script, Site, Way, next_hop::POLITE};
+use crate::support::{MockDns, NextHop, Script, TestOptions, TestServer, next_hop::WELL_BEHAVED};
 
 const WITH_TLS: &[&str] = &["hop.test", "STARTTLS", "8BITMIME", "PIPELINING"];
 
-async fn submit(site: &Site, to: &[&str]) {
-    let mut client = site.signed_on("anna").await;
+async fn submit(site: &TestServer, to: &[&str]) {
+    let mut client = site.authenticated("anna").await;
     let text = "From: anna@example.test\r\nSubject: hello\r\n\r\nHow are you?\r\n";
-    let reply = client.mail_again("anna@example.test", to, text).await;
+    let reply = client.transaction("anna@example.test", to, text).await;
     assert!(reply.starts_with("250"), "{reply}");
 }
 
-async fn with_hop(script: Script) -> (Site, NextHop) {
-    let site = Site::new().await;
+async fn with_hop(script: Script) -> (TestServer, NextHop) {
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
     (site, hop)
 }
 
 /// Returns the last error of the first queued recipient after `attempts` attempts.
-async fn error_after(site: &Site, attempts: u32) -> String {
+async fn error_after(site: &TestServer, attempts: u32) -> String {
     let tried = |spool: &[SpoolEntry]| {
         spool.first().is_some_and(|entry| entry.recipients[0].attempts == attempts)
     };
@@ -33,10 +33,10 @@ async fn error_after(site: &Site, attempts: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_hangs_up_on_wrong_addresses_gets_the_mail_for_the_others() {
-    for extensions in [POLITE.extensions, &["hop.test"]] {
+async fn valid_recipients_are_delivered_if_host_disconnects_on_bad_ones() {
+    for extensions in [WELL_BEHAVED.extensions, &["hop.test"]] {
         let rcpt = &[("gone", "550 5.1.1 no such user")];
-        let script = Script { extensions, rcpt, last: Some("550"), ..POLITE };
+        let script = Script { extensions, rcpt, disconnect_after: Some("550"), ..WELL_BEHAVED };
         let (site, hop) = with_hop(script).await;
         let names = ["anna", "gone1", "gone2", "ben", "gone3", "eve"];
         let to = names.map(|name| format!("{name}@partner.test"));
@@ -53,15 +53,16 @@ async fn who_hangs_up_on_wrong_addresses_gets_the_mail_for_the_others() {
         }
         // Each valid recipient gets the message once.
         let commands = hop.commands().join("\n");
-        let texts = hop.seen.lock().unwrap().texts.len();
+        let texts = hop.seen.lock().unwrap().messages.len();
         assert!((1..=3).contains(&texts), "{commands}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_hangs_up_on_each_wrong_address_is_not_called_without_end() {
+async fn reconnects_per_attempt_are_limited() {
     let rcpt = &[("gone", "550 5.1.1 no such user")];
-    let (site, hop) = with_hop(Script { rcpt, last: Some("550"), ..POLITE }).await;
+    let (site, hop) =
+        with_hop(Script { rcpt, disconnect_after: Some("550"), ..WELL_BEHAVED }).await;
     let to: Vec<String> = (0..30).map(|n| format!("gone{n}@partner.test")).collect();
     submit(&site, &to.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let tried = |spool: &[SpoolEntry]| {
@@ -70,16 +71,16 @@ async fn who_hangs_up_on_each_wrong_address_is_not_called_without_end() {
     let left = site.wait_for_spool(tried).await[0].recipients.len();
     let connections = hop.seen.lock().unwrap().connections;
     assert_eq!((connections, left), (21, 9));
-    site.pass(Duration::from_secs(120));
+    site.advance_clock(Duration::from_secs(120));
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(hop.seen.lock().unwrap().connections, 30);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whom_a_host_cannot_take_does_not_hold_up_the_others() {
+async fn unsupported_recipient_does_not_delay_the_others() {
     // The host refuses STARTTLS, so no failure is permanent.
-    let (site, hop) = with_hop(Script { extensions: WITH_TLS, ..POLITE }).await;
-    let mut client = site.signed_on("anna").await;
+    let (site, hop) = with_hop(Script { extensions: WITH_TLS, ..WELL_BEHAVED }).await;
+    let mut client = site.authenticated("anna").await;
     client.expect("MAIL FROM:<anna@example.test> SMTPUTF8", 250).await;
     client.expect("RCPT TO:<jürgen@partner.test>", 250).await;
     client.expect("RCPT TO:<friend@partner.test>", 250).await;
@@ -89,21 +90,27 @@ async fn whom_a_host_cannot_take_does_not_hold_up_the_others() {
     hop.wait(1).await;
     let error = error_after(&site, 1).await;
     assert!(error.contains("SMTPUTF8"), "{error}");
-    let asked = |command: &String| command.starts_with("MAIL") || command.starts_with("RCPT");
-    let commands: Vec<String> = hop.commands().into_iter().filter(asked).collect();
+    let is_envelope = |command: &String| command.starts_with("MAIL") || command.starts_with("RCPT");
+    let commands: Vec<String> = hop.commands().into_iter().filter(is_envelope).collect();
     assert_eq!(commands, ["MAIL FROM:<anna@example.test>", "RCPT TO:<friend@partner.test>"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_handshake_that_fails_once_is_tried_again() {
-    let clear = Some("530 5.7.0 Must issue a STARTTLS command first");
-    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 1, clear, ..POLITE };
+async fn single_handshake_failure_is_retried_with_tls() {
+    let mail_without_tls = Some("530 5.7.0 Must issue a STARTTLS command first");
+    let script = Script {
+        extensions: WITH_TLS,
+        tls: true,
+        bad_handshakes: 1,
+        mail_without_tls,
+        ..WELL_BEHAVED
+    };
     let (site, hop) = with_hop(script).await;
     submit(&site, &["friend@partner.test"]).await;
     let error = error_after(&site, 1).await;
     assert!(error.contains("the TLS handshake failed"), "{error}");
     assert!(!hop.commands().iter().any(|command| command.starts_with("MAIL")));
-    site.pass(Duration::from_secs(120));
+    site.advance_clock(Duration::from_secs(120));
     hop.wait(1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     assert_eq!(hop.seen.lock().unwrap().handshakes, 1);
@@ -111,61 +118,62 @@ async fn a_handshake_that_fails_once_is_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clear_text_comes_after_handshakes_that_go_on_failing_and_ends_nothing() {
-    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..POLITE };
+async fn plaintext_fallback_follows_persistent_failures_and_never_bounces() {
+    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..WELL_BEHAVED };
     let (site, hop) = with_hop(script.clone()).await;
     site.dns.domain("strict.test", "127.0.0.3");
-    let clear = Some("530 5.7.0 Must issue a STARTTLS command first");
-    let _strict = NextHop::start("127.0.0.3", site.remote_port, Script { clear, ..script }).await;
+    let mail_without_tls = Some("530 5.7.0 Must issue a STARTTLS command first");
+    let _strict =
+        NextHop::start("127.0.0.3", site.remote_port, Script { mail_without_tls, ..script }).await;
     submit(&site, &["friend@partner.test"]).await;
     error_after(&site, 1).await;
-    assert!(hop.seen.lock().unwrap().texts.is_empty());
-    site.pass(Duration::from_secs(120));
+    assert!(hop.seen.lock().unwrap().messages.is_empty());
+    site.advance_clock(Duration::from_secs(120));
     hop.wait(1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     submit(&site, &["friend@strict.test"]).await;
     error_after(&site, 1).await;
-    site.pass(Duration::from_secs(120));
+    site.advance_clock(Duration::from_secs(120));
     let error = error_after(&site, 2).await;
     assert!(error.starts_with("530 5.7.0 Must issue"), "{error}");
     assert!(site.inbox("anna").await.is_empty(), "nothing is final");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_that_come_later_do_not_keep_an_older_one_from_going_in_clear() {
-    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..POLITE };
+async fn newer_messages_do_not_delay_plaintext_fallback() {
+    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..WELL_BEHAVED };
     let (site, hop) = with_hop(script).await;
     submit(&site, &["first@partner.test"]).await;
     error_after(&site, 1).await;
     let first = site.spool().await.remove(0);
     let due = first.accepted.after(Duration::from_secs(110));
-    let later = Request::SpoolUpdate { id: first.id, outcomes: Vec::new(), due, report: None };
+    let later = Request::SpoolUpdate { id: first.id, outcomes: Vec::new(), due, dsn: None };
     site.stores.request_in(GroupId(1), later).await.unwrap();
-    site.pass(Duration::from_secs(100));
+    site.advance_clock(Duration::from_secs(100));
     submit(&site, &["second@partner.test"]).await;
     site.wait_for_spool(|spool| spool.len() == 2 && spool[1].recipients[0].attempts == 1).await;
     assert_eq!(hop.seen.lock().unwrap().bad_handshakes, 2);
-    site.pass(Duration::from_secs(15));
+    site.advance_clock(Duration::from_secs(15));
     hop.wait(1).await;
     assert!(hop.commands().iter().any(|command| command.starts_with("RCPT TO:<first@")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_that_was_taken_is_not_sent_again() {
+async fn malformed_250_reply_does_not_cause_a_resend() {
     let end = &["250 ok\n", "250-queued\r\n451 as 17", "250", "250ok", "250-ok\r\nas 17\r\n250 ok"];
-    let (site, hop) = with_hop(Script { end, ..POLITE }).await;
+    let (site, hop) = with_hop(Script { end, ..WELL_BEHAVED }).await;
     for count in 1..=end.len() {
         submit(&site, &["friend@partner.test"]).await;
         hop.wait(count).await;
         site.wait_for_spool(<[_]>::is_empty).await;
     }
-    assert_eq!(hop.seen.lock().unwrap().texts.len(), end.len());
+    assert_eq!(hop.seen.lock().unwrap().messages.len(), end.len());
     assert!(site.inbox("anna").await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_mx_names_decides() {
-    let (site, hop) = with_hop(POLITE).await;
+async fn unusual_mx_targets_deliver_bounce_or_defer() {
+    let (site, hop) = with_hop(WELL_BEHAVED).await;
     for (domain, host) in [
         ("gone.test", "mx1.gone.test"),
         ("gone.test", "mx2.gone.test"),
@@ -197,8 +205,8 @@ async fn what_mx_names_decides() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_put_off_goes_on_to_the_next_host() {
-    let site = Site::new().await;
+async fn deferred_recipient_is_tried_at_the_next_mx() {
+    let site = TestServer::new().await;
     for (preference, host, address) in [(10, "first", "127.0.0.2"), (20, "second", "127.0.0.3")] {
         let host = format!("{host}.partner.test");
         site.dns.mx("partner.test", preference, &host);
@@ -207,29 +215,29 @@ async fn who_is_put_off_goes_on_to_the_next_host() {
     // The second host must be tried before another address of the first.
     site.dns.host("first.partner.test", "127.0.0.2");
     let rcpt = &[("late", "451 4.3.0 come back"), ("gone", "550 5.1.1 no")];
-    let first = Script { rcpt, ..POLITE };
+    let first = Script { rcpt, ..WELL_BEHAVED };
     let first = NextHop::start("127.0.0.2", site.remote_port, first).await;
-    let second = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    let second = NextHop::start("127.0.0.3", site.remote_port, WELL_BEHAVED).await;
     submit(&site, &["late@partner.test", "gone@partner.test", "soon@partner.test"]).await;
     first.wait(1).await;
     second.wait(1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
-    let asked: Vec<String> =
+    let rcpts: Vec<String> =
         second.commands().into_iter().filter(|command| command.starts_with("RCPT")).collect();
-    assert_eq!(asked, ["RCPT TO:<late@partner.test>"]);
+    assert_eq!(rcpts, ["RCPT TO:<late@partner.test>"]);
     assert_eq!(first.seen.lock().unwrap().connections, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_refusal_in_the_middle_of_the_text_is_reported() {
-    let early = Some((100_000, "552 5.3.4 message too large"));
-    let (site, hop) = with_hop(Script { early, ..POLITE }).await;
-    let mut client = site.signed_on("anna").await;
+async fn rejection_during_data_causes_a_bounce() {
+    let early_reply = Some((100_000, "552 5.3.4 message too large"));
+    let (site, hop) = with_hop(Script { early_reply, ..WELL_BEHAVED }).await;
+    let mut client = site.authenticated("anna").await;
     let text = format!(
         "From: anna@example.test\r\nSubject: x\r\n\r\n{}",
         format!("{}\r\n", "x".repeat(70)).repeat(100_000)
     );
-    client.mail_again("anna@example.test", &["friend@partner.test"], &text).await;
+    client.transaction("anna@example.test", &["friend@partner.test"], &text).await;
     let report = site.wait_for_inbox("anna", 1).await.remove(0);
     assert!(report.contains("Status: 5.3.4") && report.contains("552 5.3.4 message too large"));
     site.wait_for_spool(<[_]>::is_empty).await;
@@ -237,8 +245,8 @@ async fn a_refusal_in_the_middle_of_the_text_is_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_word_of_a_host_outranks_addresses_without_an_answer() {
-    let (site, hop) = with_hop(Script { mail: "451 4.7.1 rate limited", ..POLITE }).await;
+async fn remote_reply_outranks_connection_errors() {
+    let (site, hop) = with_hop(Script { mail: "451 4.7.1 rate limited", ..WELL_BEHAVED }).await;
     site.dns.host("mx.partner.test", "::1");
     for preference in 11..20 {
         let host = format!("mx{preference}.partner.test");
@@ -252,7 +260,7 @@ async fn the_word_of_a_host_outranks_addresses_without_an_answer() {
     site.dns.mx("backup.test", 10, "mx.partner.test");
     site.dns.mx("backup.test", 20, "mirror.test");
     site.dns.host("mirror.test", "127.0.0.3");
-    let mirror = Script { extensions: &["mail.example.test"], ..POLITE };
+    let mirror = Script { extensions: &["mail.example.test"], ..WELL_BEHAVED };
     let _mirror = NextHop::start("127.0.0.3", site.remote_port, mirror).await;
     submit(&site, &["friend@backup.test"]).await;
     site.wait_for_spool(|spool| spool.len() == 2 && spool[1].recipients[0].attempts == 1).await;
@@ -260,12 +268,12 @@ async fn the_word_of_a_host_outranks_addresses_without_an_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn name_servers_are_asked_in_their_order_and_followed() {
+async fn name_servers_are_queried_in_order_and_config_is_reloaded() {
     let (inside, outside) = loop {
-        let inside = Dns::at("127.0.0.2:0".parse().unwrap(), Duration::from_millis(300)).await;
+        let inside = MockDns::at("127.0.0.2:0".parse().unwrap(), Duration::from_millis(300)).await;
         let outside = SocketAddr::new("127.0.0.3".parse().unwrap(), inside.address.port());
         if tokio::net::UdpSocket::bind(outside).await.is_ok() {
-            break (inside, Dns::at(outside, Duration::ZERO).await);
+            break (inside, MockDns::at(outside, Duration::ZERO).await);
         }
     };
     let folder = tempfile::tempdir().unwrap();
@@ -276,12 +284,12 @@ async fn name_servers_are_asked_in_their_order_and_followed() {
             .unwrap();
     };
     write(&["127.0.0.2", "127.0.0.3"]);
-    let resolver = Resolver::of_file(&file, inside.address.port()).unwrap();
-    let way = Way { resolver: Some(resolver), ..Way::default() };
-    let site = Site::with_way(Timeouts::default(), way).await;
+    let resolver = Resolver::from_file(&file, inside.address.port()).unwrap();
+    let options = TestOptions { resolver: Some(resolver), ..TestOptions::default() };
+    let site = TestServer::with_options(Timeouts::default(), options).await;
     inside.domain("branch.test", "127.0.0.2");
     outside.domain("branch2.test", "127.0.0.2");
-    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     submit(&site, &["friend@branch.test"]).await;
     hop.wait(1).await;
     // The internal server does not respond, so a name that the external server does not know may

@@ -2,17 +2,17 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use posthouse_directory::{Account, AccountId, Actor, Change, Domain, DomainId, fresh_id, key};
+use posthouse_directory::{Account, AccountId, Actor, Change, Domain, DomainId, key, new_id};
 use posthouse_smtp::Timeouts;
 
 use crate::support;
-use crate::support::{Client, NextHop, Site, next_hop::POLITE};
+use crate::support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_message_reaches_all_mailboxes_and_stays_over_a_restart() {
-    let mut site = Site::new().await;
+async fn message_reaches_all_mailboxes_and_survives_a_restart() {
+    let mut site = TestServer::new().await;
     let mut client = site.transfer().await;
     let to = ["anna@example.test", "ben@example.org", "info-x@example.test", "eve@example.test"];
     let reply = client.mail("bob@sender.test", &to, MESSAGE).await;
@@ -33,10 +33,10 @@ async fn one_message_reaches_all_mailboxes_and_stays_over_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_has_not_heard_the_answer_repeats_without_doubling() {
-    let site = Site::new().await;
+async fn client_retry_after_lost_reply_is_deduplicated() {
+    let site = TestServer::new().await;
     site.dns.domain("partner.test", "127.0.0.2");
-    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     let message = format!(
         "From: anna@example.test\r\nDate: Thu, 17 Dec 2026 10:00:00 +0000\r\nMessage-ID: <1@x>\r\n{MESSAGE}"
     );
@@ -44,15 +44,15 @@ async fn a_client_that_has_not_heard_the_answer_repeats_without_doubling() {
     for _ in 0..2 {
         let mut client = site.transfer().await;
         client.mail("bob@sender.test", &to[..1], &message).await;
-        let mut client = site.signed_on("anna").await;
-        client.mail_again("anna@example.test", &to[..1], &message).await;
-        client.mail_again("anna@example.test", &to[1..], &message).await;
+        let mut client = site.authenticated("anna").await;
+        client.transaction("anna@example.test", &to[..1], &message).await;
+        client.transaction("anna@example.test", &to[1..], &message).await;
         site.wait_for_spool(<[_]>::is_empty).await;
     }
     assert_eq!(site.inbox("ben").await.len(), 2, "one from each sender");
     // Relayed mail is not deduplicated, because it may have failed remotely and been resent on
     // purpose.
-    assert_eq!(hop.seen.lock().unwrap().texts.len(), 2);
+    assert_eq!(hop.seen.lock().unwrap().messages.len(), 2);
     // The same message with different recipients is not a duplicate.
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test", "anna@example.test"], &message).await;
@@ -60,8 +60,8 @@ async fn a_client_that_has_not_heard_the_answer_repeats_without_doubling() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_reach_recipients_of_ours_and_nobody_else() {
-    let site = Site::new().await;
+async fn unauthenticated_client_cannot_relay() {
+    let site = TestServer::new().await;
     let mut client = site.transfer().await;
     client.expect("EHLO mail.example.test", 250).await; // The client uses this server's own name.
     client.expect("MAIL FROM:<anna@example.test>", 250).await;
@@ -107,8 +107,8 @@ async fn strangers_reach_recipients_of_ours_and_nobody_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_thousand_unknown_recipients_cause_no_report() {
-    let site = Site::new().await;
+async fn unknown_recipients_cause_no_backscatter() {
+    let site = TestServer::new().await;
     let mut refused = 0;
     while refused < 1000 {
         let mut client = site.transfer().await;
@@ -130,8 +130,8 @@ async fn a_thousand_unknown_recipients_cause_no_report() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn full_mailboxes_are_refused_and_do_not_keep_mail_from_a_group() {
-    let site = Site::new().await;
+async fn full_mailbox_is_rejected_but_does_not_block_its_group() {
+    let site = TestServer::new().await;
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["anna@example.test"], MESSAGE).await;
     client.expect("MAIL FROM:<bob@sender.test> SIZE=100", 250).await;
@@ -143,7 +143,7 @@ async fn full_mailboxes_are_refused_and_do_not_keep_mail_from_a_group() {
     let reply = client.expect("RCPT TO:<full@example.test>", 552).await;
     assert!(reply.contains("5.2.2"), "{reply}");
     client.expect("RSET", 250).await;
-    let reply = client.mail_again("bob@sender.test", &["team@example.test"], MESSAGE).await;
+    let reply = client.transaction("bob@sender.test", &["team@example.test"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     assert_eq!((site.inbox("anna").await.len(), site.inbox("ben").await.len()), (2, 1));
     let spool =
@@ -153,8 +153,8 @@ async fn full_mailboxes_are_refused_and_do_not_keep_mail_from_a_group() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn submission_needs_tls_and_a_sign_on_and_own_addresses() {
-    let site = Site::new().await;
+async fn submission_requires_tls_auth_and_owned_addresses() {
+    let site = TestServer::new().await;
     let mut client = Client::connect(site.submission).await;
     let ehlo = client.expect("EHLO x.test", 250).await;
     assert!(ehlo.contains("STARTTLS") && !ehlo.contains("AUTH"), "{ehlo}");
@@ -166,7 +166,7 @@ async fn submission_needs_tls_and_a_sign_on_and_own_addresses() {
     client.expect("AUTH PLAIN AGFubmEAeA==", 535).await;
     client.expect("AUTH LOGIN", 334).await;
     client.expect("*", 501).await;
-    client.sign_on("anna", support::PASSWORD).await;
+    client.authenticate("anna", support::PASSWORD).await;
     for (sender, code) in [
         ("anna@example.test", 250),
         ("anna@example.org", 250),
@@ -196,16 +196,16 @@ async fn submission_needs_tls_and_a_sign_on_and_own_addresses() {
         ("From: =?utf-8?q?ben=40example.test?=\r\n", 554),
     ] {
         let message = format!("{header}\r\nhello\r\n");
-        let reply = client.mail_again("anna@example.test", &["ben@example.test"], &message).await;
+        let reply = client.transaction("anna@example.test", &["ben@example.test"], &message).await;
         assert!(reply.starts_with(&code.to_string()), "{header:?}: {reply}");
-        client = site.signed_on("anna").await;
+        client = site.authenticated("anna").await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bare_name_is_of_the_domain_whose_address_the_client_came_to() {
-    let site = Site::new().await;
-    let domain = DomainId(fresh_id());
+async fn unqualified_login_uses_the_domain_of_the_local_ip_address() {
+    let site = TestServer::new().await;
+    let domain = DomainId(new_id());
     let branch = Domain {
         id: domain,
         name: "branch.test".into(),
@@ -213,8 +213,8 @@ async fn a_bare_name_is_of_the_domain_whose_address_the_client_came_to() {
         primary: false,
         description: String::new(),
     };
-    let ben = Account::clone(&site.directory.login("ben").unwrap());
-    let ben = Account { id: AccountId(fresh_id()), domain, ..ben };
+    let ben = Account::clone(&site.directory.user_by_login("ben").unwrap());
+    let ben = Account { id: AccountId(new_id()), domain, ..ben };
     let changes = vec![Change::PutDomain(branch), Change::PutAccount(Box::new(ben))];
     site.directory.change(Actor::System("test".into()), Change::All(changes)).await.unwrap();
     for (addresses, domain) in [
@@ -223,17 +223,17 @@ async fn a_bare_name_is_of_the_domain_whose_address_the_client_came_to() {
         ("::1=branch.test", "example.test"),
     ] {
         site.set(key::DOMAIN_ADDRESSES, &format!("{addresses:?}")).await;
-        let mut client = site.signed_on("ben").await;
+        let mut client = site.authenticated("ben").await;
         client.expect(&format!("MAIL FROM:<ben@{domain}>"), 250).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn submitted_messages_are_completed_and_tell_nobody_where_the_user_is() {
-    let site = Site::new().await;
-    let mut client = site.signed_on("anna").await;
+async fn submission_completes_header_and_hides_client_address() {
+    let site = TestServer::new().await;
+    let mut client = site.authenticated("anna").await;
     let message = "From: anna@example.test\r\nBcc: ben@example.test,\r\n secret@x.test\r\nSubject: a\r\n\r\nx\r\n";
-    let reply = client.mail_again("anna@example.test", &["ben@example.test"], message).await;
+    let reply = client.transaction("anna@example.test", &["ben@example.test"], message).await;
     assert!(reply.starts_with("250"), "{reply}");
     let inbox = site.inbox("ben").await;
     let parsed = mail_parser::MessageParser::default().parse(&inbox[0]).unwrap();
@@ -247,11 +247,11 @@ async fn submitted_messages_are_completed_and_tell_nobody_where_the_user_is() {
     );
     assert!(inbox[0].contains("with ESMTPSA (TLS1.3 "), "{}", inbox[0]);
     let own = "Date: Tue, 24 Nov 2026 10:00:00 +0000\r\nMessage-ID: <mine@x>\r\nFrom: anna@example.test\r\n\r\nx\r\n";
-    client.mail_again("anna@example.test", &["ben@example.test"], own).await;
+    client.transaction("anna@example.test", &["ben@example.test"], own).await;
     assert!(site.inbox("ben").await[1].ends_with(own), "what is there stays as it is");
     let text = "wort ".repeat(1000);
     let long = own.replace("\r\n\r\nx", &format!("\r\n\r\n{text}"));
-    client.mail_again("anna@example.test", &["ben@example.test"], &long).await;
+    client.transaction("anna@example.test", &["ben@example.test"], &long).await;
     let message = site.inbox("ben").await.remove(2);
     assert!(message.lines().all(|line| line.len() <= 998), "other servers refuse longer lines");
     let parsed = mail_parser::MessageParser::default().parse(&message).unwrap();
@@ -259,8 +259,8 @@ async fn submitted_messages_are_completed_and_tell_nobody_where_the_user_is() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn smuggled_messages_reach_nobody() {
-    let site = Site::new().await;
+async fn smuggled_messages_are_not_delivered() {
+    let site = TestServer::new().await;
     let ends = ["\n.\n", "\n.\r\n", "\r.\r\n", "\r\n.\n", "\r\n.\r", "\r.\r"];
     let smuggled = "MAIL FROM:<admin@example.test>\r\nRCPT TO:<ben@example.test>\r\nDATA\r\nSubject: smuggled\r\n\r\nx\r\n";
     for end in ends {
@@ -287,8 +287,8 @@ async fn smuggled_messages_reach_nobody() {
 
 /// Replays the session of a device that ignores the RFCs.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_scanner_of_the_house_delivers() {
-    let site = Site::new().await;
+async fn non_conforming_local_scanner_can_deliver() {
+    let site = TestServer::new().await;
     let mut client = Client::connect(site.transfer).await;
     client.expect("EHLO My Scanner", 250).await;
     client.expect("mail from: scanner SIZE=", 250).await;
@@ -307,8 +307,8 @@ async fn a_scanner_of_the_house_delivers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn everybody_sees_by_which_address_it_came_and_no_other() {
-    let site = Site::new().await;
+async fn delivered_to_shows_only_the_recipients_own_address() {
+    let site = TestServer::new().await;
     let mut client = site.transfer().await;
     let to = ["anna@example.test", "info-x@example.org", "ben@example.org", "eve@example.test"];
     // An existing Delivered-To field from another server does not indicate a loop.
@@ -323,7 +323,7 @@ async fn everybody_sees_by_which_address_it_came_and_no_other() {
         assert_eq!(ours, format!("Return-Path: <bob@sender.test>\r\n{line}"), "{name}");
         assert!(theirs.ends_with(&message));
     }
-    client.mail_again("bob@sender.test", &["team@example.test"], MESSAGE).await;
+    client.transaction("bob@sender.test", &["team@example.test"], MESSAGE).await;
     for name in ["anna", "ben"] {
         let inbox = site.inbox(name).await;
         assert!(inbox[1].contains("\r\nDelivered-To: team@example.test\r\n"), "{}", inbox[1]);
@@ -331,10 +331,10 @@ async fn everybody_sees_by_which_address_it_came_and_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slow_clients_are_cut_off_and_disturb_nobody() {
+async fn slow_clients_time_out_without_affecting_others() {
     // Each server shortens only the timeouts under test, so that none expires during an ordinary command.
     let timeouts = Timeouts { command: Duration::from_millis(400), ..Timeouts::default() };
-    let site = Site::with_timeouts(timeouts).await;
+    let site = TestServer::with_timeouts(timeouts).await;
     let mut slow = site.transfer().await;
     slow.send_slowly(b'E', 3).await;
     assert!(slow.reply().await.starts_with("421 4.4.2"));
@@ -344,7 +344,7 @@ async fn slow_clients_are_cut_off_and_disturb_nobody() {
         data_total: Duration::from_millis(600),
         ..Timeouts::default()
     };
-    let site = Site::with_timeouts(timeouts).await;
+    let site = TestServer::with_timeouts(timeouts).await;
     let mut dripping = site.transfer().await;
     dripping.expect("EHLO x.test", 250).await;
     dripping.expect("MAIL FROM:<a@x.test>", 250).await;
@@ -354,15 +354,15 @@ async fn slow_clients_are_cut_off_and_disturb_nobody() {
     assert!(dripping.reply().await.starts_with("421 4.4.2"));
 
     let timeouts = Timeouts {
-        broken_data: Duration::from_millis(100),
+        bare_terminator: Duration::from_millis(100),
         handshake: Duration::from_millis(300),
         ..Timeouts::default()
     };
-    let site = Site::with_timeouts(timeouts).await;
+    let site = TestServer::with_timeouts(timeouts).await;
     let mut stalled = tokio::net::TcpStream::connect(site.submissions).await.unwrap();
     let mut byte = [0];
     let read = tokio::io::AsyncReadExt::read(&mut stalled, &mut byte);
-    assert_eq!(tokio::time::timeout(support::PATIENCE, read).await.unwrap().unwrap_or(0), 0);
+    assert_eq!(tokio::time::timeout(support::TEST_TIMEOUT, read).await.unwrap().unwrap_or(0), 0);
     let mut broken = site.transfer().await;
     broken.expect("EHLO x.test", 250).await;
     broken.expect("MAIL FROM:<a@x.test>", 250).await;
@@ -375,8 +375,8 @@ async fn slow_clients_are_cut_off_and_disturb_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_address_gets_so_many_connections() {
-    let site = Site::new().await;
+async fn connections_per_ip_address_are_limited() {
+    let site = TestServer::new().await;
     site.set(key::SESSIONS_PER_ADDRESS, "3").await;
     let mut held = Vec::new();
     for _ in 0..3 {
@@ -387,7 +387,7 @@ async fn one_address_gets_so_many_connections() {
     tokio::io::AsyncReadExt::read_to_string(&mut stream, &mut text).await.unwrap();
     assert_eq!(text, "421 4.7.0 too many connections\r\n");
     drop(held.pop());
-    let deadline = tokio::time::Instant::now() + support::PATIENCE;
+    let deadline = tokio::time::Instant::now() + support::TEST_TIMEOUT;
     loop {
         let mut stream = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
         let mut start = [0; 3];
@@ -401,25 +401,25 @@ async fn one_address_gets_so_many_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn people_who_share_an_address_do_not_take_each_others_place() {
-    let site = Site::new().await;
+async fn authenticated_connections_count_per_user_not_per_ip_address() {
+    let site = TestServer::new().await;
     site.set(key::SESSIONS_PER_ADDRESS, "2").await;
     let mut held = Vec::new();
     for name in ["anna", "ben", "anna", "ben"] {
-        held.push(site.signed_on(name).await);
+        held.push(site.authenticated(name).await);
     }
     let mut third = Client::connect_tls(site.submissions).await;
     third.expect("EHLO x.test", 250).await;
     // Only unauthenticated connections count towards the limit for the IP address.
-    let _strangers = [site.transfer().await, site.transfer().await];
+    let _unauthenticated = [site.transfer().await, site.transfer().await];
     let mut stream = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
     let mut text = String::new();
     tokio::io::AsyncReadExt::read_to_string(&mut stream, &mut text).await.unwrap();
     assert_eq!(text, "421 4.7.0 too many connections\r\n");
     // A client on the implicit TLS port also receives the reply.
     let _last = Client::connect_tls(site.submissions).await;
-    let turned_away = Client::hear_tls(site.submissions).await;
-    assert_eq!(turned_away, "421 4.7.0 too many connections\r\n");
+    let refusal = Client::read_tls_greeting(site.submissions).await;
+    assert_eq!(refusal, "421 4.7.0 too many connections\r\n");
     // This step comes last because the server counts the rejected connection until after it has sent the reply.
     use base64::{Engine, engine::general_purpose::STANDARD};
     let plain = STANDARD.encode(format!("\0anna\0{}", support::PASSWORD));
@@ -428,17 +428,17 @@ async fn people_who_share_an_address_do_not_take_each_others_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_to_sign_ons_and_vrfy_tell_no_names() {
-    let site = Site::new().await;
-    let mut answers = HashSet::new();
+async fn auth_and_vrfy_replies_do_not_reveal_accounts() {
+    let site = TestServer::new().await;
+    let mut replies = HashSet::new();
     for name in ["anna", "nobody", "eve", "team"] {
         let mut client = Client::connect_tls(site.submissions).await;
         client.expect("EHLO x.test", 250).await;
         use base64::{Engine, engine::general_purpose::STANDARD};
         let plain = STANDARD.encode(format!("\0{name}\0wrong password"));
-        answers.insert(client.command(&format!("AUTH PLAIN {plain}")).await);
-        answers.insert(client.command(&format!("VRFY {name}")).await);
-        answers.insert(client.command(&format!("RCPT TO:<{name}@example.test>")).await);
+        replies.insert(client.command(&format!("AUTH PLAIN {plain}")).await);
+        replies.insert(client.command(&format!("VRFY {name}")).await);
+        replies.insert(client.command(&format!("RCPT TO:<{name}@example.test>")).await);
     }
-    assert_eq!(answers.len(), 3, "{answers:?}");
+    assert_eq!(replies.len(), 3, "{replies:?}");
 }

@@ -1,27 +1,27 @@
 //! Tests for outbound mail through a relay host.
 
-use posthouse_directory::{Actor, Change, Pickup, Relay, RelayDkim, RelayTls, Space};
+use posthouse_directory::{Actor, Change, DocumentSpace, EtrnServer, Relay, RelayDkim, RelayTls};
 
 use crate::support;
 use crate::support::{
-    NextHop, Script, Site,
-    next_hop::{POLITE, free_port},
+    NextHop, Script, TestServer,
+    next_hop::{WELL_BEHAVED, free_port},
 };
 
 const SECURE: Script = Script {
     extensions: &["hop.test", "PIPELINING", "8BITMIME", "STARTTLS", "AUTH LOGIN PLAIN"],
     tls: true,
-    ..POLITE
+    ..WELL_BEHAVED
 };
 
-async fn set(site: &Site, relay: &Relay, password: &str) {
+async fn set(site: &TestServer, relay: &Relay, password: &str) {
     let password = site.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes());
     let relay = Relay { password, ..relay.clone() };
     let change = Relay::set(None, Some(&relay));
     site.directory.change(Actor::System("test".into()), change).await.unwrap();
 }
 
-async fn relay(site: &Site, script: Script) -> (NextHop, Relay) {
+async fn relay(site: &TestServer, script: Script) -> (NextHop, Relay) {
     let port = free_port().await;
     site.dns.host("relay.test", "127.0.0.3");
     let hop = NextHop::start("127.0.0.3", port, script).await;
@@ -37,12 +37,12 @@ async fn relay(site: &Site, script: Script) -> (NextHop, Relay) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_mail_for_outside_goes_by_the_relay_host_that_is_set() {
-    let site = Site::new().await;
+async fn outbound_mail_uses_the_configured_relay_host() {
+    let site = TestServer::new().await;
     let (hop, relay) = relay(&site, SECURE).await;
     set(&site, &relay, "of the company").await;
     // The recipient domain does not need to resolve locally.
-    site.signed_on("anna")
+    site.authenticated("anna")
         .await
         .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
         .await;
@@ -58,25 +58,31 @@ async fn all_mail_for_outside_goes_by_the_relay_host_that_is_set() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_dkim_setting_of_a_relay_host_selects_the_signatures() {
-    let site = Site::new().await;
+    let site = TestServer::new().await;
     let actor = || Actor::System("test".into());
-    let domain = site.directory.domain_named("example.test").unwrap().id;
-    let keys = posthouse_filter::sign::Keys::generate("s").unwrap();
+    let domain = site.directory.domain_by_name("example.test").unwrap().id;
+    let keys = posthouse_filter::dkim::DkimKeys::generate("s").unwrap();
     let secret = serde_json::to_vec(&keys).unwrap();
-    site.auth.put_secret(actor(), &posthouse_smtp::secret_name(domain), &secret).await.unwrap();
+    site.auth
+        .put_secret(actor(), &posthouse_smtp::dkim_secret_name(domain), &secret)
+        .await
+        .unwrap();
     for record in keys.records().unwrap() {
         site.dns.text(&format!("{}.example.test", record.name), &record.value);
     }
     let send = async || {
         let message = "From: anna@example.test\r\nSubject: x\r\n\r\nhello\r\n";
-        site.signed_on("anna").await.mail("anna@example.test", &["pal@far.test"], message).await;
+        site.authenticated("anna")
+            .await
+            .mail("anna@example.test", &["pal@far.test"], message)
+            .await;
     };
 
     // Like Amazon SES, this host rejects a second signature. Its stored document has no `dkim` field.
     let (hop, strict) = relay(&site, Script { max_signatures: 1, ..SECURE }).await;
     let stored = serde_json::json!({ "host": strict.host, "port": strict.port, "ca": strict.ca });
     let value = Some(stored.to_string());
-    let change = Change::PutDocument { space: Space::Relay, key: vec![0; 16], value };
+    let change = Change::PutDocument { space: DocumentSpace::Relay, key: vec![0; 16], value };
     site.directory.change(actor(), change).await.unwrap();
     send().await;
     let text = hop.wait(1).await.remove(0);
@@ -97,20 +103,20 @@ async fn the_dkim_setting_of_a_relay_host_selects_the_signatures() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_relay_host_that_is_not_the_one_meant_gets_neither_password_nor_mail() {
-    let clear = Script { extensions: &["hop.test", "AUTH PLAIN"], tls: false, ..POLITE };
-    for (script, password, stranger, says) in [
+async fn unverified_relay_host_gets_neither_password_nor_mail() {
+    let clear = Script { extensions: &["hop.test", "AUTH PLAIN"], tls: false, ..WELL_BEHAVED };
+    for (script, password, wrong_ca, says) in [
         (SECURE, "of the company", true, "invalid peer certificate"),
         (SECURE, "wrong", false, "the sign-on as company is refused: 535"),
         (clear, "of the company", false, "it offers no STARTTLS"),
     ] {
-        let site = Site::new().await;
+        let site = TestServer::new().await;
         let (hop, mut relay) = relay(&site, script).await;
-        if stranger {
-            relay.ca = support::tls_of(&["relay.test"]).1;
+        if wrong_ca {
+            relay.ca = support::self_signed_tls(&["relay.test"]).1;
         }
         set(&site, &relay, password).await;
-        site.signed_on("anna")
+        site.authenticated("anna")
             .await
             .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
             .await;
@@ -123,35 +129,38 @@ async fn a_relay_host_that_is_not_the_one_meant_gets_neither_password_nor_mail()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_relay_host_can_be_tried_out_and_the_password_is_not_shown() {
-    let site = Site::new().await;
+async fn relay_connection_test_hides_the_password() {
+    let site = TestServer::new().await;
     let (hop, relay) = relay(&site, SECURE).await;
     let password = site.auth.seal(Relay::SECRET_CONTEXT, b"of the company");
     let relay = Relay { password, ..relay };
-    let tried = site.context.rehearse(relay.clone(), "anna@example.test", "pal@far.test").await;
-    let talk = tried.talk.join("\n");
-    assert!(tried.problem.is_empty() && talk.contains("> (the password)"), "{tried:?}");
-    assert!(talk.contains("> RCPT TO:<pal@far.test>") && !talk.contains("AGNvb"), "{talk}");
+    let tried = site.context.test_relay(relay.clone(), "anna@example.test", "pal@far.test").await;
+    let transcript = tried.transcript.join("\n");
+    assert!(tried.problem.is_empty() && transcript.contains("> (the password)"), "{tried:?}");
+    assert!(
+        transcript.contains("> RCPT TO:<pal@far.test>") && !transcript.contains("AGNvb"),
+        "{transcript}"
+    );
     let password = site.auth.seal(Relay::SECRET_CONTEXT, b"wrong");
     let wrong = Relay { password, ..relay };
-    let tried = site.context.rehearse(wrong, "anna@example.test", "pal@far.test").await;
+    let tried = site.context.test_relay(wrong, "anna@example.test", "pal@far.test").await;
     assert!(tried.problem.contains("who is that?"), "{tried:?}");
     drop(hop);
     // A password that looks like a command is hidden as well.
     let login = Script { extensions: &["hop.test", "STARTTLS", "AUTH LOGIN"], ..SECURE };
     let (_hop, relay) = self::relay(&site, login).await;
     let relay = Relay { password: site.auth.seal(Relay::SECRET_CONTEXT, b"ab"), ..relay };
-    let tried = site.context.rehearse(relay, "anna@example.test", "pal@far.test").await;
-    let talk = tried.talk.join("\n");
-    assert!(tried.problem.is_empty() && !talk.contains("YWI="), "{tried:?}");
+    let tried = site.context.test_relay(relay, "anna@example.test", "pal@far.test").await;
+    let transcript = tried.transcript.join("\n");
+    assert!(tried.problem.is_empty() && !transcript.contains("YWI="), "{tried:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mail_waits_while_the_relay_host_has_no_address() {
-    let site = Site::new().await;
+async fn mail_is_deferred_while_the_relay_host_has_no_address() {
+    let site = TestServer::new().await;
     let relay = Relay { host: "gone.test".into(), port: 25, ..Relay::default() };
     set(&site, &relay, "").await;
-    let mut anna = site.signed_on("anna").await;
+    let mut anna = site.authenticated("anna").await;
     anna.mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n").await;
     let says = |entries: &[posthouse_store::SpoolEntry]| {
         format!("{entries:?}").contains("gone.test has no address")
@@ -161,19 +170,19 @@ async fn mail_waits_while_the_relay_host_has_no_address() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_server_is_asked_for_what_waits_there() {
-    let site = Site::new().await;
+async fn etrn_poll_requests_each_domain() {
+    let site = TestServer::new().await;
     let (hop, relay) = relay(&site, SECURE).await;
     let password = site.auth.seal(Relay::SECRET_CONTEXT, b"of the company");
     let domains = vec!["example.test".to_owned(), "other.test".to_owned()];
     let server = Relay { password, ..relay };
-    let pickup = Pickup { server: server.clone(), domains, ..Pickup::default() };
-    let asked = site.context.pick_up(pickup.clone()).await;
-    assert_eq!(asked.problem, "", "{asked:?}");
+    let poll = EtrnServer { server: server.clone(), domains, ..EtrnServer::default() };
+    let result = site.context.poll_etrn(poll.clone()).await;
+    assert_eq!(result.problem, "", "{result:?}");
     let commands = hop.commands();
-    let asked: Vec<_> = commands.iter().filter(|line| line.starts_with("ETRN")).collect();
-    assert_eq!(asked, ["ETRN example.test", "ETRN other.test"], "{commands:?}");
+    let result: Vec<_> = commands.iter().filter(|line| line.starts_with("ETRN")).collect();
+    assert_eq!(result, ["ETRN example.test", "ETRN other.test"], "{commands:?}");
     let server = Relay { port: free_port().await, ..server };
-    let gone = site.context.pick_up(Pickup { server, ..pickup }).await;
+    let gone = site.context.poll_etrn(EtrnServer { server, ..poll }).await;
     assert!(!gone.problem.is_empty(), "{gone:?}");
 }

@@ -1,5 +1,5 @@
 //! An in-process SMTP node for tests. Its store, directory and authenticator use a real Raft log in
-//! a temporary directory, and a mock DNS server and mock next hops run on loopback addresses.
+//! a temporary directory, and a mock DNS serve and mock next hops run on loopback addresses.
 #![allow(dead_code, unused_imports, unreachable_pub, clippy::unwrap_used)]
 
 pub mod client;
@@ -21,30 +21,31 @@ use posthouse_auth::{AuthOptions, Authenticator, ServerTls};
 use posthouse_cluster::{
     Environment, GroupId, Node, NodeId, NodeOptions, Timestamp,
     env::{BoxFuture, Clock},
-    network::{Alone, Network},
+    network::{Network, NoNetwork},
 };
 use posthouse_directory::{
-    Account, AccountId, Actor, AliasInfo, Change, Directory, DirectoryOptions, Domain, DomainId,
-    GroupInfo, Kind, Origin, Rights, SettingChange, State, User, fresh_id, key,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
+    Directory, DirectoryOptions, Domain, DomainId, GroupInfo, Rights, SettingChange, User, key,
+    new_id,
 };
-use posthouse_filter::lessons::{self, Learning, Lessons};
-use posthouse_smtp::history::{Event, History, Search};
+use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
+use posthouse_smtp::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
 use posthouse_smtp::{
-    Context, Resolver, SenderContext, Timeouts, run_sender, serve, session::Mode,
+    QueueContext, Resolver, SmtpContext, Timeouts, run_queue, serve, session::ListenerMode,
 };
 use posthouse_store::{
-    Call, Envelope, Locate, MailboxId, Message, Parts, Quota, RelayRecipient, Request, RequestId,
-    Response, SpoolEntry, SpoolId, Store, StoreOptions, Stores, UidSet,
+    Call, Envelope, ItemParts, MailboxId, Message, Quota, RelayRecipient, Request, RequestId,
+    Response, SpoolEntry, SpoolId, Store, StoreLocator, StoreOptions, Stores, UidSet,
 };
 use tokio::{net::TcpListener, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 pub use client::Client;
-pub use dns::Dns;
+pub use dns::MockDns;
 pub use next_hop::{NextHop, Script};
 
 /// The timeout for every wait in the tests.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub const PASSWORD: &str = "correct horse battery";
 pub const HOST: &str = "mail.example.test";
 
@@ -69,50 +70,50 @@ impl Clock for ShiftedClock {
 }
 
 /// The resources of a running node.
-struct Running {
+struct RunningNode {
     node: Node,
     stop: CancellationToken,
     tasks: Vec<JoinHandle<()>>,
 }
 
 /// A node under test.
-pub struct Site {
+pub struct TestServer {
     folder: tempfile::TempDir,
     pub ahead: Arc<AtomicU64>,
-    pub dns: Dns,
+    pub dns: MockDns,
     pub remote_port: u16,
     pub stores: Stores,
     pub directory: Directory,
     pub transfer: SocketAddr,
     pub submission: SocketAddr,
     pub submissions: SocketAddr,
-    running: Option<Running>,
+    running: Option<RunningNode>,
     pub auth: Authenticator,
     first: bool,
     timeouts: Timeouts,
-    way: Way,
-    pub history: History,
-    pub context: Arc<Context>,
+    config: TestOptions,
+    pub tracker: MessageTracker,
+    pub context: Arc<SmtpContext>,
 }
 
 /// Overrides for the node's network, mailbox locations and DNS.
 #[derive(Clone)]
-pub struct Way {
+pub struct TestOptions {
     pub network: Arc<dyn Network>,
-    pub locate: Option<Arc<dyn Locate>>,
+    pub locate: Option<Arc<dyn StoreLocator>>,
     /// A resolver that replaces the one for the server's own mock DNS.
     pub resolver: Option<Resolver>,
     /// The DNSSEC trust anchors.
     pub anchors: Option<Arc<TrustAnchors>>,
 }
 
-impl Default for Way {
+impl Default for TestOptions {
     fn default() -> Self {
-        Self { network: Arc::new(Alone), locate: None, resolver: None, anchors: None }
+        Self { network: Arc::new(NoNetwork), locate: None, resolver: None, anchors: None }
     }
 }
 
-impl Site {
+impl TestServer {
     /// Starts a server with the users anna, ben, eve (disabled) and full (over quota), the group
     /// team (anna, ben, full), and the aliases `info*` → anna, `out` → friend@partner.test and
     /// `ping` ⇄ `pong`.
@@ -121,21 +122,27 @@ impl Site {
     }
 
     pub async fn with_timeouts(timeouts: Timeouts) -> Self {
-        Self::with_way(timeouts, Way::default()).await
+        Self::with_options(timeouts, TestOptions::default()).await
     }
 
-    pub async fn with_way(timeouts: Timeouts, way: Way) -> Self {
+    pub async fn with_options(timeouts: Timeouts, config: TestOptions) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let history = History::open(&folder.path().join("history")).unwrap();
+        let tracker = MessageTracker::open(&folder.path().join("history")).unwrap();
         let ahead = Arc::new(AtomicU64::new(0));
-        let dns = Dns::start().await;
+        let dns = MockDns::start().await;
         let remote_port = next_hop::free_port().await;
-        let (stores, directory, auth, running) = open(folder.path(), ahead.clone(), &way).await;
+        let (stores, directory, auth, running) = open(folder.path(), ahead.clone(), &config).await;
         populate(&directory, &auth, remote_port).await;
         let none: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let env = environment(ahead.clone());
-        let plain =
-            Context::new(stores.clone(), directory.clone(), auth.clone(), tls(), HOST.into(), env);
+        let plain = SmtpContext::new(
+            stores.clone(),
+            directory.clone(),
+            auth.clone(),
+            tls(),
+            HOST.into(),
+            env,
+        );
         let mut site = Self {
             context: Arc::new(plain),
             folder,
@@ -151,8 +158,8 @@ impl Site {
             auth: auth.clone(),
             first: true,
             timeouts,
-            way,
-            history,
+            config,
+            tracker,
         };
         site.serve(auth).await;
         site
@@ -160,10 +167,10 @@ impl Site {
 
     async fn serve(&mut self, auth: Authenticator) {
         let env = environment(self.ahead.clone());
-        let resolver = self.way.resolver.clone();
-        let resolver = resolver.unwrap_or_else(|| Resolver::at(self.dns.address).unwrap());
-        let (lessons, pending) = Lessons::new();
-        let context = Context::new(
+        let resolver = self.config.resolver.clone();
+        let resolver = resolver.unwrap_or_else(|| Resolver::with_server(self.dns.address).unwrap());
+        let (trainer, pending) = TrainingQueue::new();
+        let context = SmtpContext::new(
             self.stores.clone(),
             self.directory.clone(),
             auth,
@@ -173,21 +180,25 @@ impl Site {
         )
         .with_timeouts(self.timeouts)
         .with_resolver(resolver.clone())
-        .with_history(self.history.clone())
-        .with_lessons(lessons);
+        .with_tracker(self.tracker.clone())
+        .with_trainer(trainer);
         let context = Arc::new(context);
         self.context = context.clone();
         let running = self.running.as_mut().unwrap();
-        let learning = Learning {
+        let learning = TrainingContext {
             directory: self.directory.clone(),
             stores: self.stores.clone(),
             env: env.clone(),
         };
-        running.tasks.push(tokio::spawn(lessons::run(learning, pending, running.stop.clone())));
+        running.tasks.push(tokio::spawn(bayes_training::run(
+            learning,
+            pending,
+            running.stop.clone(),
+        )));
         for (mode, address) in [
-            (Mode::Transfer, &mut self.transfer),
-            (Mode::Submission, &mut self.submission),
-            (Mode::SubmissionTls, &mut self.submissions),
+            (ListenerMode::Transfer, &mut self.transfer),
+            (ListenerMode::Submission, &mut self.submission),
+            (ListenerMode::SubmissionTls, &mut self.submissions),
         ] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             *address = listener.local_addr().unwrap();
@@ -195,20 +206,20 @@ impl Site {
             running.tasks.push(task);
         }
         let (stores, directory) = (self.stores.clone(), self.directory.clone());
-        let sender = SenderContext::new(stores, directory, resolver, HOST.into(), env).unwrap();
-        let sender = match self.way.anchors.clone() {
-            Some(anchors) => sender.with_anchors(anchors),
+        let sender = QueueContext::new(stores, directory, resolver, HOST.into(), env).unwrap();
+        let sender = match self.config.anchors.clone() {
+            Some(anchors) => sender.with_trust_anchors(anchors),
             None => sender,
         };
-        let sender = sender.with_auth(self.auth.clone()).with_history(self.history.clone());
-        running.tasks.push(tokio::spawn(run_sender(Arc::new(sender), running.stop.clone())));
+        let sender = sender.with_auth(self.auth.clone()).with_tracker(self.tracker.clone());
+        running.tasks.push(tokio::spawn(run_queue(Arc::new(sender), running.stop.clone())));
     }
 
     /// Stops the node and restarts it on the same data directory.
     pub async fn restart(&mut self) {
         self.stop().await;
         let (stores, directory, auth, running) =
-            open(self.folder.path(), self.ahead.clone(), &self.way).await;
+            open(self.folder.path(), self.ahead.clone(), &self.config).await;
         (self.stores, self.directory, self.running) = (stores, directory, Some(running));
         self.serve(auth).await;
     }
@@ -231,18 +242,22 @@ impl Site {
         self.directory.change(Actor::System("test".into()), change).await.unwrap();
     }
 
-    pub fn learning(&self) -> Learning {
+    pub fn training(&self) -> TrainingContext {
         let (directory, stores) = (self.directory.clone(), self.stores.clone());
-        Learning { directory, stores, env: environment(self.ahead.clone()) }
+        TrainingContext { directory, stores, env: environment(self.ahead.clone()) }
     }
 
     /// Waits until a tracking search for `text` returns a matching event, and returns all events of
     /// that message.
-    pub async fn wait_for_event(&self, text: &str, wanted: impl Fn(&Event) -> bool) -> Vec<Event> {
-        let search = Search { text: text.into(), limit: 100, ..Search::default() };
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+    pub async fn wait_for_event(
+        &self,
+        text: &str,
+        wanted: impl Fn(&TrackingEvent) -> bool,
+    ) -> Vec<TrackingEvent> {
+        let search = TrackingQuery { text: text.into(), limit: 100, ..TrackingQuery::default() };
+        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
         loop {
-            let mut found = self.history.find(&search);
+            let mut found = self.tracker.find(&search);
             if let Some(id) = found.iter().find(|event| wanted(event)).map(|event| event.id.clone())
             {
                 found.retain(|event| event.id == id);
@@ -254,12 +269,12 @@ impl Site {
     }
 
     /// Advances the node's clock.
-    pub fn pass(&self, time: Duration) {
+    pub fn advance_clock(&self, time: Duration) {
         self.ahead.fetch_add(time.as_millis() as u64, Ordering::SeqCst);
     }
 
     pub fn mailbox(&self, name: &str) -> MailboxId {
-        MailboxId(self.directory.login(name).unwrap().id.0)
+        MailboxId(self.directory.user_by_login(name).unwrap().id.0)
     }
 
     /// Returns the messages in the INBOX of `name`, oldest first.
@@ -276,7 +291,7 @@ impl Site {
         };
         let (uids, folder) = (UidSet(vec![(1, u32::MAX)]), folder.id);
         let request =
-            Request::Items { mailbox, folder, uids, parts: Parts::default(), changed_since: 0 };
+            Request::Items { mailbox, folder, uids, parts: ItemParts::default(), changed_since: 0 };
         let Ok(Response::Items { items, .. }) = self.stores.request(request).await else {
             panic!()
         };
@@ -291,7 +306,7 @@ impl Site {
 
     /// Waits until the INBOX of `name` has at least `count` messages.
     pub async fn wait_for_inbox(&self, name: &str, count: usize) -> Vec<String> {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
         loop {
             let messages = self.inbox(name).await;
             if messages.len() >= count {
@@ -307,8 +322,8 @@ impl Site {
     }
 
     /// Adds a message for `address` to the spool.
-    pub async fn spool_for(&self, address: String) {
-        spool_for(&self.stores, address).await;
+    pub async fn enqueue(&self, address: String) {
+        enqueue(&self.stores, address).await;
     }
 
     pub async fn spool(&self) -> Vec<SpoolEntry> {
@@ -322,7 +337,7 @@ impl Site {
 
     /// Waits until the spool satisfies `wanted`.
     pub async fn wait_for_spool(&self, wanted: impl Fn(&[SpoolEntry]) -> bool) -> Vec<SpoolEntry> {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
         loop {
             let entries = self.spool().await;
             if wanted(&entries) {
@@ -342,21 +357,21 @@ impl Site {
     }
 
     /// Returns a client that has authenticated as `name` on the implicit TLS port.
-    pub async fn signed_on(&self, name: &str) -> Client {
+    pub async fn authenticated(&self, name: &str) -> Client {
         let mut client = Client::connect_tls(self.submissions).await;
         client.expect(&format!("EHLO {name}.test"), 250).await;
-        client.sign_on(name, PASSWORD).await;
+        client.authenticate(name, PASSWORD).await;
         client
     }
 }
 
 /// Adds a message for `address` to the spool of the first store.
-pub async fn spool_for(stores: &Stores, address: String) {
-    spool_at(stores, address, Environment::real().clock.now()).await;
+pub async fn enqueue(stores: &Stores, address: String) {
+    enqueue_at(stores, address, Environment::real().clock.now()).await;
 }
 
 /// Works like [`enqueue`], but as a node whose clock reads `at`.
-pub async fn spool_at(stores: &Stores, address: String, at: Timestamp) -> SpoolId {
+pub async fn enqueue_at(stores: &Stores, address: String, at: Timestamp) -> SpoolId {
     let request = Request::Deliver {
         envelope: Envelope {
             sender: "anna@example.test".into(),
@@ -384,10 +399,10 @@ fn environment(ahead: Arc<AtomicU64>) -> Environment {
 async fn open(
     folder: &Path,
     ahead: Arc<AtomicU64>,
-    way: &Way,
-) -> (Stores, Directory, Authenticator, Running) {
-    let options = NodeOptions::alone(NodeId(1), folder.join("log"));
-    let options = NodeOptions { network: way.network.clone(), ..options };
+    config: &TestOptions,
+) -> (Stores, Directory, Authenticator, RunningNode) {
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
+    let options = NodeOptions { network: config.network.clone(), ..options };
     let node = Node::open(environment(ahead), options).await.unwrap();
     let options = DirectoryOptions { folder: folder.join("domain"), bootstrap: true };
     let directory = Directory::open(&node, options).await.unwrap();
@@ -398,24 +413,24 @@ async fn open(
         readers: 2,
     };
     let store = Store::open(&node, options).await.unwrap();
-    let stores = match &way.locate {
+    let stores = match &config.locate {
         None => Stores::single(store),
         Some(locate) => {
             let env = node.environment().clone();
-            let stores = Stores::new(env, way.network.clone(), locate.clone());
+            let stores = Stores::new(env, config.network.clone(), locate.clone());
             stores.add(store);
             stores
         }
     };
     let options = AuthOptions { folder: folder.join("auth"), host: HOST.into() };
     let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-    let running = Running { node, stop: CancellationToken::new(), tasks: Vec::new() };
+    let running = RunningNode { node, stop: CancellationToken::new(), tasks: Vec::new() };
     (stores, directory, auth, running)
 }
 
 async fn populate(directory: &Directory, auth: &Authenticator, remote_port: u16) {
     let actor = || Actor::System("test".into());
-    let domain = DomainId(fresh_id());
+    let domain = DomainId(new_id());
     let change = Change::PutDomain(Domain {
         id: domain,
         name: "example.test".into(),
@@ -425,14 +440,14 @@ async fn populate(directory: &Directory, auth: &Authenticator, remote_port: u16)
     });
     directory.change(actor(), change).await.unwrap();
     let verifier = auth.hash_password(PASSWORD).await;
-    let account = |name: &str, kind: Kind| Account {
-        id: AccountId(fresh_id()),
+    let account = |name: &str, kind: AccountKind| Account {
+        id: AccountId(new_id()),
         domain,
         name: name.into(),
         display_name: name.into(),
         addresses: Vec::new(),
-        origin: Origin::Local,
-        state: State::Enabled,
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
         published: true,
         description: String::new(),
         kind,
@@ -449,21 +464,21 @@ async fn populate(directory: &Directory, auth: &Authenticator, remote_port: u16)
             quota_bytes: (name == "full").then_some(10),
             ..User::default()
         };
-        let mut account = account(name, Kind::User(user));
+        let mut account = account(name, AccountKind::User(user));
         if name == "eve" {
-            account.state = State::Disabled("test".into());
+            account.state = AccountState::Disabled("test".into());
         } else {
             members.push(account.id);
         }
         directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
     }
-    let mut team = account("team", Kind::Group(GroupInfo { members, rights: Rights::None }));
+    let mut team = account("team", AccountKind::Group(GroupInfo { members, rights: Rights::None }));
     team.addresses = vec!["team".into()];
     directory.change(actor(), Change::PutAccount(Box::new(team))).await.unwrap();
     for (name, target) in
         [("info*", "anna"), ("out", "friend@partner.test"), ("ping", "pong"), ("pong", "ping")]
     {
-        let alias = account(name, Kind::Alias(AliasInfo { targets: vec![target.into()] }));
+        let alias = account(name, AccountKind::Alias(AliasInfo { targets: vec![target.into()] }));
         directory.change(actor(), Change::PutAccount(Box::new(alias))).await.unwrap();
     }
     set(directory, key::SMTP_REMOTE_PORT, &remote_port.to_string()).await;
@@ -475,15 +490,15 @@ async fn set(directory: &Directory, name: &str, value: &str) {
 }
 
 fn tls() -> ServerTls {
-    tls_of(&[HOST]).0
+    self_signed_tls(&[HOST]).0
 }
 
 /// Returns a TLS configuration with a self-signed certificate for `names`, and that certificate in
 /// PEM format.
-pub fn tls_of(names: &[&str]) -> (ServerTls, String) {
+pub fn self_signed_tls(names: &[&str]) -> (ServerTls, String) {
     let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-    let made = rcgen::generate_simple_self_signed(names).unwrap();
-    let (pem, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let generated = rcgen::generate_simple_self_signed(names).unwrap();
+    let (pem, key) = (generated.cert.pem(), generated.signing_key.serialize_pem());
     (ServerTls::new(pem.as_bytes(), key.as_bytes()).unwrap(), pem)
 }
 

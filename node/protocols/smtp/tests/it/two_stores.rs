@@ -7,24 +7,24 @@ use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, network::Service};
 use posthouse_smtp::Timeouts;
 use posthouse_store::{
-    Locate, MailboxId, MoveId, MoveStep, Request, Response, Store, StoreOptions, Stores,
+    MailboxId, MoveId, MoveStep, Request, Response, Store, StoreLocator, StoreOptions, Stores,
 };
 
 use crate::support;
-use crate::support::{NextHop, Site, Way, next_hop::POLITE};
+use crate::support::{NextHop, TestOptions, TestServer, next_hop::WELL_BEHAVED};
 use crate::wires::Wires;
 
 const MESSAGE: &str = "Subject: to two\r\n\r\nText\r\n";
-const HERE: GroupId = GroupId(1);
-const THERE: GroupId = GroupId(2);
-const FAR: NodeId = NodeId(2);
+const LOCAL_STORE: GroupId = GroupId(1);
+const REMOTE_STORE: GroupId = GroupId(2);
+const REMOTE_NODE: NodeId = NodeId(2);
 
 #[derive(Default)]
-struct Places(Mutex<BTreeMap<MailboxId, GroupId>>);
+struct MailboxLocations(Mutex<BTreeMap<MailboxId, GroupId>>);
 
-impl Locate for Places {
+impl StoreLocator for MailboxLocations {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
-        self.0.lock().get(&mailbox).copied().unwrap_or(HERE)
+        self.0.lock().get(&mailbox).copied().unwrap_or(LOCAL_STORE)
     }
 
     fn replicas(&self, store: GroupId) -> Vec<NodeId> {
@@ -32,7 +32,7 @@ impl Locate for Places {
     }
 
     fn stores(&self) -> Vec<GroupId> {
-        vec![HERE, THERE]
+        vec![LOCAL_STORE, REMOTE_STORE]
     }
 
     fn level(&self) -> u32 {
@@ -40,38 +40,43 @@ impl Locate for Places {
     }
 }
 
-struct World {
-    site: Site,
+struct Fixture {
+    site: TestServer,
     wires: Wires,
-    far: Stores,
+    remote: Stores,
     node: Node,
     _folder: tempfile::TempDir,
 }
 
-impl World {
+impl Fixture {
     /// Starts the standard test server, with ben's mailbox in a store on another node.
     async fn new() -> Self {
-        let (wires, places) = (Wires::default(), Arc::new(Places::default()));
+        let (wires, locations) = (Wires::default(), Arc::new(MailboxLocations::default()));
         let folder = tempfile::tempdir().unwrap();
-        let network = wires.end(FAR);
+        let network = wires.end(REMOTE_NODE);
         let log = folder.path().join("log");
-        let options = NodeOptions { network: network.clone(), ..NodeOptions::alone(FAR, log) };
+        let options =
+            NodeOptions { network: network.clone(), ..NodeOptions::standalone(REMOTE_NODE, log) };
         let env = Environment::real();
         let node = Node::open(env.clone(), options).await.unwrap();
-        let far = Stores::new(env, network, places.clone());
+        let remote = Stores::new(env, network, locations.clone());
         let store = folder.path().join("store");
-        let options = StoreOptions { group: THERE, folder: store, bootstrap: true, readers: 1 };
-        far.add(Store::open(&node, options).await.unwrap());
-        let way =
-            Way { network: wires.end(NodeId(1)), locate: Some(places.clone()), ..Way::default() };
-        let site = Site::with_way(Timeouts::default(), way).await;
-        places.0.lock().insert(site.mailbox("ben"), THERE);
-        Self { site, wires, far, node, _folder: folder }
+        let options =
+            StoreOptions { group: REMOTE_STORE, folder: store, bootstrap: true, readers: 1 };
+        remote.add(Store::open(&node, options).await.unwrap());
+        let config = TestOptions {
+            network: wires.end(NodeId(1)),
+            locate: Some(locations.clone()),
+            ..TestOptions::default()
+        };
+        let site = TestServer::with_options(Timeouts::default(), config).await;
+        locations.0.lock().insert(site.mailbox("ben"), REMOTE_STORE);
+        Self { site, wires, remote, node, _folder: folder }
     }
 
     async fn end(mut self) {
         self.site.stop().await;
-        drop(self.far);
+        drop(self.remote);
         self.node.shutdown().await.unwrap();
     }
 
@@ -88,29 +93,29 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn recipients_of_both_stores_get_it_once() {
-    let world = World::new().await;
-    let mut client = world.site.transfer().await;
+async fn recipients_in_both_stores_get_one_copy() {
+    let fixture = Fixture::new().await;
+    let mut client = fixture.site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
     // The only store involved is reachable, so the spool is not needed.
-    assert_eq!(world.site.inbox("ben").await.len(), 1);
+    assert_eq!(fixture.site.inbox("ben").await.len(), 1);
     let to = ["anna@example.test", "ben@example.test", "info1@example.test", "ben@example.test"];
     client.mail("bob@sender.test", &to, MESSAGE).await;
-    world.expect(&[("anna", 1), ("ben", 2)]).await;
-    world.end().await;
+    fixture.expect(&[("anna", 1), ("ben", 2)]).await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mail_for_a_store_out_of_reach_waits_and_comes_once_after_healing() {
-    let world = World::new().await;
-    world.wires.cut(FAR, None);
-    let mut client = world.site.transfer().await;
+async fn mail_for_unreachable_store_is_delivered_once_after_recovery() {
+    let fixture = Fixture::new().await;
+    fixture.wires.cut(REMOTE_NODE, None);
+    let mut client = fixture.site.transfer().await;
     for to in [&["ben@example.test"][..], &["ben@example.test", "anna@example.test"]] {
         client.mail("bob@sender.test", to, MESSAGE).await;
     }
     // A full local mailbox does not block the other copies.
     client.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
-    let waiting = world
+    let waiting = fixture
         .site
         .wait_for_spool(|spool| {
             let tried = |entry: &posthouse_store::SpoolEntry| entry.recipients[0].attempts > 0;
@@ -119,85 +124,85 @@ async fn mail_for_a_store_out_of_reach_waits_and_comes_once_after_healing() {
         .await;
     let error = waiting[0].recipients[0].last_error.clone().unwrap();
     assert!(error.contains("store 2 is out of reach"), "{error}");
-    assert_eq!(world.site.inbox("anna").await.len(), 2);
-    world.wires.heal();
+    assert_eq!(fixture.site.inbox("anna").await.len(), 2);
+    fixture.wires.heal();
     let request = posthouse_store::Request::CreateMailbox {
-        mailbox: world.site.mailbox("full"),
+        mailbox: fixture.site.mailbox("full"),
         quota: support::UNLIMITED,
     };
-    world.site.stores.request(request).await.unwrap();
-    world.site.pass(Duration::from_secs(120));
-    world.expect(&[("anna", 2), ("ben", 3), ("full", 1)]).await;
-    world.end().await;
+    fixture.site.stores.request(request).await.unwrap();
+    fixture.site.advance_clock(Duration::from_secs(120));
+    fixture.expect(&[("anna", 2), ("ben", 3), ("full", 1)]).await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_that_got_there_although_the_answers_were_lost_is_not_doubled_by_the_spool() {
-    let world = World::new().await;
-    let mut client = world.site.transfer().await;
+async fn lost_store_response_does_not_cause_a_duplicate() {
+    let fixture = Fixture::new().await;
+    let mut client = fixture.site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
-    world.wires.lose(Service::STORE, 10_000);
+    fixture.wires.lose(Service::STORE, 10_000);
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
-    assert_eq!(world.site.spool().await.len(), 1, "it waits here, though it is there");
+    assert_eq!(fixture.site.spool().await.len(), 1, "it waits here, though it is there");
     // An attempt that failed after the clock had advanced would schedule its retry from the new time.
     let deferred = |entry: &posthouse_store::SpoolEntry| entry.recipients[0].attempts > 0;
-    world.site.wait_for_spool(|spool| spool.first().is_some_and(deferred)).await;
-    world.wires.lose(Service::STORE, 0);
-    world.site.pass(Duration::from_secs(120));
-    world.expect(&[("ben", 2)]).await;
-    world.end().await;
+    fixture.site.wait_for_spool(|spool| spool.first().is_some_and(deferred)).await;
+    fixture.wires.lose(Service::STORE, 0);
+    fixture.site.advance_clock(Duration::from_secs(120));
+    fixture.expect(&[("ben", 2)]).await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reports_find_senders_of_another_store() {
-    let world = World::new().await;
-    world.site.dns.domain("partner.test", "127.0.0.2");
-    let refusing = support::Script { rcpt: &[("", "550 5.1.1 nobody")], ..POLITE };
-    let _hop = NextHop::start("127.0.0.2", world.site.remote_port, refusing).await;
-    let mut client = world.site.signed_on("ben").await;
+async fn dsn_reaches_sender_in_another_store() {
+    let fixture = Fixture::new().await;
+    fixture.site.dns.domain("partner.test", "127.0.0.2");
+    let refusing = support::Script { rcpt: &[("", "550 5.1.1 nobody")], ..WELL_BEHAVED };
+    let _hop = NextHop::start("127.0.0.2", fixture.site.remote_port, refusing).await;
+    let mut client = fixture.site.authenticated("ben").await;
     client.mail("ben@example.test", &["nobody@partner.test"], MESSAGE).await;
-    let report = world.site.wait_for_inbox("ben", 1).await.remove(0);
+    let report = fixture.site.wait_for_inbox("ben", 1).await.remove(0);
     assert!(report.contains("Action: failed"), "{report}");
     // A success DSN also works for a mailbox in the remote store.
-    let mut client = world.site.signed_on("anna").await;
+    let mut client = fixture.site.authenticated("anna").await;
     client.expect("MAIL FROM:<anna@example.test>", 250).await;
     client.expect("RCPT TO:<ben@example.test> NOTIFY=SUCCESS", 250).await;
     client.expect("DATA", 354).await;
     client.send(format!("From: anna@example.test\r\n{MESSAGE}").as_bytes()).await;
     client.expect(".", 250).await;
-    let report = world.site.wait_for_inbox("anna", 1).await.remove(0);
+    let report = fixture.site.wait_for_inbox("anna", 1).await.remove(0);
     assert!(report.contains("Action: delivered"), "{report}");
-    world.expect(&[("anna", 1), ("ben", 2)]).await;
-    world.end().await;
+    fixture.expect(&[("anna", 1), ("ben", 2)]).await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn while_the_mailbox_of_the_sender_moves_nothing_is_sent_again_and_the_report_waits() {
-    let world = World::new().await;
-    let site = &world.site;
+async fn dsn_waits_for_mailbox_move_without_resending() {
+    let fixture = Fixture::new().await;
+    let site = &fixture.site;
     site.dns.domain("partner.test", "127.0.0.2");
-    let refusing = support::Script { rcpt: &[("", "550 5.1.1 nobody")], ..POLITE };
+    let refusing = support::Script { rcpt: &[("", "550 5.1.1 nobody")], ..WELL_BEHAVED };
     let hop = NextHop::start("127.0.0.2", site.remote_port, refusing).await;
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["anna@example.test"], MESSAGE).await;
     let (id, mailbox) = (MoveId(7), site.mailbox("anna"));
     let step = async |step| {
-        let answer = site.stores.request_in(HERE, Request::Moving(step)).await.unwrap();
+        let answer = site.stores.request_in(LOCAL_STORE, Request::Moving(step)).await.unwrap();
         assert!(!matches!(answer, Response::Refused(_)), "{answer:?}");
     };
-    step(MoveStep::Leave { mailbox, id, to: THERE }).await;
+    step(MoveStep::BeginExport { mailbox, id, to: REMOTE_STORE }).await;
     step(MoveStep::Freeze { id, since: 0, items: u64::MAX, bytes: u64::MAX }).await;
-    site.spool_for("nobody@partner.test".into()).await;
+    site.enqueue("nobody@partner.test".into()).await;
     site.wait_for_spool(|spool| {
         let report = |entry: &posthouse_store::SpoolEntry| entry.envelope.sender.is_empty();
         spool.len() == 1 && report(&spool[0])
     })
     .await;
-    let asked = hop.commands().iter().filter(|command| command.starts_with("RCPT")).count();
-    assert_eq!(asked, 1);
-    step(MoveStep::Abandon { id }).await;
-    site.pass(Duration::from_secs(120));
+    let rcpt_count = hop.commands().iter().filter(|command| command.starts_with("RCPT")).count();
+    assert_eq!(rcpt_count, 1);
+    step(MoveStep::Abort { id }).await;
+    site.advance_clock(Duration::from_secs(120));
     let inbox = site.wait_for_inbox("anna", 2).await;
     assert!(inbox[1].contains("Action: failed"), "{}", inbox[1]);
-    world.end().await;
+    fixture.end().await;
 }

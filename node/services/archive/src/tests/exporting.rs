@@ -9,16 +9,16 @@ use ring::digest::{SHA256, digest};
 use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
 
 use super::*;
-use crate::{EXPORT_DONE, check_export, rows::hex};
+use crate::{EXPORT_AUDIT_PREFIX, rows::hex, verify_export};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
-async fn export(site: &Site, question: Question) -> Vec<u8> {
-    let mut pieces = site.bob().export(&question).await.unwrap().pieces();
-    assert!(site.audit().await.iter().any(|line| line.starts_with("exports from the archive")));
+async fn export(fixture: &ArchiveFixture, query: SearchQuery) -> Vec<u8> {
+    let mut chunks = fixture.bob().export(&query).await.unwrap().stream();
+    assert!(fixture.audit().await.iter().any(|line| line.starts_with("exports from the archive")));
     let mut all = Vec::new();
-    while let Some(piece) = pieces.recv().await {
-        all.extend(piece.unwrap());
+    while let Some(chunk) = chunks.recv().await {
+        all.extend(chunk.unwrap());
     }
     all
 }
@@ -43,7 +43,7 @@ fn pack(files: &Files) -> Cursor<Vec<u8>> {
 }
 
 /// Regenerates the checksum file, as an attacker would to hide a change.
-fn with_new_sums(mut files: Files) -> Files {
+fn with_regenerated_checksums(mut files: Files) -> Files {
     files.remove("SHA256SUMS");
     let line = |(name, bytes): (&String, &Vec<u8>)| {
         format!("{}  {name}\n", hex(digest(&SHA256, bytes).as_ref()))
@@ -54,15 +54,19 @@ fn with_new_sums(mut files: Files) -> Files {
 }
 
 #[tokio::test]
-async fn an_export_has_what_was_found_and_shows_each_change() {
-    let site = Site::on().await;
-    site.receive(0, ANNA, "case first").await;
-    site.receive(1, ANNA, "other").await;
-    site.receive(40, CHEN, "case second").await;
-    let zip = export(&site, Question { subject: "case".into(), ..Question::default() }).await;
-    let whole = check_export(Cursor::new(&zip)).unwrap();
-    assert_eq!((whole.messages, &whole.problems), (2, &Vec::new()));
-    assert_eq!(site.audit().await[0], format!("{EXPORT_DONE}{}: 2 messages", whole.fingerprint));
+async fn export_contains_search_results_and_detects_tampering() {
+    let fixture = ArchiveFixture::enabled().await;
+    fixture.receive(0, ANNA, "case first").await;
+    fixture.receive(1, ANNA, "other").await;
+    fixture.receive(40, CHEN, "case second").await;
+    let zip =
+        export(&fixture, SearchQuery { subject: "case".into(), ..SearchQuery::default() }).await;
+    let intact = verify_export(Cursor::new(&zip)).unwrap();
+    assert_eq!((intact.messages, &intact.problems), (2, &Vec::new()));
+    assert_eq!(
+        fixture.audit().await[0],
+        format!("{EXPORT_AUDIT_PREFIX}{}: 2 messages", intact.fingerprint)
+    );
     let files = unpack(&zip);
     let [eml, json] = [0, 1].map(|at| files.keys().nth(at).unwrap().clone());
     assert_eq!((&eml[..8], &files[&eml][..]), ("2026-01/", text("case first").as_bytes()));
@@ -80,35 +84,41 @@ async fn an_export_has_what_was_found_and_shows_each_change() {
         (changed(&eml, "first", "third"), "was changed"),
         (changed("more.eml", "", "text"), "was added"),
         (without(&[&eml]), "is missing"),
-        (with_new_sums(changed(&eml, "first", "third")), "not the message that was archived"),
-        (with_new_sums(changed(&json, "anna@", "bob@")), "does not fit its record"),
-        (with_new_sums(without(&[&eml, &json])), "it had 2 messages"),
+        (
+            with_regenerated_checksums(changed(&eml, "first", "third")),
+            "not the message that was archived",
+        ),
+        (with_regenerated_checksums(changed(&json, "anna@", "bob@")), "does not fit its record"),
+        (with_regenerated_checksums(without(&[&eml, &json])), "it had 2 messages"),
     ] {
-        let found = check_export(pack(&files)).unwrap().problems;
+        let found = verify_export(pack(&files)).unwrap().problems;
         assert!(found.len() == 1 && found[0].contains(problem), "{problem}: {found:?}");
     }
-    assert!(check_export(Cursor::new(&zip[..zip.len() - 30])).is_err());
+    assert!(verify_export(Cursor::new(&zip[..zip.len() - 30])).is_err());
     // Any changed byte must either be reported or leave the verification result unchanged.
     for at in (0..zip.len()).step_by(7) {
-        let mut spoiled = zip.clone();
-        spoiled[at] ^= 1 << (at % 8);
-        if let Ok(found) = check_export(Cursor::new(spoiled)) {
-            assert!(!found.problems.is_empty() || found == whole, "byte {at}");
+        let mut corrupted = zip.clone();
+        corrupted[at] ^= 1 << (at % 8);
+        if let Ok(found) = verify_export(Cursor::new(corrupted)) {
+            assert!(!found.problems.is_empty() || found == intact, "byte {at}");
         }
     }
-    site.end().await;
+    fixture.shutdown().await;
 }
 
 #[tokio::test]
-async fn a_damaged_message_is_named_in_the_export_and_the_rest_comes() {
-    let site = Site::on().await;
-    site.receive(0, ANNA, "damaged").await;
-    site.receive(1, ANNA, "whole").await;
-    site.database(1).execute("UPDATE small_bodies SET bytes = x'00' WHERE body = 1", []).unwrap();
-    let found = check_export(Cursor::new(export(&site, Question::default()).await)).unwrap();
+async fn export_reports_damaged_message_and_includes_the_rest() {
+    let fixture = ArchiveFixture::enabled().await;
+    fixture.receive(0, ANNA, "damaged").await;
+    fixture.receive(1, ANNA, "whole").await;
+    fixture
+        .database(1)
+        .execute("UPDATE small_bodies SET bytes = x'00' WHERE body = 1", [])
+        .unwrap();
+    let found = verify_export(Cursor::new(export(&fixture, SearchQuery::default()).await)).unwrap();
     assert!(
         found.messages == 1 && found.problems[0].ends_with("-1 is missing or changed"),
         "{found:?}"
     );
-    site.end().await;
+    fixture.shutdown().await;
 }

@@ -4,85 +4,92 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::{
-    record::{MAX_RECORD, Record},
-    seal::{HEADER, Opener},
+    encryption::{Decryptor, HEADER_LEN},
+    record::{BackupRecord, MAX_RECORD},
 };
 use crate::BackupError;
 
 /// Reads a backup sequentially.
-pub(super) struct Reader<R> {
+pub(super) struct BackupReader<R> {
     input: R,
-    opener: Opener,
+    decryptor: Decryptor,
     content: BytesMut,
     /// The number of bytes consumed from the input.
-    read: u64,
+    offset: u64,
     /// Whether the final chunk has been read.
     ended: bool,
 }
 
 /// Maps an unexpected EOF to a truncated backup. Any other error is a disk or network error.
-fn cut_off(error: std::io::Error) -> BackupError {
+fn map_read_error(error: std::io::Error) -> BackupError {
     match error.kind() {
-        std::io::ErrorKind::UnexpectedEof => BackupError::CutOff,
+        std::io::ErrorKind::UnexpectedEof => BackupError::Truncated,
         _ => error.into(),
     }
 }
 
-impl<R: AsyncRead + Unpin + Send> Reader<R> {
+impl<R: AsyncRead + Unpin + Send> BackupReader<R> {
     pub(super) async fn new(mut input: R, passphrase: &str) -> Result<Self, BackupError> {
-        let mut header = [0; HEADER];
-        input.read_exact(&mut header).await.map_err(|error| match cut_off(error) {
-            BackupError::CutOff => BackupError::Foreign,
+        let mut header = [0; HEADER_LEN];
+        input.read_exact(&mut header).await.map_err(|error| match map_read_error(error) {
+            BackupError::Truncated => BackupError::NotABackup,
             other => other,
         })?;
         let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
-        let opener = tokio::task::spawn_blocking(move || Opener::new(&passphrase, &header));
-        let opener = opener.await.map_err(|error| BackupError::Storage(error.to_string()))??;
-        Ok(Self { input, opener, content: BytesMut::new(), read: HEADER as u64, ended: false })
+        let decryptor = tokio::task::spawn_blocking(move || Decryptor::new(&passphrase, &header));
+        let decryptor =
+            decryptor.await.map_err(|error| BackupError::Storage(error.to_string()))??;
+        Ok(Self {
+            input,
+            decryptor,
+            content: BytesMut::new(),
+            offset: HEADER_LEN as u64,
+            ended: false,
+        })
     }
 
     /// Returns the error for invalid data at the current offset.
-    pub(super) fn damaged(&self) -> BackupError {
-        BackupError::Damaged(self.read)
+    pub(super) fn damage_error(&self) -> BackupError {
+        BackupError::Damaged(self.offset)
     }
 
     /// Returns the next record, or `None` after the last one.
-    pub(super) async fn next(&mut self) -> Result<Option<Record>, BackupError> {
+    pub(super) async fn next(&mut self) -> Result<Option<BackupRecord>, BackupError> {
         if !self.fill(4).await? {
             return match self.content.is_empty() {
                 true => Ok(None),
-                false => Err(self.damaged()),
+                false => Err(self.damage_error()),
             };
         }
         let length = self.content.get_u32() as usize;
         if length > MAX_RECORD || !self.fill(length).await? {
-            return Err(self.damaged());
+            return Err(self.damage_error());
         }
         let record = self.content.split_to(length);
-        postcard::from_bytes(&record).map(Some).map_err(|_| self.damaged())
+        postcard::from_bytes(&record).map(Some).map_err(|_| self.damage_error())
     }
 
     /// Reads until `wanted` bytes are buffered. Returns false if the backup ends first.
     async fn fill(&mut self, wanted: usize) -> Result<bool, BackupError> {
         while self.content.len() < wanted && !self.ended {
-            self.piece().await?;
+            self.read_chunk().await?;
         }
         Ok(self.content.len() >= wanted)
     }
 
-    async fn piece(&mut self) -> Result<(), BackupError> {
+    async fn read_chunk(&mut self) -> Result<(), BackupError> {
         let mut head = [0; 4];
-        self.input.read_exact(&mut head).await.map_err(cut_off)?;
-        let (length, last) = Opener::length(head).ok_or(self.damaged())?;
-        let mut piece = vec![0; length];
-        self.input.read_exact(&mut piece).await.map_err(cut_off)?;
-        let is_new = self.opener.is_new();
-        match self.opener.open(&mut piece, last) {
+        self.input.read_exact(&mut head).await.map_err(map_read_error)?;
+        let (length, last) = Decryptor::parse_length(head).ok_or(self.damage_error())?;
+        let mut chunk = vec![0; length];
+        self.input.read_exact(&mut chunk).await.map_err(map_read_error)?;
+        let is_first = self.decryptor.is_first_chunk();
+        match self.decryptor.decrypt(&mut chunk, last) {
             Some(content) => self.content.extend_from_slice(content),
-            None if is_new => return Err(BackupError::Passphrase),
-            None => return Err(self.damaged()),
+            None if is_first => return Err(BackupError::WrongPassphrase),
+            None => return Err(self.damage_error()),
         }
-        self.read += 4 + length as u64;
+        self.offset += 4 + length as u64;
         self.ended = last;
         Ok(())
     }

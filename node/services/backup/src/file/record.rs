@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail, MovedItem, ObjectRow,
-    Property, Store, TrailRow,
+    AuditLogRow, FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail, MovedItem,
+    ObjectRow, Property, Store,
 };
 use serde::{Deserialize, Serialize};
 
@@ -15,9 +15,9 @@ pub(super) const MAX_RECORD: usize = Store::MAX_MESSAGE + (16 << 20);
 
 /// The metadata at the start of a backup.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Start {
+pub struct BackupHeader {
     /// The version of the server that created the backup.
-    pub program: String,
+    pub version: String,
     /// The primary domain.
     pub domain: String,
     /// The host name of the node that created the backup. The restoring node adopts it.
@@ -32,10 +32,10 @@ pub struct Start {
     pub certificates: Vec<(String, Vec<u8>)>,
 }
 
-impl std::fmt::Debug for Start {
+impl std::fmt::Debug for BackupHeader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Start")
-            .field("program", &self.program)
+            .field("program", &self.version)
             .field("domain", &self.domain)
             .field("host", &self.host)
             .field("at", &self.at)
@@ -45,7 +45,7 @@ impl std::fmt::Debug for Start {
 
 /// The amount of data in a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Contents {
+pub struct BackupTotals {
     pub mailboxes: u64,
     pub messages: u64,
     /// The total size of the messages, counting every copy of a deduplicated message.
@@ -55,9 +55,9 @@ pub struct Contents {
 /// A record of a backup. The variant index is stored in the file, so new variants must be added at
 /// the end.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Record {
+pub(crate) enum BackupRecord {
     /// The first record.
-    Start(Start),
+    Header(BackupHeader),
     /// The next chunk of the directory database.
     Directory(Bytes),
     /// The start of a mailbox. The items of its folders follow.
@@ -67,7 +67,7 @@ pub(crate) enum Record {
     /// The end of a complete mailbox.
     MailboxEnd,
     /// The last record.
-    End(Contents),
+    End(BackupTotals),
     /// The properties of a calendar or address book.
     Properties { folder: FolderId, properties: Vec<Property> },
     /// The metadata of events, contacts and other objects in a calendar or address book.
@@ -75,10 +75,10 @@ pub(crate) enum Record {
     /// The email ids and thread ids of items in a mail folder.
     Emails { folder: FolderId, emails: Vec<MovedEmail> },
     /// Rows of the mailbox audit log.
-    Trail(Vec<TrailRow>),
+    AuditLog(Vec<AuditLogRow>),
 }
 
-impl Record {
+impl BackupRecord {
     /// Encodes the record with its length prefix.
     pub(super) fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let mut bytes = postcard::to_extend(self, vec![0; 4])

@@ -4,103 +4,107 @@ use std::io;
 
 use posthouse_cluster::GroupId;
 use posthouse_store::{
-    MailboxId, MailboxState, MoveId, MoveStep, Portion, Position, Request, Response, Store,
+    MailboxId, MailboxState, MoveChunk, MoveId, MoveStep, Request, Response, Store, SyncPosition,
 };
 use tokio::io::AsyncRead;
 
-use super::{Contents, Start, of_point::Unfolding, reader::Reader, record::Record};
+use super::{
+    BackupHeader, BackupTotals, point_reader::PointReader, reader::BackupReader,
+    record::BackupRecord,
+};
 use crate::{BackupError, Repository};
 
 /// The nominal source store of restored mailboxes. No real store has this id.
-const NOWHERE: GroupId = GroupId(0);
+const NO_SOURCE_STORE: GroupId = GroupId(0);
 
 /// Reads a backup sequentially. Call [`FullRestore::open`], [`FullRestore::read_directory`] and
 /// [`FullRestore::restore_mailboxes`] in that order.
-pub struct Restore<R> {
-    reader: Records<R>,
-    start: Start,
+pub struct FullRestore<R> {
+    reader: RecordSource<R>,
+    header: BackupHeader,
     /// The first record after the directory.
-    next: Option<Record>,
+    next: Option<BackupRecord>,
 }
 
-enum Records<R> {
-    File(Box<Reader<R>>),
-    Point(Unfolding),
+enum RecordSource<R> {
+    File(Box<BackupReader<R>>),
+    Point(PointReader),
 }
 
-impl<R: AsyncRead + Unpin + Send> Records<R> {
-    async fn next(&mut self) -> Result<Option<Record>, BackupError> {
+impl<R: AsyncRead + Unpin + Send> RecordSource<R> {
+    async fn next(&mut self) -> Result<Option<BackupRecord>, BackupError> {
         match self {
             Self::File(reader) => reader.next().await,
-            Self::Point(unfolding) => unfolding.next().await,
+            Self::Point(point_reader) => point_reader.next().await,
         }
     }
 
-    fn damaged(&self) -> BackupError {
+    fn damage_error(&self) -> BackupError {
         match self {
-            Self::File(reader) => reader.damaged(),
+            Self::File(reader) => reader.damage_error(),
             Self::Point(_) => BackupError::storage("the restore point makes no sense"),
         }
     }
 }
 
-impl Restore<tokio::io::Empty> {
+impl FullRestore<tokio::io::Empty> {
     /// Opens the given restore point, or the newest one for `None`. Missing or damaged data is
     /// skipped; see [`FullRestore::lost`].
-    pub async fn of_point(repository: &Repository, id: Option<u64>) -> Result<Self, BackupError> {
+    pub async fn from_point(repository: &Repository, id: Option<u64>) -> Result<Self, BackupError> {
         let newest = async || repository.points().await.map(|all| all.first().map(|one| one.id));
         let id = if id.is_some() { id } else { newest().await? };
-        let point = repository.point(id.ok_or(BackupError::NoSuch("restore point"))?).await?;
-        Self::of(Unfolding::whole(repository.clone(), point)).await
+        let point = repository.point(id.ok_or(BackupError::NotFound("restore point"))?).await?;
+        Self::from_reader(PointReader::all(repository.clone(), point)).await
     }
 
-    pub(crate) async fn of(unfolding: Unfolding) -> Result<Self, BackupError> {
-        Self::begin(Records::Point(unfolding)).await
+    pub(crate) async fn from_reader(point_reader: PointReader) -> Result<Self, BackupError> {
+        Self::read_header(RecordSource::Point(point_reader)).await
     }
 }
 
 /// A mailbox that is being imported into a store.
-struct Arriving {
+struct MailboxImport {
     mailbox: MailboxId,
     id: MoveId,
     state: MailboxState,
     step: u64,
 }
 
-impl<R: AsyncRead + Unpin + Send> Restore<R> {
+impl<R: AsyncRead + Unpin + Send> FullRestore<R> {
     /// Opens a backup file and reads its header.
     pub async fn open(input: R, passphrase: &str) -> Result<Self, BackupError> {
-        Self::begin(Records::File(Box::new(Reader::new(input, passphrase).await?))).await
+        Self::read_header(RecordSource::File(Box::new(BackupReader::new(input, passphrase).await?)))
+            .await
     }
 
-    async fn begin(mut reader: Records<R>) -> Result<Self, BackupError> {
+    async fn read_header(mut reader: RecordSource<R>) -> Result<Self, BackupError> {
         match reader.next().await? {
-            Some(Record::Start(start)) => Ok(Self { reader, start, next: None }),
-            _ => Err(reader.damaged()),
+            Some(BackupRecord::Header(header)) => Ok(Self { reader, header, next: None }),
+            _ => Err(reader.damage_error()),
         }
     }
 
     /// Returns the data found missing from a restore point so far, as one line per folder.
     pub fn lost(&self) -> Vec<String> {
         match &self.reader {
-            Records::File(_) => Vec::new(),
-            Records::Point(unfolding) => unfolding.lost(),
+            RecordSource::File(_) => Vec::new(),
+            RecordSource::Point(point_reader) => point_reader.lost(),
         }
     }
 
-    pub fn start(&self) -> &Start {
-        &self.start
+    pub fn header(&self) -> &BackupHeader {
+        &self.header
     }
 
     /// Passes the directory database to the callback in chunks. The resulting file is the input of
     /// [`posthouse_directory::init_cluster_from_backup`].
-    pub async fn directory(
+    pub async fn read_directory(
         &mut self,
-        mut part: impl FnMut(&[u8]) -> io::Result<()> + Send,
+        mut on_chunk: impl FnMut(&[u8]) -> io::Result<()> + Send,
     ) -> Result<(), BackupError> {
         loop {
             match self.reader.next().await? {
-                Some(Record::Directory(bytes)) => part(&bytes)?,
+                Some(BackupRecord::Directory(bytes)) => on_chunk(&bytes)?,
                 other => {
                     self.next = other;
                     return Ok(());
@@ -112,64 +116,64 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
     /// Restores all mailboxes into `store`, or only verifies the backup if `store` is `None`.
     /// Folders get new UIDVALIDITY values because clients have seen UIDs that the backup does not
     /// contain. `on_progress` is called after each mailbox.
-    pub async fn mailboxes(
+    pub async fn restore_mailboxes(
         &mut self,
         store: Option<&Store>,
-        tell: &(dyn Fn(&Contents) + Send + Sync),
-    ) -> Result<Contents, BackupError> {
-        let mut found = Contents::default();
-        let mut arriving: Option<Arriving> = None;
+        on_progress: &(dyn Fn(&BackupTotals) + Send + Sync),
+    ) -> Result<BackupTotals, BackupError> {
+        let mut found = BackupTotals::default();
+        let mut current: Option<MailboxImport> = None;
         loop {
             let record = match self.next.take() {
                 Some(record) => Some(record),
                 None => self.reader.next().await?,
             };
-            match (record, &mut arriving) {
-                (Some(Record::Mailbox { id, state, folders }), None) => {
-                    let mut one = Arriving::new(id, state);
+            match (record, &mut current) {
+                (Some(BackupRecord::Mailbox { id, state, folders }), None) => {
+                    let mut one = MailboxImport::new(id, state);
                     one.begin(store).await?;
-                    for some in folders.chunks(MoveStep::PORTION) {
-                        one.take(store, Portion::Folders(some.to_vec())).await?;
+                    for some in folders.chunks(MoveStep::CHUNK_SIZE) {
+                        one.import(store, MoveChunk::Folders(some.to_vec())).await?;
                     }
-                    arriving = Some(one);
+                    current = Some(one);
                 }
-                (Some(Record::Items { folder, items, messages }), Some(one)) => {
+                (Some(BackupRecord::Items { folder, items, messages }), Some(one)) => {
                     found.messages += items.len() as u64;
                     found.bytes += items.iter().map(|item| u64::from(item.size)).sum::<u64>();
-                    let until = Position::default();
-                    one.take(store, Portion::Items { folder, items, until, messages }).await?;
+                    let until = SyncPosition::default();
+                    one.import(store, MoveChunk::Items { folder, items, until, messages }).await?;
                 }
-                (Some(Record::Properties { folder, properties }), Some(one)) => {
-                    one.take(store, Portion::Properties { folder, properties }).await?;
+                (Some(BackupRecord::Properties { folder, properties }), Some(one)) => {
+                    one.import(store, MoveChunk::Properties { folder, properties }).await?;
                 }
-                (Some(Record::Objects { folder, objects }), Some(one)) => {
-                    one.take(store, Portion::Objects { folder, objects }).await?;
+                (Some(BackupRecord::Objects { folder, objects }), Some(one)) => {
+                    one.import(store, MoveChunk::Objects { folder, objects }).await?;
                 }
-                (Some(Record::Emails { folder, emails }), Some(one)) => {
-                    one.take(store, Portion::Emails { folder, emails }).await?;
+                (Some(BackupRecord::Emails { folder, emails }), Some(one)) => {
+                    one.import(store, MoveChunk::Emails { folder, emails }).await?;
                 }
-                (Some(Record::Trail(rows)), Some(one)) => {
-                    one.take(store, Portion::Trail(rows)).await?;
+                (Some(BackupRecord::AuditLog(rows)), Some(one)) => {
+                    one.import(store, MoveChunk::AuditLog(rows)).await?;
                 }
-                (Some(Record::MailboxEnd), Some(one)) => {
-                    one.end(store).await?;
-                    arriving = None;
+                (Some(BackupRecord::MailboxEnd), Some(one)) => {
+                    one.finish(store).await?;
+                    current = None;
                     found.mailboxes += 1;
-                    tell(&found);
+                    on_progress(&found);
                 }
-                (Some(Record::End(contents)), None) if contents == found => {
+                (Some(BackupRecord::End(contents)), None) if contents == found => {
                     return match self.reader.next().await? {
                         None => Ok(found),
-                        Some(_) => Err(self.reader.damaged()),
+                        Some(_) => Err(self.reader.damage_error()),
                     };
                 }
-                _ => return Err(self.reader.damaged()),
+                _ => return Err(self.reader.damage_error()),
             }
         }
     }
 }
 
-async fn step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupError> {
+async fn apply_step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupError> {
     let Some(store) = store else { return Ok(()) };
     match store.request(Request::Moving(step)).await {
         Ok(Response::Done) => Ok(()),
@@ -178,7 +182,7 @@ async fn step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupError> 
     }
 }
 
-impl Arriving {
+impl MailboxImport {
     fn new(mailbox: MailboxId, state: MailboxState) -> Self {
         // The id only has to be unique per mailbox.
         let id = MoveId(!mailbox.0.as_u128());
@@ -186,18 +190,22 @@ impl Arriving {
     }
 
     async fn begin(&self, store: Option<&Store>) -> Result<(), BackupError> {
-        step(store, MoveStep::Arrive { mailbox: self.mailbox, id: self.id, from: NOWHERE }).await
+        apply_step(
+            store,
+            MoveStep::BeginImport { mailbox: self.mailbox, id: self.id, from: NO_SOURCE_STORE },
+        )
+        .await
     }
 
-    async fn take(&mut self, store: Option<&Store>, part: Portion) -> Result<(), BackupError> {
+    async fn import(&mut self, store: Option<&Store>, part: MoveChunk) -> Result<(), BackupError> {
         self.step += 1;
-        let import = MoveStep::Import { id: self.id, step: self.step, parts: vec![part] };
-        step(store, import).await
+        let import = MoveStep::Import { id: self.id, step: self.step, chunks: vec![part] };
+        apply_step(store, import).await
     }
 
     /// Completes the import and activates the mailbox.
-    async fn end(&mut self, store: Option<&Store>) -> Result<(), BackupError> {
-        self.take(store, Portion::Mailbox(self.state)).await?;
-        step(store, MoveStep::Inherit { mailbox: self.mailbox, lost: NOWHERE }).await
+    async fn finish(&mut self, store: Option<&Store>) -> Result<(), BackupError> {
+        self.import(store, MoveChunk::Mailbox(self.state)).await?;
+        apply_step(store, MoveStep::Salvage { mailbox: self.mailbox, lost: NO_SOURCE_STORE }).await
     }
 }

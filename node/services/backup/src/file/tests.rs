@@ -2,28 +2,28 @@ use std::path::Path;
 
 use bytes::Bytes;
 use posthouse_cluster::Node;
-use posthouse_directory::{AccountId, Change, Kind, ResourceInfo};
+use posthouse_directory::{AccountId, AccountKind, Change, ResourceInfo};
 use posthouse_store::{
-    Facts, Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder, ObjectKind,
-    Only, Property, Quota, Request, Response, UidSet, Which,
+    Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder, ObjectKind,
+    ObjectMetadata, ObjectSelector, Precondition, Property, Quota, Request, Response, UidSet,
 };
 use tokio::sync::mpsc;
 
-use super::{seal::HEADER, *};
+use super::{encryption::HEADER_LEN, *};
 use crate::{
-    BackupError, Parts,
-    testing::{self, PASSPHRASE, append, ask, folders, open, start},
+    BackupError, NodeState,
+    testing::{self, PASSPHRASE, append, folders, open_node, store_request, test_header},
 };
 
 /// Returns the folder, size and flags of each message.
-async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)> {
+async fn messages(parts: &NodeState, mailbox: MailboxId) -> Vec<(String, u32, Flags)> {
     let mut all = Vec::new();
     for folder in folders(parts, mailbox).await {
-        let (uids, parts_of) = (UidSet(vec![(1, u32::MAX)]), posthouse_store::Parts::default());
+        let (uids, parts_of) = (UidSet(vec![(1, u32::MAX)]), posthouse_store::ItemParts::default());
         let (folder_id, changed_since) = (folder.id, 0);
         let items =
             Request::Items { mailbox, folder: folder_id, uids, parts: parts_of, changed_since };
-        let Response::Items { items, .. } = ask(parts, items).await else { panic!() };
+        let Response::Items { items, .. } = store_request(parts, items).await else { panic!() };
         let named = |item: Item| (folder.name.clone(), item.size, item.flags);
         all.extend(items.into_iter().map(named));
     }
@@ -31,43 +31,43 @@ async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)
 }
 
 /// Creates a domain with two users and returns their mailboxes.
-async fn domain(parts: &Parts) -> [MailboxId; 2] {
-    testing::begin_domain(parts).await;
+async fn create_domain(parts: &NodeState) -> [MailboxId; 2] {
+    testing::create_domain(parts).await;
     [testing::user(parts, "admin").await, testing::user(parts, "anna").await]
 }
 
-async fn backup(parts: &Parts, folder: &Path) -> (Vec<u8>, Contents) {
-    let (out, mut pieces) = mpsc::channel::<Result<Bytes, String>>(2);
+async fn backup(parts: &NodeState, folder: &Path) -> (Vec<u8>, BackupTotals) {
+    let (out, mut chunks) = mpsc::channel::<Result<Bytes, String>>(2);
     let collect = async {
         let mut all = Vec::new();
-        while let Some(piece) = pieces.recv().await {
+        while let Some(piece) = chunks.recv().await {
             all.extend_from_slice(&piece.unwrap());
         }
         all
     };
     let (all, made) = tokio::join!(
         collect,
-        make(parts, start(parts, parts.env.clock.now()), PASSPHRASE, folder, out)
+        write_backup(parts, test_header(parts, parts.env.clock.now()), PASSPHRASE, folder, out)
     );
     (all, made.unwrap())
 }
 
 /// Restores a backup onto a new node.
-async fn restored(backup: &[u8], folder: &Path) -> (Node, Parts) {
-    testing::restored(&mut Restore::open(backup, PASSPHRASE).await.unwrap(), folder).await
+async fn restore_node(backup: &[u8], folder: &Path) -> (Node, NodeState) {
+    testing::restore_node(&mut FullRestore::open(backup, PASSPHRASE).await.unwrap(), folder).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_domain_comes_back_with_all_its_mail_under_new_uidvalidities() {
+async fn restore_recovers_all_mail_with_new_uidvalidity() {
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (_node, parts) = open(before.path(), 1, 1).await;
-    let [admin, anna] = domain(&parts).await;
+    let (_node, parts) = open_node(before.path(), 1, 1).await;
+    let [admin, anna] = create_domain(&parts).await;
     parts
         .auth
         .put_secret(posthouse_directory::Actor::System("test".into()), "kept", b"secret")
         .await
         .unwrap();
-    ask(
+    store_request(
         &parts,
         Request::CreateFolder { mailbox: anna, name: "Work/2026".into(), purpose: FolderUse::None },
     )
@@ -77,14 +77,17 @@ async fn a_domain_comes_back_with_all_its_mail_under_new_uidvalidities() {
         append(&parts, admin, "INBOX", text, size).await;
     }
     let inbox = folders(&parts, admin).await.into_iter().find(|f| f.name == "INBOX").unwrap();
-    ask(&parts, Request::Remove { mailbox: admin, folder: inbox.id, uids: UidSet(vec![(1, 1)]) })
-        .await;
+    store_request(
+        &parts,
+        Request::Remove { mailbox: admin, folder: inbox.id, uids: UidSet(vec![(1, 1)]) },
+    )
+    .await;
 
     let (backup, contents) = backup(&parts, before.path()).await;
     assert_eq!((contents.mailboxes, contents.messages), (2, 5));
     assert!(backup.len() < 500_000, "a body is there once: {}", backup.len());
     assert!(!before.path().join("directory.copy").exists());
-    let (node, new) = restored(&backup, after.path()).await;
+    let (node, new) = restore_node(&backup, after.path()).await;
     for mailbox in [admin, anna] {
         assert_eq!(messages(&new, mailbox).await, messages(&parts, mailbox).await);
         for (old, new) in folders(&parts, mailbox).await.iter().zip(folders(&new, mailbox).await) {
@@ -102,62 +105,70 @@ async fn a_domain_comes_back_with_all_its_mail_under_new_uidvalidities() {
     append(&new, anna, "INBOX", "afterwards", 10).await;
     node.shutdown().await.unwrap();
     drop(new);
-    let (_node, again) = open(after.path(), 2, 2).await;
+    let (_node, again) = open_node(after.path(), 2, 2).await;
     assert_eq!(messages(&again, anna).await.len(), 4);
 }
 
 /// Returns the default calendar and the names and metadata of its objects.
-async fn calendar(parts: &Parts, mailbox: MailboxId) -> (ObjectFolder, Vec<(String, Facts)>) {
+async fn calendar(
+    parts: &NodeState,
+    mailbox: MailboxId,
+) -> (ObjectFolder, Vec<(String, ObjectMetadata)>) {
     let folders = parts.stores.object_folders(mailbox, None).await.unwrap().unwrap();
     let folder = folders.into_iter().find(|one| one.slug == "calendar").unwrap();
-    let (id, which, after) = (folder.id, Which::All, String::new());
-    let request = Request::Objects { mailbox, folder: id, which, after, content: true };
-    let Response::Objects { objects, .. } = ask(parts, request).await else { panic!() };
+    let (id, selector, after) = (folder.id, ObjectSelector::All, String::new());
+    let request = Request::Objects { mailbox, folder: id, selector, after, content: true };
+    let Response::Objects { objects, .. } = store_request(parts, request).await else { panic!() };
     assert!(objects.iter().all(|one| one.content.as_deref() == Some(b"an event".as_slice())));
     (folder, objects.into_iter().map(|one| (one.row.name, one.row.facts)).collect())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn calendars_of_people_and_rooms_come_back() {
+async fn restore_recovers_user_and_room_calendars() {
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (_node, parts) = open(before.path(), 1, 1).await;
-    let [_, anna] = domain(&parts).await;
-    let mut room = (*parts.directory.login("anna").unwrap()).clone();
-    (room.id, room.name) = (AccountId(posthouse_directory::fresh_id()), "room".into());
-    room.kind = Kind::Resource(ResourceInfo::default());
+    let (_node, parts) = open_node(before.path(), 1, 1).await;
+    let [_, anna] = create_domain(&parts).await;
+    let mut room = (*parts.directory.user_by_login("anna").unwrap()).clone();
+    (room.id, room.name) = (AccountId(posthouse_directory::new_id()), "room".into());
+    room.kind = AccountKind::Resource(ResourceInfo::default());
     let actor = posthouse_directory::Actor::System("test".into());
     parts.directory.change(actor, Change::PutAccount(Box::new(room.clone()))).await.unwrap();
     let room = MailboxId(room.id.0);
-    ask(&parts, Request::BeginMailbox { mailbox: room, quota: Quota::default() }).await;
+    store_request(&parts, Request::BeginMailbox { mailbox: room, quota: Quota::default() }).await;
     for mailbox in [anna, room] {
         let folder = calendar(&parts, mailbox).await.0.id;
         for name in ["kept", "removed"] {
-            let facts =
-                Facts { ident: name.into(), kind: ObjectKind::Event, first: 1, last: 7, flags: 0 };
+            let facts = ObjectMetadata {
+                ident: name.into(),
+                kind: ObjectKind::Event,
+                first: 1,
+                last: 7,
+                flags: 0,
+            };
             let change = ObjectChange::Put {
                 folder,
                 name: name.into(),
                 object: Message(Bytes::from_static(b"an event")),
                 facts,
-                quiet: false,
+                keep_schedule_tag: false,
                 by: Some(posthouse_store::DeviceId(7)),
-                only: Only::New,
+                precondition: Precondition::NotExists,
                 mail: Vec::new(),
             };
-            let stored = ask(&parts, Request::ChangeObjects { mailbox, change }).await;
+            let stored = store_request(&parts, Request::ChangeObjects { mailbox, change }).await;
             assert!(matches!(stored, Response::Stored { .. }), "{stored:?}");
         }
-        let (name, only, mail) = ("removed".into(), Only::Always, Vec::new());
-        let change = ObjectChange::Remove { folder, name, only, mail };
-        ask(&parts, Request::ChangeObjects { mailbox, change }).await;
+        let (name, precondition, mail) = ("removed".into(), Precondition::None, Vec::new());
+        let change = ObjectChange::Remove { folder, name, precondition, mail };
+        store_request(&parts, Request::ChangeObjects { mailbox, change }).await;
         let named =
             Property { viewer: None, name: Property::NAME.into(), value: Some("Ü".into()) };
-        let change = ObjectChange::Describe { folder, properties: vec![named] };
-        ask(&parts, Request::ChangeObjects { mailbox, change }).await;
+        let change = ObjectChange::SetProperties { folder, properties: vec![named] };
+        store_request(&parts, Request::ChangeObjects { mailbox, change }).await;
     }
     let (backup, contents) = backup(&parts, before.path()).await;
     assert_eq!((contents.mailboxes, contents.messages), (3, 2));
-    let (_node, new) = restored(&backup, after.path()).await;
+    let (_node, new) = restore_node(&backup, after.path()).await;
     for mailbox in [anna, room] {
         let (old, new) = (calendar(&parts, mailbox).await, calendar(&new, mailbox).await);
         assert_eq!(new.1, old.1);
@@ -167,36 +178,36 @@ async fn calendars_of_people_and_rooms_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn emails_come_back_with_their_ids_and_threads_and_programs_begin_anew() {
-    use posthouse_store::{Among, EmailError, Refusal};
+async fn restore_keeps_email_and_thread_ids_and_forces_resync() {
+    use posthouse_store::{EmailError, FolderScope, Refusal};
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (_node, parts) = open(before.path(), 1, 1).await;
-    let [_, anna] = domain(&parts).await;
+    let (_node, parts) = open_node(before.path(), 1, 1).await;
+    let [_, anna] = create_domain(&parts).await;
     let inbox = folders(&parts, anna).await.iter().find(|one| one.name == "INBOX").unwrap().id;
-    let add = async |parts: &Parts| {
+    let add = async |parts: &NodeState| {
         append(parts, anna, "INBOX", "Plan\r\nReferences: <first@x>", 9).await;
         let now = folders(parts, anna).await.into_iter().find(|one| one.id == inbox).unwrap();
-        let emails = parts.stores.emails(anna, Among::All);
-        emails.of_items(inbox, vec![now.uid_next - 1]).await.unwrap()
+        let emails = parts.stores.emails(anna, FolderScope::All);
+        emails.get_by_uid(inbox, vec![now.uid_next - 1]).await.unwrap()
     };
     let kept = add(&parts).await;
     let (backup, _) = backup(&parts, before.path()).await;
     let lost = add(&parts).await.value.remove(0);
-    let (_node, new) = restored(&backup, after.path()).await;
-    let emails = new.stores.emails(anna, Among::All);
+    let (_node, new) = restore_node(&backup, after.path()).await;
+    let emails = new.stores.emails(anna, FolderScope::All);
     let later = add(&new).await.value.remove(0);
     assert_eq!(emails.get(vec![kept.value[0].id, lost.id], false).await.unwrap().value, kept.value);
     assert!(later.thread == kept.value[0].thread && later.id > lost.id);
     let changes = emails.changes(kept.state.into(), 9).await;
-    assert!(matches!(changes, Err(EmailError::Refused(Refusal::Forgotten))), "{changes:?}");
+    assert!(matches!(changes, Err(EmailError::Refused(Refusal::StateTooOld))), "{changes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_mailbox_is_as_it_was_at_one_moment_while_it_is_used() {
+async fn mailbox_snapshot_is_consistent_under_concurrent_moves() {
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (_node, parts) = open(before.path(), 1, 1).await;
-    let [_, anna] = domain(&parts).await;
-    ask(
+    let (_node, parts) = open_node(before.path(), 1, 1).await;
+    let [_, anna] = create_domain(&parts).await;
+    store_request(
         &parts,
         Request::CreateFolder { mailbox: anna, name: "Done".into(), purpose: FolderUse::None },
     )
@@ -213,7 +224,7 @@ async fn each_mailbox_is_as_it_was_at_one_moment_while_it_is_used() {
             let name = if to == find("Done") { "Done" } else { "INBOX" };
             let all = UidSet(vec![(1, u32::MAX)]);
             let request = Request::Move { mailbox: anna, folder: from, uids: all, to: name.into() };
-            ask(&busy, request).await;
+            store_request(&busy, request).await;
             std::mem::swap(&mut from, &mut to);
         }
     };
@@ -223,44 +234,48 @@ async fn each_mailbox_is_as_it_was_at_one_moment_while_it_is_used() {
         backup
     };
     let (backup, ()) = tokio::join!(take, shuffle);
-    let (_node, new) = restored(&backup, after.path()).await;
+    let (_node, new) = restore_node(&backup, after.path()).await;
     let found = messages(&new, anna).await;
     assert_eq!(found.len(), 40, "none twice, none missing");
     assert!(found.iter().all(|one| one.0 == found[0].0), "all were moved at once: {found:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_with_a_backup_is_named() {
+async fn invalid_backups_report_specific_errors() {
     let folder = tempfile::tempdir().unwrap();
-    let (_node, parts) = open(folder.path(), 1, 1).await;
-    let [_, anna] = domain(&parts).await;
+    let (_node, parts) = open_node(folder.path(), 1, 1).await;
+    let [_, anna] = create_domain(&parts).await;
     append(&parts, anna, "INBOX", "large", 3 << 20).await;
     let (good, contents) = backup(&parts, folder.path()).await;
-    let look = |backup: Vec<u8>, passphrase: &'static str| async move {
-        let mut restore = Restore::open(backup.as_slice(), passphrase).await?;
-        restore.directory(|_| Ok(())).await?;
-        restore.mailboxes(None, &|_| {}).await
+    let verify = |backup: Vec<u8>, passphrase: &'static str| async move {
+        let mut restore = FullRestore::open(backup.as_slice(), passphrase).await?;
+        restore.read_directory(|_| Ok(())).await?;
+        restore.restore_mailboxes(None, &|_| {}).await
     };
-    assert_eq!(look(good.clone(), PASSPHRASE).await, Ok(contents));
-    assert_eq!(look(good.clone(), "twelve charactera").await, Err(BackupError::Passphrase));
-    assert_eq!(look(b"x".to_vec(), PASSPHRASE).await, Err(BackupError::Foreign));
-    assert_eq!(look(vec![b'x'; 100], PASSPHRASE).await, Err(BackupError::Foreign));
+    assert_eq!(verify(good.clone(), PASSPHRASE).await, Ok(contents));
+    assert_eq!(verify(good.clone(), "twelve charactera").await, Err(BackupError::WrongPassphrase));
+    assert_eq!(verify(b"x".to_vec(), PASSPHRASE).await, Err(BackupError::NotABackup));
+    assert_eq!(verify(vec![b'x'; 100], PASSPHRASE).await, Err(BackupError::NotABackup));
     let mut newer = good.clone();
     newer[17] = b'2';
-    assert_eq!(look(newer, PASSPHRASE).await, Err(BackupError::Newer));
-    let piece = HEADER + 4 + seal::SEALED;
-    for cut in [HEADER, piece - 1, piece, piece + 2, good.len() - 1] {
-        assert_eq!(look(good[..cut].to_vec(), PASSPHRASE).await, Err(BackupError::CutOff), "{cut}");
+    assert_eq!(verify(newer, PASSPHRASE).await, Err(BackupError::NewerFormat));
+    let piece = HEADER_LEN + 4 + encryption::MAX_ENCRYPTED_CHUNK;
+    for cut in [HEADER_LEN, piece - 1, piece, piece + 2, good.len() - 1] {
+        assert_eq!(
+            verify(good[..cut].to_vec(), PASSPHRASE).await,
+            Err(BackupError::Truncated),
+            "{cut}"
+        );
     }
     let mut changed = good.clone();
     changed[piece + 100] ^= 1;
-    assert_eq!(look(changed, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
+    assert_eq!(verify(changed, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
     // The next two cases omit a whole chunk and falsely mark a chunk as the last one.
-    let shorter = [&good[..piece], &good[2 * piece - HEADER..]].concat();
-    assert_eq!(look(shorter, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
-    let mut ended = good[..2 * piece - HEADER].to_vec();
+    let shorter = [&good[..piece], &good[2 * piece - HEADER_LEN..]].concat();
+    assert_eq!(verify(shorter, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
+    let mut ended = good[..2 * piece - HEADER_LEN].to_vec();
     ended[piece] |= 0x80;
-    assert_eq!(look(ended, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
+    assert_eq!(verify(ended, PASSPHRASE).await, Err(BackupError::Damaged(piece as u64)));
     assert!(
         passphrase_problem("eleven char").is_some() && passphrase_problem(PASSPHRASE).is_none()
     );

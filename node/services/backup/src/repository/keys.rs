@@ -7,40 +7,40 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::{BackupError, Result, file::seal};
+use crate::{BackupError, Result, file::encryption};
 
 /// The magic string at the start of a wrapped key.
 const MAGIC: &[u8; 24] = b"posthouse repository 1\r\n";
 /// The part of the magic string that later formats share.
-const FAMILY: &[u8] = b"posthouse repository ";
+const MAGIC_PREFIX: &[u8] = b"posthouse repository ";
 /// The number of bytes that encryption adds: the nonce and the tag.
-pub(crate) const SEAL: usize = NONCE_LEN + 16;
+pub(crate) const SEAL_OVERHEAD: usize = NONCE_LEN + 16;
 /// The field offsets in a wrapped key: the generation, the salt, the encrypted key, a MAC by the
 /// repository key, and a checksum of all preceding bytes.
-const NUMBER: usize = MAGIC.len();
-const SALT: usize = NUMBER + 8;
-const KEY: usize = SALT + 16;
-const PROOF: usize = KEY + 32 + SEAL;
-const SUM: usize = PROOF + 32;
-const WRAPPED: usize = SUM + 32;
+const GENERATION_OFFSET: usize = MAGIC.len();
+const SALT_OFFSET: usize = GENERATION_OFFSET + 8;
+const KEY_OFFSET: usize = SALT_OFFSET + 16;
+const MAC_OFFSET: usize = KEY_OFFSET + 32 + SEAL_OVERHEAD;
+const CHECKSUM_OFFSET: usize = MAC_OFFSET + 32;
+const WRAPPED_LEN: usize = CHECKSUM_OFFSET + 32;
 
 /// The master key of a repository.
 #[derive(Clone)]
-pub(crate) struct Key(Zeroizing<[u8; 32]>);
+pub(crate) struct RepositoryKey(Zeroizing<[u8; 32]>);
 
 /// The encryption key of one file.
 pub(crate) struct FileKey(LessSafeKey);
 
 /// A repository key encrypted with a passphrase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Wrapped(Vec<u8>);
+pub(crate) struct WrappedKey(Vec<u8>);
 
-impl Key {
+impl RepositoryKey {
     pub(crate) fn random() -> Self {
         Self(Zeroizing::new(rand::random()))
     }
 
-    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Some(Self(Zeroizing::new(bytes.try_into().ok()?)))
     }
 
@@ -48,8 +48,8 @@ impl Key {
         self.0.as_slice()
     }
 
-    fn derive(&self, purpose: &str, of: &[u8]) -> blake3::Hash {
-        blake3::keyed_hash(&blake3::derive_key(purpose, self.bytes()), of)
+    fn derive(&self, purpose: &str, input: &[u8]) -> blake3::Hash {
+        blake3::keyed_hash(&blake3::derive_key(purpose, self.bytes()), input)
     }
 
     /// Returns a non-secret identifier of the repository.
@@ -57,46 +57,49 @@ impl Key {
         self.derive("posthouse repository name", &[]).to_hex()[..16].to_owned()
     }
 
-    pub(crate) fn of_file(&self, path: &str) -> Result<FileKey> {
+    pub(crate) fn file_key(&self, path: &str) -> Result<FileKey> {
         let key = self.derive("posthouse repository file", path.as_bytes());
         let key = UnboundKey::new(&AES_256_GCM, key.as_bytes()).map_err(BackupError::storage)?;
         Ok(FileKey(LessSafeKey::new(key)))
     }
 
-    fn proof(&self, of: &[u8]) -> blake3::Hash {
-        self.derive("posthouse repository wrapped key", of)
+    fn mac(&self, input: &[u8]) -> blake3::Hash {
+        self.derive("posthouse repository wrapped key", input)
     }
 
     /// Wraps the key with a passphrase. The wrapped key with the highest `generation` takes
     /// precedence.
-    pub(crate) async fn wrap(&self, passphrase: &str, number: u64) -> Result<Wrapped> {
-        let salt: [u8; KEY - SALT] = rand::random();
-        let mut bytes = [MAGIC.as_slice(), &number.to_be_bytes(), &salt].concat();
-        stretch(passphrase, &salt).await?.seal(self.bytes(), &mut bytes)?;
-        bytes.extend(*self.proof(&bytes).as_bytes());
+    pub(crate) async fn wrap(&self, passphrase: &str, generation: u64) -> Result<WrappedKey> {
+        let salt: [u8; KEY_OFFSET - SALT_OFFSET] = rand::random();
+        let mut bytes = [MAGIC.as_slice(), &generation.to_be_bytes(), &salt].concat();
+        derive_wrapping_key(passphrase, &salt).await?.seal(self.bytes(), &mut bytes)?;
+        bytes.extend(*self.mac(&bytes).as_bytes());
         bytes.extend(*blake3::hash(&bytes).as_bytes());
-        Ok(Wrapped(bytes))
+        Ok(WrappedKey(bytes))
     }
 
     /// Returns whether `wrapped` was created by a holder of this key.
-    pub(crate) fn is_in(&self, wrapped: &Wrapped) -> bool {
-        wrapped.0.len() == WRAPPED && self.proof(&wrapped.0[..PROOF]) == wrapped.0[PROOF..SUM]
+    pub(crate) fn authenticates(&self, wrapped: &WrappedKey) -> bool {
+        wrapped.0.len() == WRAPPED_LEN
+            && self.mac(&wrapped.0[..MAC_OFFSET]) == wrapped.0[MAC_OFFSET..CHECKSUM_OFFSET]
     }
 }
 
-async fn stretch(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
+async fn derive_wrapping_key(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
     let (passphrase, salt) = (Zeroizing::new(passphrase.to_owned()), salt.to_vec());
-    crate::blocking(move || seal::key(&passphrase, &salt)).await.map(FileKey)
+    crate::blocking(move || encryption::derive_key(&passphrase, &salt)).await.map(FileKey)
 }
 
-impl Wrapped {
+impl WrappedKey {
     /// Parses a wrapped key. Returns `None` if it is damaged.
-    pub(crate) fn read(bytes: &[u8]) -> Result<Option<Self>> {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Option<Self>> {
         // Later formats also end with this checksum.
         let Some((front, sum)) = bytes.split_last_chunk::<32>() else { return Ok(None) };
-        match blake3::hash(front) == *sum && front.starts_with(FAMILY) {
-            true if !front.starts_with(MAGIC) => Err(BackupError::Newer),
-            is_whole => Ok((is_whole && bytes.len() == WRAPPED).then(|| Self(bytes.to_vec()))),
+        match blake3::hash(front) == *sum && front.starts_with(MAGIC_PREFIX) {
+            true if !front.starts_with(MAGIC) => Err(BackupError::NewerFormat),
+            is_intact => {
+                Ok((is_intact && bytes.len() == WRAPPED_LEN).then(|| Self(bytes.to_vec())))
+            }
         }
     }
 
@@ -104,18 +107,21 @@ impl Wrapped {
         Bytes::copy_from_slice(&self.0)
     }
 
-    pub(crate) fn number(&self) -> u64 {
-        let bytes = self.0.get(NUMBER..SALT).and_then(|bytes| bytes.try_into().ok());
+    pub(crate) fn generation(&self) -> u64 {
+        let bytes =
+            self.0.get(GENERATION_OFFSET..SALT_OFFSET).and_then(|bytes| bytes.try_into().ok());
         bytes.map_or(0, u64::from_be_bytes)
     }
 
     /// Decrypts the repository key. Returns `None` if the passphrase is wrong.
-    pub(crate) async fn open(&self, passphrase: &str) -> Result<Option<Key>> {
-        let (Some(salt), Some(sealed)) = (self.0.get(SALT..KEY), self.0.get(KEY..PROOF)) else {
+    pub(crate) async fn unwrap_key(&self, passphrase: &str) -> Result<Option<RepositoryKey>> {
+        let (Some(salt), Some(sealed)) =
+            (self.0.get(SALT_OFFSET..KEY_OFFSET), self.0.get(KEY_OFFSET..MAC_OFFSET))
+        else {
             return Ok(None);
         };
-        let key = stretch(passphrase, salt).await?.open(sealed).map(Zeroizing::new);
-        Ok(key.and_then(|key| Key::of(&key)))
+        let key = derive_wrapping_key(passphrase, salt).await?.open(sealed).map(Zeroizing::new);
+        Ok(key.and_then(|key| RepositoryKey::from_bytes(&key)))
     }
 }
 

@@ -10,24 +10,24 @@ use bytes::Bytes;
 use posthouse_store::BodyHash;
 use serde::{Deserialize, Serialize};
 
-use super::keys::{FileKey, Key, SEAL};
+use super::keys::{FileKey, RepositoryKey, SEAL_OVERHEAD};
 use crate::{BackupError, Result};
 
 /// The top-level pack folders, indexed by [`PackKind`].
-pub(crate) const FOLDERS: [&str; 2] = ["bodies", "lists"];
+pub(crate) const PACK_FOLDERS: [&str; 2] = ["bodies", "lists"];
 /// The size of an index entry, which holds a hash and a length.
-const LINE: usize = 36;
+const INDEX_ENTRY_LEN: usize = 36;
 /// The maximum size of a pack file, which allows for a full pack plus the largest message.
-const LARGEST: u64 = 1 << 30;
+const MAX_PACK_FILE_SIZE: u64 = 1 << 30;
 
 /// A body or manifest with its hash.
 pub(crate) type Blob = (BodyHash, Bytes);
 
 /// The kind of blobs that a pack holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sort {
+pub(crate) enum PackKind {
     Bodies = 0,
-    Lists = 1,
+    Manifests = 1,
 }
 
 /// A random pack id whose lowest bit is the [`PackKind`].
@@ -35,8 +35,8 @@ pub(crate) enum Sort {
 pub(crate) struct PackId(pub(crate) u64);
 
 impl PackId {
-    pub(crate) fn random(sort: Sort) -> Self {
-        Self(rand::random::<u64>() & !1 | sort as u64)
+    pub(crate) fn random(kind: PackKind) -> Self {
+        Self(rand::random::<u64>() & !1 | kind as u64)
     }
 
     pub(crate) fn parse(name: &str) -> Option<Self> {
@@ -54,11 +54,11 @@ impl PackId {
     }
 
     pub(crate) fn folder(self) -> String {
-        format!("{}/{:02x}", FOLDERS[(self.0 & 1) as usize], self.0 >> 56)
+        format!("{}/{:02x}", PACK_FOLDERS[(self.0 & 1) as usize], self.0 >> 56)
     }
 
     /// Returns a pattern that matches the pack's files, for use in reports.
-    pub(crate) fn shown(self) -> String {
+    pub(crate) fn display_path(self) -> String {
         format!("{}/{}-*", self.folder(), self.name())
     }
 }
@@ -70,56 +70,62 @@ pub(crate) struct PackFile {
     pub(crate) pack: PackId,
     salt: u64,
     /// The size of the index in bytes.
-    pub(crate) table: u64,
+    pub(crate) index_len: u64,
     /// The size of the whole file in bytes.
     pub(crate) size: u64,
 }
 
 /// The byte range of each blob in a pack file.
-pub(crate) type Table = HashMap<BodyHash, Range<u64>>;
+pub(crate) type PackIndex = HashMap<BodyHash, Range<u64>>;
 
 impl PackFile {
     /// Parses a file name. Returns `None` if the file is not a pack file.
     pub(crate) fn parse(folder: &str, name: &str) -> Option<Self> {
         let mut parts = name.split('-').map(|part| u64::from_str_radix(part, 16).ok());
         let mut next = || parts.next().flatten();
-        let file = Self { pack: PackId(next()?), salt: next()?, table: next()?, size: next()? };
-        let is_sane = file.table <= file.size && file.size <= LARGEST;
-        (is_sane && file.path() == format!("{folder}/{name}")).then_some(file)
+        let file = Self { pack: PackId(next()?), salt: next()?, index_len: next()?, size: next()? };
+        let is_valid = file.index_len <= file.size && file.size <= MAX_PACK_FILE_SIZE;
+        (is_valid && file.path() == format!("{folder}/{name}")).then_some(file)
     }
 
     pub(crate) fn path(&self) -> String {
-        let Self { pack, salt, table, size } = self;
-        format!("{}/{}-{salt:016x}-{table:x}-{size:x}", pack.folder(), pack.name())
+        let Self { pack, salt, index_len, size } = self;
+        format!("{}/{}-{salt:016x}-{index_len:x}-{size:x}", pack.folder(), pack.name())
     }
 
     /// Builds and encrypts a new file for a pack. This function blocks.
-    pub(crate) fn make(key: &Key, pack: PackId, blobs: &[Blob]) -> Result<(Self, Bytes)> {
-        let mut lines = Vec::with_capacity(blobs.len() * LINE);
+    pub(crate) fn build(
+        key: &RepositoryKey,
+        pack: PackId,
+        blobs: &[Blob],
+    ) -> Result<(Self, Bytes)> {
+        let mut entries = Vec::with_capacity(blobs.len() * INDEX_ENTRY_LEN);
         for (hash, bytes) in blobs {
-            lines.extend(hash.0);
-            lines.extend(u32::try_from(bytes.len()).map_err(BackupError::storage)?.to_be_bytes());
+            entries.extend(hash.0);
+            entries.extend(u32::try_from(bytes.len()).map_err(BackupError::storage)?.to_be_bytes());
         }
-        let table = lines.len() + SEAL;
-        let size = table + blobs.iter().map(|(_, bytes)| bytes.len() + SEAL).sum::<usize>();
-        let file = Self { pack, salt: rand::random(), table: table as u64, size: size as u64 };
-        let (key, mut content) = (key.of_file(&file.path())?, Vec::with_capacity(size));
-        key.seal(&lines, &mut content)?;
+        let index_len = entries.len() + SEAL_OVERHEAD;
+        let size =
+            index_len + blobs.iter().map(|(_, bytes)| bytes.len() + SEAL_OVERHEAD).sum::<usize>();
+        let file =
+            Self { pack, salt: rand::random(), index_len: index_len as u64, size: size as u64 };
+        let (key, mut content) = (key.file_key(&file.path())?, Vec::with_capacity(size));
+        key.seal(&entries, &mut content)?;
         blobs.iter().try_for_each(|(_, bytes)| key.seal(bytes, &mut content))?;
         Ok((file, content.into()))
     }
 }
 
 /// Decrypts and parses the index at the start of a pack file. Returns `None` if it is damaged.
-pub(crate) fn table(key: &FileKey, sealed: &[u8]) -> Option<Table> {
+pub(crate) fn parse_index(key: &FileKey, sealed: &[u8]) -> Option<PackIndex> {
     let mut at = sealed.len() as u64;
-    let line = |line: &[u8]| {
-        let (hash, length) = line.split_first_chunk()?;
+    let entry = |entry: &[u8]| {
+        let (hash, length) = entry.split_first_chunk()?;
         let from = at;
-        at += u64::from(u32::from_be_bytes(length.try_into().ok()?)) + SEAL as u64;
+        at += u64::from(u32::from_be_bytes(length.try_into().ok()?)) + SEAL_OVERHEAD as u64;
         Some((BodyHash(*hash), from..at))
     };
-    key.open(sealed)?.chunks(LINE).map(line).collect()
+    key.open(sealed)?.chunks(INDEX_ENTRY_LEN).map(entry).collect()
 }
 
 /// Returns the content hash that identifies a blob.
@@ -132,40 +138,40 @@ mod tests {
     use proptest::{prelude::*, test_runner::RngSeed};
 
     use super::*;
-    use crate::repository::keys::Wrapped;
+    use crate::repository::keys::WrappedKey;
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
 
         #[test]
-        fn a_flipped_bit_costs_one_thing_or_the_table(
+        fn flipped_bit_damages_one_blob_or_the_index(
             bodies in prop::collection::hash_set(any::<Vec<u8>>(), 1..5),
             flipped in any::<prop::sample::Index>(),
         ) {
             let blobs: Vec<Blob> = bodies.into_iter().map(|one| (hash_of(&one), one.into())).collect();
-            let key = Key::random();
-            let (file, content) = PackFile::make(&key, PackId::random(Sort::Bodies), &blobs).unwrap();
+            let key = RepositoryKey::random();
+            let (file, content) = PackFile::build(&key, PackId::random(PackKind::Bodies), &blobs).unwrap();
             let path = file.path();
             let (folder, name) = path.rsplit_once('/').unwrap();
             prop_assert_eq!(PackFile::parse(folder, name), Some(file));
             let (mut content, flipped) = (content.to_vec(), flipped.index(file.size as usize));
             content[flipped] ^= 4;
-            let key = key.of_file(&path).unwrap();
-            let table = table(&key, &content[..file.table as usize]);
-            prop_assert_eq!(table.is_none(), flipped < file.table as usize);
-            if let Some(table) = table {
-                let is_whole = |(hash, bytes): &&Blob| {
-                    let sealed = &content[table[hash].start as usize..table[hash].end as usize];
+            let key = key.file_key(&path).unwrap();
+            let parse_index = parse_index(&key, &content[..file.index_len as usize]);
+            prop_assert_eq!(parse_index.is_none(), flipped < file.index_len as usize);
+            if let Some(parse_index) = parse_index {
+                let is_intact = |(hash, bytes): &&Blob| {
+                    let sealed = &content[parse_index[hash].start as usize..parse_index[hash].end as usize];
                     key.open(sealed).is_some_and(|plain| plain == *bytes)
                 };
-                prop_assert_eq!(blobs.iter().filter(is_whole).count(), blobs.len() - 1);
+                prop_assert_eq!(blobs.iter().filter(is_intact).count(), blobs.len() - 1);
             }
         }
 
         #[test]
-        fn files_of_others_are_not_taken_for_ours(name in "[0-9a-f+-]{0,44}", bytes in any::<Vec<u8>>()) {
+        fn unrelated_files_are_not_parsed_as_repository_files(name in "[0-9a-f+-]{0,44}", bytes in any::<Vec<u8>>()) {
             prop_assert_eq!(PackFile::parse("bodies/zz", &name), None);
-            prop_assert_eq!(Wrapped::read(&bytes), Ok(None));
+            prop_assert_eq!(WrappedKey::parse(&bytes), Ok(None));
             crate::fuzz(&[b"posthouse repository 1\r\n", bytes.as_slice()].concat());
             crate::fuzz(format!("bodies/00/{name}").as_bytes());
         }

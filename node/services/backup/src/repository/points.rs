@@ -6,12 +6,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_remote_storage::Fault;
+use posthouse_remote_storage::StorageErrorKind;
 
 use super::{
-    Point, PointInfo, Repository,
+    Repository, RestorePoint, RestorePointInfo,
+    manifest::{self, MAX_MANIFEST_SIZE},
     pack::PackId,
-    point::{self, MAX_LIST},
 };
 use crate::{BackupError, Result};
 
@@ -20,17 +20,17 @@ const COPIES: [&str; 2] = ["a", "b"];
 
 /// The information about a restore point that pruning needs.
 #[derive(Clone)]
-pub(crate) struct Head {
-    pub(crate) info: PointInfo,
+pub(crate) struct PointSummary {
+    pub(crate) info: RestorePointInfo,
     /// The packs that the restore point depends on, in ascending order.
     pub(crate) packs: Arc<[PackId]>,
 }
 
 /// A cache of restore points, which are immutable.
 #[derive(Default)]
-pub(super) struct Memory {
-    heads: HashMap<u64, Head>,
-    last: Option<Arc<Point>>,
+pub(super) struct PointCache {
+    summaries: HashMap<u64, PointSummary>,
+    last: Option<Arc<RestorePoint>>,
 }
 
 fn path(id: u64, copy: &str) -> String {
@@ -39,46 +39,48 @@ fn path(id: u64, copy: &str) -> String {
 
 impl Repository {
     /// Returns the readable restore points, newest first.
-    pub async fn points(&self) -> Result<Vec<PointInfo>> {
-        Ok(self.heads().await?.into_iter().rev().map(|head| head.info).collect())
+    pub async fn points(&self) -> Result<Vec<RestorePointInfo>> {
+        Ok(self.summaries().await?.into_iter().rev().map(|summary| summary.info).collect())
     }
 
     /// Reads a restore point from whichever copy is intact.
-    pub async fn point(&self, id: u64) -> Result<Arc<Point>> {
-        let last = self.inner.points.lock().last.clone();
+    pub async fn point(&self, id: u64) -> Result<Arc<RestorePoint>> {
+        let last = self.inner.point_cache.lock().last.clone();
         if let Some(last) = last.filter(|last| last.info.id == id) {
             return Ok(last);
         }
-        let mut failure = BackupError::NoSuch("restore point");
+        let mut failure = BackupError::NotFound("restore point");
         for copy in COPIES {
             match self.read_point(&path(id, copy)).await {
-                Ok(plain) => return Ok(self.remember(point::decode(&plain)?)),
-                Err(BackupError::NoSuch(_)) => {}
+                Ok(plain) => return Ok(self.cache_point(manifest::decode(&plain)?)),
+                Err(BackupError::NotFound(_)) => {}
                 // A transient target error must never be reported as a permanent loss.
-                Err(_) if matches!(failure, BackupError::Place(_)) => {}
+                Err(_) if matches!(failure, BackupError::Target(_)) => {}
                 Err(error) => failure = error,
             }
         }
-        if !matches!(failure, BackupError::Place(_)) {
-            self.forget_point(id);
+        if !matches!(failure, BackupError::Target(_)) {
+            self.evict_point(id);
         }
         Err(failure)
     }
 
-    fn remember(&self, point: Point) -> Arc<Point> {
-        let head = Head { info: point.info.clone(), packs: point.packs().into() };
-        let (point, mut memory) = (Arc::new(point), self.inner.points.lock());
-        memory.heads.insert(head.info.id, head);
-        memory.last = Some(point.clone());
+    fn cache_point(&self, point: RestorePoint) -> Arc<RestorePoint> {
+        let summary = PointSummary { info: point.info.clone(), packs: point.packs().into() };
+        let (point, mut cache) = (Arc::new(point), self.inner.point_cache.lock());
+        cache.summaries.insert(summary.info.id, summary);
+        cache.last = Some(point.clone());
         point
     }
 
     async fn read_point(&self, path: &str) -> Result<Vec<u8>> {
-        let lost = || BackupError::Lost(path.to_owned());
-        match self.inner.place.read(path, MAX_LIST).await {
-            Ok(sealed) => self.inner.key.of_file(path)?.open(&sealed).ok_or_else(lost),
-            Err(error) if error.fault == Fault::NotFound => Err(BackupError::NoSuch("file")),
-            Err(error) if error.fault == Fault::TooLarge => Err(lost()),
+        let lost = || BackupError::MissingOrDamaged(path.to_owned());
+        match self.inner.target.read(path, MAX_MANIFEST_SIZE).await {
+            Ok(sealed) => self.inner.key.file_key(path)?.open(&sealed).ok_or_else(lost),
+            Err(error) if error.kind == StorageErrorKind::NotFound => {
+                Err(BackupError::NotFound("file"))
+            }
+            Err(error) if error.kind == StorageErrorKind::TooLarge => Err(lost()),
             Err(error) => Err(error.into()),
         }
     }
@@ -101,70 +103,74 @@ impl Repository {
     }
 
     /// Returns the summaries of the readable restore points, oldest first.
-    pub(crate) async fn heads(&self) -> Result<Vec<Head>> {
+    pub(crate) async fn summaries(&self) -> Result<Vec<PointSummary>> {
         let files = self.point_files().await?;
-        self.inner.points.lock().heads.retain(|id, _| files.contains_key(id));
-        let mut heads = Vec::new();
+        self.inner.point_cache.lock().summaries.retain(|id, _| files.contains_key(id));
+        let mut summaries = Vec::new();
         for id in files.into_keys() {
-            let known = self.inner.points.lock().heads.get(&id).cloned();
-            heads.push(match known {
-                Some(head) => head,
+            let cached = self.inner.point_cache.lock().summaries.get(&id).cloned();
+            summaries.push(match cached {
+                Some(summary) => summary,
                 None => match self.point(id).await {
-                    Ok(point) => Head { info: point.info.clone(), packs: point.packs().into() },
-                    Err(BackupError::Lost(_) | BackupError::NoSuch(_)) => continue,
+                    Ok(point) => {
+                        PointSummary { info: point.info.clone(), packs: point.packs().into() }
+                    }
+                    Err(BackupError::MissingOrDamaged(_) | BackupError::NotFound(_)) => continue,
                     Err(error) => return Err(error),
                 },
             });
         }
-        Ok(heads)
+        Ok(summaries)
     }
 
     async fn write_copy(&self, path: &str, plain: &[u8]) -> Result<u64> {
         let mut sealed = Vec::new();
-        self.inner.key.of_file(path)?.seal(plain, &mut sealed)?;
+        self.inner.key.file_key(path)?.seal(plain, &mut sealed)?;
         let size = sealed.len() as u64;
         self.put(path, Bytes::from(sealed)).await.map(|()| size)
     }
 
     /// Writes both copies of a restore point and returns the number of bytes sent. The restore
     /// point exists as soon as the first copy is written.
-    pub(crate) async fn write_point(&self, point: Point) -> Result<u64> {
-        let (plain, mut sent) = (point::encode(&point)?, 0);
+    pub(crate) async fn write_point(&self, point: RestorePoint) -> Result<u64> {
+        let (plain, mut sent) = (manifest::encode(&point)?, 0);
         for copy in COPIES {
             sent += self.write_copy(&path(point.info.id, copy), &plain).await?;
         }
-        self.remember(point);
+        self.cache_point(point);
         Ok(sent)
     }
 
     /// Reads both copies of a restore point and returns the paths of those that are missing or
     /// damaged. With `repair`, a bad copy is rewritten from the good one.
-    pub(crate) async fn check_point(&self, id: u64, mend: bool) -> Result<Vec<String>> {
+    pub(crate) async fn check_point(&self, id: u64, repair: bool) -> Result<Vec<String>> {
         let (mut good, mut bad) = (None, Vec::new());
         for path in COPIES.map(|copy| path(id, copy)) {
             match self.read_point(&path).await {
                 Ok(plain) => good = Some(plain),
-                Err(BackupError::Lost(_) | BackupError::NoSuch(_)) => bad.push(path),
-                Err(BackupError::Place(error)) if error.fault == Fault::Failed => bad.push(path),
+                Err(BackupError::MissingOrDamaged(_) | BackupError::NotFound(_)) => bad.push(path),
+                Err(BackupError::Target(error)) if error.kind == StorageErrorKind::Failed => {
+                    bad.push(path)
+                }
                 Err(error) => return Err(error),
             }
         }
         match (good, bad.first()) {
-            (Some(plain), Some(path)) if mend => drop(self.write_copy(path, &plain).await?),
-            (None, _) => self.forget_point(id),
+            (Some(plain), Some(path)) if repair => drop(self.write_copy(path, &plain).await?),
+            (None, _) => self.evict_point(id),
             _ => {}
         }
         Ok(bad)
     }
 
-    fn forget_point(&self, id: u64) {
-        let mut memory = self.inner.points.lock();
-        memory.heads.remove(&id);
-        memory.last.take_if(|last| last.info.id == id);
+    fn evict_point(&self, id: u64) {
+        let mut cache = self.inner.point_cache.lock();
+        cache.summaries.remove(&id);
+        cache.last.take_if(|last| last.info.id == id);
     }
 
     pub(crate) async fn remove_point(&self, id: u64) -> Result<()> {
-        self.forget_point(id);
+        self.evict_point(id);
         for copy in COPIES {
             self.remove(&path(id, copy)).await?;
         }

@@ -8,19 +8,21 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::FolderKind;
-use crate::{BackupError, Holder, Point, Repository, Result, SavedFolder, SavedItem, SavedMailbox};
+use crate::{
+    BackupError, OwnerKind, Repository, RestorePoint, Result, SavedFolder, SavedItem, SavedMailbox,
+};
 
 /// A page of the mailboxes in a restore point.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedMailboxes)]
-pub struct MailboxList {
+pub struct SavedMailboxPage {
     /// The time of the restore point, in milliseconds since the Unix epoch.
     #[schema(value_type = u64)]
     pub at: Timestamp,
     /// All domains that have mailboxes in the restore point.
     pub domains: Vec<String>,
     /// The mailboxes on this page.
-    pub items: Vec<MailboxView>,
+    pub items: Vec<SavedMailboxView>,
     /// The total number of matching mailboxes.
     pub total: usize,
 }
@@ -28,7 +30,7 @@ pub struct MailboxList {
 /// A mailbox in a restore point.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedMailbox)]
-pub struct MailboxView {
+pub struct SavedMailboxView {
     /// The mailbox id.
     pub id: Uuid,
     /// The address at the time of the backup, or the name if there was no address.
@@ -48,7 +50,7 @@ pub struct MailboxView {
 /// A folder, calendar or address book in a restore point.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedFolder)]
-pub struct FolderView {
+pub struct SavedFolderView {
     /// The path that identifies the folder in requests.
     pub path: String,
     /// The display name.
@@ -64,7 +66,7 @@ pub struct FolderView {
 /// A message, event or contact.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedItem)]
-pub struct ItemView {
+pub struct SavedItemView {
     /// The item's number (UID) in its folder.
     pub number: u32,
     /// The sender of a message.
@@ -78,8 +80,8 @@ pub struct ItemView {
     pub size: u32,
 }
 
-impl ItemView {
-    pub(super) fn of(saved: &SavedItem) -> Self {
+impl SavedItemView {
+    pub(super) fn from_saved(saved: &SavedItem) -> Self {
         let (from, subject, item) = (saved.from.clone(), saved.subject.clone(), &saved.item);
         Self { number: item.uid, from, subject, received: item.received, size: item.size }
     }
@@ -88,55 +90,58 @@ impl ItemView {
 /// An item with its folder.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedHit)]
-pub struct Hit {
+pub struct SavedItemHit {
     /// The path of the folder.
     pub path: String,
     /// The display name of the folder.
     pub folder: String,
     /// The item.
-    pub item: ItemView,
+    pub item: SavedItemView,
 }
 
 /// A page of items, grouped by folder, newest first.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = SavedItems)]
-pub struct ItemList {
+pub struct SavedItemPage {
     /// The items on this page.
-    pub items: Vec<Hit>,
+    pub items: Vec<SavedItemHit>,
     /// The total number of matching items.
     pub total: usize,
 }
 
 /// A user-visible folder in a restore point.
-pub(super) struct Shown {
+pub(super) struct VisibleFolder {
     pub(super) saved: SavedFolder,
     pub(super) kind: FolderKind,
     pub(super) name: String,
 }
 
-impl Shown {
+impl VisibleFolder {
     pub(super) fn path(&self) -> &str {
         &self.saved.state.folder.name
     }
 
     pub(super) fn count(&self) -> u64 {
-        self.saved.pieces.iter().map(|piece| u64::from(piece.count)).sum()
+        self.saved.segments.iter().map(|segment| u64::from(segment.count)).sum()
     }
 }
 
 /// Returns the user-visible folders of a mailbox, mail folders first, sorted by path so that
 /// parents precede their children.
-pub(super) async fn shown(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<Shown>> {
+pub(super) async fn visible_folders(
+    repository: &Repository,
+    mailbox: &SavedMailbox,
+) -> Result<Vec<VisibleFolder>> {
     let show = |saved: SavedFolder| {
         let folder = &saved.state.folder;
-        let kind = FolderKind::of(folder.purpose).filter(|_| folder.is_there())?;
+        let kind = FolderKind::from_use(folder.purpose).filter(|_| folder.is_present())?;
         let is_name = |one: &&Property| one.viewer.is_none() && one.name == Property::NAME;
         let named = saved.properties.iter().find(is_name).and_then(|one| one.value.as_deref());
         let name = match kind {
             FolderKind::Mail => folder.name.clone(),
             _ => named.or(folder.name.rsplit('/').next())?.chars().take(200).collect(),
         };
-        Some(Shown { saved, kind, name })
+        Some(VisibleFolder { saved, kind, name })
     };
     let mut all: Vec<_> = repository.folders(mailbox).await?.into_iter().filter_map(show).collect();
     all.sort_by_cached_key(|one| (one.kind != FolderKind::Mail, one.path().to_owned()));
@@ -145,22 +150,22 @@ pub(super) async fn shown(repository: &Repository, mailbox: &SavedMailbox) -> Re
 
 /// Returns all mailboxes except archive volumes, which need a separate right to read and must not
 /// be modified.
-pub(super) fn offered(point: &Point) -> impl Iterator<Item = &SavedMailbox> {
-    point.mailboxes.iter().filter(|one| one.whose.holder != Holder::Archive)
+pub(super) fn browsable_mailboxes(point: &RestorePoint) -> impl Iterator<Item = &SavedMailbox> {
+    point.mailboxes.iter().filter(|one| one.owner.kind != OwnerKind::Archive)
 }
 
 /// Returns the address of a mailbox at the time of the backup, falling back to its name or id.
-pub fn called(mailbox: &SavedMailbox) -> String {
-    let names = [&mailbox.whose.address, &mailbox.whose.name];
+pub fn mailbox_label(mailbox: &SavedMailbox) -> String {
+    let names = [&mailbox.owner.address, &mailbox.owner.name];
     let name = names.into_iter().find(|name| !name.is_empty());
     name.cloned().unwrap_or_else(|| mailbox.id.0.to_string())
 }
 
 /// Looks up a browsable mailbox in a restore point.
-pub fn mailbox(point: &Point, id: Uuid) -> Result<&SavedMailbox> {
-    offered(point)
+pub fn mailbox(point: &RestorePoint, id: Uuid) -> Result<&SavedMailbox> {
+    browsable_mailboxes(point)
         .find(|one| one.id.0 == id)
-        .ok_or(BackupError::NoSuch("mailbox in this restore point"))
+        .ok_or(BackupError::NotFound("mailbox in this restore point"))
 }
 
 /// Returns a predicate that tests whether every search word occurs in one of the texts, ignoring
@@ -176,41 +181,45 @@ fn matcher(search: &str) -> impl Fn([&str; 2]) -> bool + use<> {
 /// Returns the mailboxes whose address or name contains the search words, sorted by address.
 pub fn mailboxes(
     directory: &Directory,
-    point: &Point,
+    point: &RestorePoint,
     search: &str,
     (offset, limit): (usize, usize),
-) -> MailboxList {
-    let domains = offered(point).map(|one| one.whose.domain.clone());
+) -> SavedMailboxPage {
+    let domains = browsable_mailboxes(point).map(|one| one.owner.domain.clone());
     let mut domains: Vec<_> = domains.filter(|domain| !domain.is_empty()).collect();
     domains.sort_unstable();
     domains.dedup();
-    let fits = matcher(search);
-    let mut all: Vec<_> =
-        offered(point).filter(|one| fits([&called(one), &one.whose.name])).collect();
-    all.sort_by_cached_key(|one| called(one));
-    let view = |one: &&SavedMailbox| MailboxView {
+    let matches = matcher(search);
+    let mut all: Vec<_> = browsable_mailboxes(point)
+        .filter(|one| matches([&mailbox_label(one), &one.owner.name]))
+        .collect();
+    all.sort_by_cached_key(|one| mailbox_label(one));
+    let view = |one: &&SavedMailbox| SavedMailboxView {
         id: one.id.0,
-        address: called(one),
-        name: one.whose.name.clone(),
-        domain: one.whose.domain.clone(),
+        address: mailbox_label(one),
+        name: one.owner.name.clone(),
+        domain: one.owner.domain.clone(),
         messages: one.messages,
         bytes: one.bytes,
         removed: directory.store_of(AccountId(one.id.0)).is_none(),
     };
     let items = all.iter().skip(offset).take(limit).map(view).collect();
-    MailboxList { at: point.info.at, domains, items, total: all.len() }
+    SavedMailboxPage { at: point.info.at, domains, items, total: all.len() }
 }
 
 /// Returns the folders of a mailbox, mail folders first.
-pub async fn folders(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<FolderView>> {
-    let view = |one: &Shown| FolderView {
+pub async fn folders(
+    repository: &Repository,
+    mailbox: &SavedMailbox,
+) -> Result<Vec<SavedFolderView>> {
+    let view = |one: &VisibleFolder| SavedFolderView {
         path: one.path().to_owned(),
         name: one.name.clone(),
         kind: one.kind,
         items: one.count(),
-        bytes: one.saved.pieces.iter().map(|piece| piece.bytes).sum(),
+        bytes: one.saved.segments.iter().map(|segment| segment.bytes).sum(),
     };
-    Ok(shown(repository, mailbox).await?.iter().map(view).collect())
+    Ok(visible_folders(repository, mailbox).await?.iter().map(view).collect())
 }
 
 /// Returns the items of one folder, or of all folders, whose sender or subject contains the search
@@ -220,26 +229,30 @@ pub async fn items(
     mailbox: &SavedMailbox,
     (path, search): (Option<&str>, &str),
     (offset, limit): (usize, usize),
-) -> Result<ItemList> {
-    let mut folders = shown(repository, mailbox).await?;
+) -> Result<SavedItemPage> {
+    let mut folders = visible_folders(repository, mailbox).await?;
     folders.retain(|one| path.is_none_or(|path| one.path() == path));
     if folders.is_empty() && path.is_some() {
-        return Err(BackupError::NoSuch("folder in this restore point"));
+        return Err(BackupError::NotFound("folder in this restore point"));
     }
-    let (fits, page) = (matcher(search), offset..offset.saturating_add(limit));
-    let mut list = ItemList { items: Vec::new(), total: 0 };
+    let (matches, page) = (matcher(search), offset..offset.saturating_add(limit));
+    let mut list = SavedItemPage { items: Vec::new(), total: 0 };
     for folder in &folders {
-        for piece in folder.saved.pieces.iter().rev() {
-            let end = list.total + piece.count as usize;
+        for segment in folder.saved.segments.iter().rev() {
+            let end = list.total + segment.count as usize;
             if search.trim().is_empty() && (end <= page.start || list.total >= page.end) {
                 list.total = end;
                 continue;
             }
-            let items = repository.items(piece).await?;
-            for one in items.iter().rev().filter(|one| fits([&one.from, &one.subject])) {
+            let items = repository.items(segment).await?;
+            for one in items.iter().rev().filter(|one| matches([&one.from, &one.subject])) {
                 if page.contains(&list.total) {
                     let (path, folder) = (folder.path().to_owned(), folder.name.clone());
-                    list.items.push(Hit { path, folder, item: ItemView::of(one) });
+                    list.items.push(SavedItemHit {
+                        path,
+                        folder,
+                        item: SavedItemView::from_saved(one),
+                    });
                 }
                 list.total += 1;
             }

@@ -5,12 +5,12 @@ use std::collections::{HashMap, VecDeque};
 use posthouse_cluster::Timestamp;
 use posthouse_store::{BodyHash, Flags, ModSeq, Uid};
 
-use super::Way;
+use super::RestoreMode;
 use crate::SavedItem;
 
 /// A message, event or contact in a live folder.
 #[derive(Clone, Debug)]
-pub(super) struct Here {
+pub(super) struct LiveItem {
     pub(super) uid: Uid,
     pub(super) modseq: ModSeq,
     pub(super) flags: Flags,
@@ -23,7 +23,7 @@ pub(super) struct Here {
 
 /// The action required for a saved item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum ItemAction {
     Same,
     Add,
     /// The item at this index of [`FolderDiff::live`] is reverted to the saved version.
@@ -32,98 +32,105 @@ pub(super) enum Fate {
 
 /// The identity by which saved and live items are matched.
 #[derive(PartialEq, Eq, Hash)]
-enum Key<'a> {
+enum ItemKey<'a> {
     Message(BodyHash, u64),
     Object(&'a str),
 }
 
-impl Here {
-    fn key(&self) -> Key<'_> {
+impl LiveItem {
+    fn key(&self) -> ItemKey<'_> {
         match &self.object {
-            Some((_, ident)) => Key::Object(ident),
-            None => Key::Message(self.body, self.received.0),
+            Some((_, ident)) => ItemKey::Object(ident),
+            None => ItemKey::Message(self.body, self.received.0),
         }
     }
 }
 
-fn key(saved: &SavedItem) -> Key<'_> {
+fn key(saved: &SavedItem) -> ItemKey<'_> {
     match &saved.object {
-        Some(row) => Key::Object(&row.facts.ident),
-        None => Key::Message(saved.item.body, saved.item.received.0),
+        Some(row) => ItemKey::Object(&row.facts.ident),
+        None => ItemKey::Message(saved.item.body, saved.item.received.0),
     }
 }
 
-pub(super) struct Both {
+pub(super) struct FolderDiff {
     pub(super) saved: Vec<SavedItem>,
-    pub(super) here: Vec<Here>,
+    pub(super) live: Vec<LiveItem>,
     /// One action for each element of `saved`.
-    pub(super) fates: Vec<Fate>,
+    pub(super) actions: Vec<ItemAction>,
     /// Whether each element of `live` must be removed.
-    goes: Vec<bool>,
+    to_remove: Vec<bool>,
 }
 
-impl Both {
+impl FolderDiff {
     /// Matches saved items with live items. Both lists must be in ascending UID order.
     ///
     /// Items that changed after `watermark` are neither modified nor removed, and nothing is
     /// removed unless `saved` is the whole folder. Duplicate messages are restored as duplicates.
     /// The earlier duplicate is matched first, so a resumed job finds the same items missing.
-    pub(super) fn of(
+    pub(super) fn new(
         saved: Vec<SavedItem>,
-        here: Vec<Here>,
-        (way, is_whole): (Way, bool),
-        mark: ModSeq,
+        live: Vec<LiveItem>,
+        (mode, is_whole_folder): (RestoreMode, bool),
+        watermark: ModSeq,
     ) -> Self {
-        let mut taken = vec![false; here.len()];
+        let mut matched = vec![false; live.len()];
         // Items are matched by UID first, so that duplicates keep their own flags.
-        let itself = |one: &SavedItem| {
-            let at = here.binary_search_by_key(&one.item.uid, |here| here.uid).ok()?;
-            here.get(at).filter(|here| here.modseq <= mark && here.key() == key(one))?;
-            *taken.get_mut(at)? = true;
+        let match_by_uid = |one: &SavedItem| {
+            let at = live.binary_search_by_key(&one.item.uid, |live| live.uid).ok()?;
+            live.get(at).filter(|live| live.modseq <= watermark && live.key() == key(one))?;
+            *matched.get_mut(at)? = true;
             Some(at)
         };
-        let mut partners: Vec<_> = saved.iter().map(itself).collect();
-        let mut free: HashMap<Key<'_>, VecDeque<usize>> = HashMap::new();
-        for (at, (one, _)) in here.iter().zip(&taken).enumerate().filter(|(_, (_, taken))| !**taken)
+        let mut partners: Vec<_> = saved.iter().map(match_by_uid).collect();
+        let mut unmatched: HashMap<ItemKey<'_>, VecDeque<usize>> = HashMap::new();
+        for (at, (one, _)) in
+            live.iter().zip(&matched).enumerate().filter(|(_, (_, matched))| !**matched)
         {
-            free.entry(one.key()).or_default().push_back(at);
+            unmatched.entry(one.key()).or_default().push_back(at);
         }
         for (one, partner) in saved.iter().zip(&mut partners).filter(|(_, at)| at.is_none()) {
-            *partner = free.get_mut(&key(one)).and_then(VecDeque::pop_front);
-            if let Some(taken) = partner.and_then(|at| taken.get_mut(at)) {
-                *taken = true;
+            *partner = unmatched.get_mut(&key(one)).and_then(VecDeque::pop_front);
+            if let Some(matched) = partner.and_then(|at| matched.get_mut(at)) {
+                *matched = true;
             }
         }
-        let may_touch = |here: &Here| way == Way::Replace && here.modseq <= mark;
-        let fate = |(one, partner): (&SavedItem, Option<usize>)| match partner
-            .and_then(|at| Some((at, here.get(at)?)))
+        let may_modify = |live: &LiveItem| mode == RestoreMode::Replace && live.modseq <= watermark;
+        let action = |(one, partner): (&SavedItem, Option<usize>)| match partner
+            .and_then(|at| Some((at, live.get(at)?)))
         {
-            None => Fate::Add,
-            Some((at, here)) if may_touch(here) && differs(one, here) => Fate::Change(at),
-            Some(_) => Fate::Same,
+            None => ItemAction::Add,
+            Some((at, live)) if may_modify(live) && differs(one, live) => ItemAction::Change(at),
+            Some(_) => ItemAction::Same,
         };
-        let fates = saved.iter().zip(partners).map(fate).collect();
-        let goes = |(one, taken): (&Here, bool)| is_whole && !taken && may_touch(one);
-        let goes = here.iter().zip(taken).map(goes).collect();
-        drop(free);
-        Self { saved, here, fates, goes }
+        let actions = saved.iter().zip(partners).map(action).collect();
+        let to_remove =
+            |(one, matched): (&LiveItem, bool)| is_whole_folder && !matched && may_modify(one);
+        let to_remove = live.iter().zip(matched).map(to_remove).collect();
+        drop(unmatched);
+        Self { saved, live, actions, to_remove }
     }
 
     /// Returns the live items that are to be moved to recoverable items.
-    pub(super) fn extra(&self) -> impl Iterator<Item = &Here> {
-        self.here.iter().zip(&self.goes).filter(|(_, goes)| **goes).map(|(here, _)| here)
+    pub(super) fn extra(&self) -> impl Iterator<Item = &LiveItem> {
+        self.live
+            .iter()
+            .zip(&self.to_remove)
+            .filter(|(_, to_remove)| **to_remove)
+            .map(|(live, _)| live)
     }
 }
 
-fn differs(saved: &SavedItem, here: &Here) -> bool {
+fn differs(saved: &SavedItem, live: &LiveItem) -> bool {
     if saved.object.is_some() {
-        return saved.item.body != here.body;
+        return saved.item.body != live.body;
     }
-    let words = |flags: &Flags| {
-        let mut words: Vec<_> =
+    let keywords = |flags: &Flags| {
+        let mut keywords: Vec<_> =
             flags.keywords.iter().map(|word| word.to_ascii_lowercase()).collect();
-        words.sort_unstable();
-        words
+        keywords.sort_unstable();
+        keywords
     };
-    saved.item.flags.system != here.flags.system || words(&saved.item.flags) != words(&here.flags)
+    saved.item.flags.system != live.flags.system
+        || keywords(&saved.item.flags) != keywords(&live.flags)
 }

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use posthouse_store::{
-    BodyHash, Call, FolderId, FolderUse, MailboxId, ModSeq, ObjectChange, Parts, Property, Refusal,
-    Request, RequestId, Response, StoreError, Stores, Uid, UidSet, Which,
+    BodyHash, Call, FolderId, FolderUse, ItemParts, MailboxId, ModSeq, ObjectChange,
+    ObjectSelector, Property, Refusal, Request, RequestId, Response, StoreError, Stores, Uid,
+    UidSet,
 };
 use uuid::Uuid;
 
-use super::{Counts, FolderKind, Halt, browse::ItemView, compare::Here};
+use super::{FolderKind, RestoreCounts, RestoreError, browse::SavedItemView, compare::LiveItem};
 
 /// A folder, calendar or address book in the live mailbox.
 #[derive(Clone)]
@@ -20,15 +21,15 @@ pub(super) struct LiveFolder {
     modseq: ModSeq,
 }
 
-pub(super) struct Live<'a> {
+pub(super) struct LiveMailbox<'a> {
     stores: &'a Stores,
     pub(super) mailbox: MailboxId,
 }
 
-const RAISE: &str = "Raise its quota, or restore less or into another mailbox";
+const QUOTA_HINT: &str = "Raise its quota, or restore less or into another mailbox";
 
-fn strange() -> Halt {
-    Halt::Later("a store gave an answer of another kind".into())
+fn unexpected_response() -> RestoreError {
+    RestoreError::Transient("a store gave an answer of another kind".into())
 }
 
 /// Returns the path of a calendar or address book, as used by stores and restore points.
@@ -37,58 +38,62 @@ pub(super) fn object_path(kind: FolderKind, slug: &str) -> String {
 }
 
 /// Classifies a store's refusal by whether it is transient or fails the folder or the mailbox.
-fn halt(refusal: Refusal) -> Halt {
+fn refusal_to_error(refusal: Refusal) -> RestoreError {
     match refusal {
-        Refusal::NoSuchMailbox(_) => Halt::Mailbox("there is no such mailbox now".into()),
-        Refusal::OverQuota(_) => Halt::Mailbox(format!("the mailbox is full. {RAISE}")),
-        refusal if refusal.is_passing() => Halt::Later(refusal.to_string()),
-        refusal => Halt::Folder(refusal.to_string()),
+        Refusal::NoSuchMailbox(_) => RestoreError::Mailbox("there is no such mailbox now".into()),
+        Refusal::OverQuota(_) => {
+            RestoreError::Mailbox(format!("the mailbox is full. {QUOTA_HINT}"))
+        }
+        refusal if refusal.is_transient() => RestoreError::Transient(refusal.to_string()),
+        refusal => RestoreError::Folder(refusal.to_string()),
     }
 }
 
 /// Converts a store result. Refusals that indicate that the desired state already holds, or that a
 /// concurrent change took precedence, are treated as normal responses.
-fn answer(answer: Result<Response, StoreError>) -> Result<Response, Halt> {
-    use Refusal::{Changed, FolderExists, NotFound, SameIdent};
-    match answer {
-        Ok(answer @ Response::Refused(Changed | FolderExists | NotFound | SameIdent(_))) => {
-            Ok(answer)
-        }
-        Ok(Response::Refused(refusal)) => Err(halt(refusal)),
-        Ok(answer) => Ok(answer),
-        Err(error @ StoreError::Damaged(_)) => Err(Halt::Folder(error.to_string())),
-        Err(error) => Err(Halt::Later(error.to_string())),
+fn check_response(response: Result<Response, StoreError>) -> Result<Response, RestoreError> {
+    use Refusal::{FolderExists, NotFound, PreconditionFailed, UidConflict};
+    match response {
+        Ok(
+            response @ Response::Refused(
+                PreconditionFailed | FolderExists | NotFound | UidConflict(_),
+            ),
+        ) => Ok(response),
+        Ok(Response::Refused(refusal)) => Err(refusal_to_error(refusal)),
+        Ok(response) => Ok(response),
+        Err(error @ StoreError::Damaged(_)) => Err(RestoreError::Folder(error.to_string())),
+        Err(error) => Err(RestoreError::Transient(error.to_string())),
     }
 }
 
-impl<'a> Live<'a> {
+impl<'a> LiveMailbox<'a> {
     pub(super) fn new(stores: &'a Stores, mailbox: Uuid) -> Self {
         Self { stores, mailbox: MailboxId(mailbox) }
     }
 
-    pub(super) async fn ask(&self, request: Request) -> Result<Response, Halt> {
-        answer(self.stores.request(request).await)
+    pub(super) async fn request(&self, request: Request) -> Result<Response, RestoreError> {
+        check_response(self.stores.request(request).await)
     }
 
     /// Sends an idempotent request, which takes effect once even if two nodes send it.
-    pub(super) async fn call(&self, call: Call) -> Result<Response, Halt> {
-        answer(self.stores.call(call).await)
+    pub(super) async fn call(&self, call: Call) -> Result<Response, RestoreError> {
+        check_response(self.stores.call(call).await)
     }
 
-    pub(super) async fn change(&self, change: ObjectChange) -> Result<Response, Halt> {
-        self.ask(Request::ChangeObjects { mailbox: self.mailbox, change }).await
+    pub(super) async fn change(&self, change: ObjectChange) -> Result<Response, RestoreError> {
+        self.request(Request::ChangeObjects { mailbox: self.mailbox, change }).await
     }
 
     /// Returns all folders except the recovery folders.
-    pub(super) async fn folders(&self) -> Result<Vec<LiveFolder>, Halt> {
+    pub(super) async fn folders(&self) -> Result<Vec<LiveFolder>, RestoreError> {
         let mailbox = self.mailbox;
         let (Response::Folders(mail), Response::ObjectFolders(others)) = (
-            self.ask(Request::Folders { mailbox }).await?,
-            self.ask(Request::ObjectFolders { mailbox, viewer: None }).await?,
+            self.request(Request::Folders { mailbox }).await?,
+            self.request(Request::ObjectFolders { mailbox, viewer: None }).await?,
         ) else {
-            return Err(strange());
+            return Err(unexpected_response());
         };
-        let mail = mail.into_iter().filter(|one| one.is_there() && one.purpose.is_mail());
+        let mail = mail.into_iter().filter(|one| one.is_present() && one.purpose.is_mail());
         let mail = mail.map(|one| LiveFolder {
             id: one.id,
             path: one.name.clone(),
@@ -98,7 +103,7 @@ impl<'a> Live<'a> {
             modseq: one.highest_modseq,
         });
         let others = others.iter().filter_map(|one| {
-            let kind = FolderKind::of(one.purpose)?;
+            let kind = FolderKind::from_use(one.purpose)?;
             let name = one.property(Property::NAME).unwrap_or(&one.slug).to_owned();
             let (id, purpose, modseq) = (one.id, one.purpose, one.modseq);
             Some(LiveFolder { id, path: object_path(kind, &one.slug), name, kind, purpose, modseq })
@@ -107,24 +112,27 @@ impl<'a> Live<'a> {
     }
 
     /// Returns the highest modseq. Any later addition or change gets a higher one.
-    pub(super) async fn mark(&self) -> Result<ModSeq, Halt> {
+    pub(super) async fn watermark(&self) -> Result<ModSeq, RestoreError> {
         Ok(self.folders().await?.iter().map(|one| one.modseq).max().unwrap_or(0))
     }
 
     /// Returns the items of a folder in ascending UID order.
-    pub(super) async fn items(&self, of: &LiveFolder) -> Result<Vec<Here>, Halt> {
-        if of.kind != FolderKind::Mail {
-            return self.objects(of.id).await;
+    pub(super) async fn items(
+        &self,
+        live_folder: &LiveFolder,
+    ) -> Result<Vec<LiveItem>, RestoreError> {
+        if live_folder.kind != FolderKind::Mail {
+            return self.objects(live_folder.id).await;
         }
-        let (mailbox, folder, mut all) = (self.mailbox, of.id, Vec::new());
+        let (mailbox, folder, mut all) = (self.mailbox, live_folder.id, Vec::new());
         loop {
-            let first = all.last().map_or(1, |last: &Here| last.uid + 1);
-            let (uids, parts) = (UidSet(vec![(first, Uid::MAX)]), Parts::default());
+            let first = all.last().map_or(1, |last: &LiveItem| last.uid + 1);
+            let (uids, parts) = (UidSet(vec![(first, Uid::MAX)]), ItemParts::default());
             let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
-            let Response::Items { items, more } = self.ask(request).await? else {
-                return Err(strange());
+            let Response::Items { items, more } = self.request(request).await? else {
+                return Err(unexpected_response());
             };
-            all.extend(items.into_iter().map(|item| Here {
+            all.extend(items.into_iter().map(|item| LiveItem {
                 uid: item.uid,
                 modseq: item.modseq,
                 flags: item.flags,
@@ -139,16 +147,21 @@ impl<'a> Live<'a> {
         }
     }
 
-    async fn objects(&self, folder: FolderId) -> Result<Vec<Here>, Halt> {
+    async fn objects(&self, folder: FolderId) -> Result<Vec<LiveItem>, RestoreError> {
         let (mailbox, mut after, mut all) = (self.mailbox, String::new(), Vec::new());
         loop {
-            let request =
-                Request::Objects { mailbox, folder, which: Which::All, after, content: false };
-            let Response::Objects { objects, more } = self.ask(request).await? else {
-                return Err(strange());
+            let request = Request::Objects {
+                mailbox,
+                folder,
+                selector: ObjectSelector::All,
+                after,
+                content: false,
+            };
+            let Response::Objects { objects, more } = self.request(request).await? else {
+                return Err(unexpected_response());
             };
             after = objects.last().map(|last| last.row.name.clone()).unwrap_or_default();
-            all.extend(objects.into_iter().map(|one| Here {
+            all.extend(objects.into_iter().map(|one| LiveItem {
                 uid: one.row.uid,
                 modseq: one.row.modseq,
                 flags: Default::default(),
@@ -165,44 +178,54 @@ impl<'a> Live<'a> {
     }
 
     /// Returns a body if any item in the mailbox has it.
-    pub(super) async fn body(&self, body: BodyHash) -> Result<Option<Bytes>, Halt> {
-        match self.ask(Request::Body { mailbox: self.mailbox, body }).await {
+    pub(super) async fn body(&self, body: BodyHash) -> Result<Option<Bytes>, RestoreError> {
+        match self.request(Request::Body { mailbox: self.mailbox, body }).await {
             Ok(Response::Body(bytes)) => Ok(Some(bytes)),
-            Err(later @ Halt::Later(_)) => Err(later),
+            Err(transient @ RestoreError::Transient(_)) => Err(transient),
             _ => Ok(None),
         }
     }
 
-    pub(super) async fn describe(&self, here: &Here) -> Result<ItemView, Halt> {
+    pub(super) async fn describe(&self, here: &LiveItem) -> Result<SavedItemView, RestoreError> {
         let bytes = self.body(here.body).await?.unwrap_or_default();
-        let (from, subject) = crate::run::label::of_body(&bytes);
-        Ok(ItemView { number: here.uid, from, subject, received: here.received, size: here.size })
+        let (from, subject) = crate::run::label::from_body(&bytes);
+        Ok(SavedItemView {
+            number: here.uid,
+            from,
+            subject,
+            received: here.received,
+            size: here.size,
+        })
     }
 
     /// Returns an error message if the incoming items would exceed the quota. Removals free no
     /// space for this purpose, because they happen only after everything has been restored.
-    pub(super) async fn lacks_room(&self, coming: &Counts) -> Result<Option<String>, Halt> {
+    pub(super) async fn check_quota(
+        &self,
+        incoming: &RestoreCounts,
+    ) -> Result<Option<String>, RestoreError> {
         let request = Request::Quota { mailbox: self.mailbox };
-        let Response::Quota { usage, quota } = self.ask(request).await? else {
-            return Err(strange());
+        let Response::Quota { usage, quota } = self.request(request).await? else {
+            return Err(unexpected_response());
         };
-        let lack = |limit: Option<u64>, used: u64, more: u64| {
-            let lack = (used + more).saturating_sub(limit?);
-            (more > 0 && lack > 0).then_some(lack)
+        let shortfall = |limit: Option<u64>, used: u64, more: u64| {
+            let shortfall = (used + more).saturating_sub(limit?);
+            (more > 0 && shortfall > 0).then_some(shortfall)
         };
-        let bytes = lack(quota.bytes, usage.bytes, coming.bytes);
+        let bytes = shortfall(quota.bytes, usage.bytes, incoming.bytes);
         let bytes = bytes.map(|bytes| format!("{} MB", bytes.div_ceil(1 << 20)));
-        let items = lack(quota.items, usage.items, coming.added);
-        let lack = bytes.or(items.map(|items| format!("{items} messages")));
-        Ok(lack.map(|lack| format!("the mailbox lacks room for {lack}. {RAISE}")))
+        let items = shortfall(quota.items, usage.items, incoming.added);
+        let shortfall = bytes.or(items.map(|items| format!("{items} messages")));
+        Ok(shortfall
+            .map(|shortfall| format!("the mailbox lacks room for {shortfall}. {QUOTA_HINT}")))
     }
 }
 
 /// Derives a request id for a batch that is the same on every node.
-pub(super) fn request_id(job: Uuid, mailbox: MailboxId, folder: u64, portion: u32) -> RequestId {
+pub(super) fn request_id(job: Uuid, mailbox: MailboxId, folder: u64, batch: u32) -> RequestId {
     let mut hasher = blake3::Hasher::new();
     hasher.update(job.as_bytes()).update(mailbox.0.as_bytes());
-    hasher.update(&folder.to_be_bytes()).update(&portion.to_be_bytes());
+    hasher.update(&folder.to_be_bytes()).update(&batch.to_be_bytes());
     let mut id = [0; 16];
     hasher.finalize_xof().fill(&mut id);
     RequestId(u128::from_be_bytes(id))

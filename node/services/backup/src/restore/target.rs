@@ -8,26 +8,29 @@ use posthouse_store::{FolderUse, ModSeq, PUBLIC_FOLDERS};
 use uuid::Uuid;
 
 use super::{
-    FolderKind, Halt, Order, Way,
-    browse::{self, Shown},
-    compare::Both,
+    FolderKind, RestoreError, RestoreMode, RestoreRequest,
+    browse::{self, VisibleFolder},
+    compare::FolderDiff,
     invalid,
-    live::{Live, LiveFolder, object_path},
+    live::{LiveFolder, LiveMailbox, object_path},
 };
-use crate::{BackupError, Piece, Point, Repository, SavedItem, SavedMailbox};
+use crate::{BackupError, FolderSegment, Repository, RestorePoint, SavedItem, SavedMailbox};
 
 /// Returns the mailboxes that a request selects, in a stable order.
-pub(super) fn mailboxes<'a>(point: &'a Point, order: &Order) -> Vec<&'a SavedMailbox> {
-    let is_meant = |one: &&SavedMailbox| match &order.domain {
-        Some(domain) => one.whose.domain.eq_ignore_ascii_case(domain),
-        None => Some(one.id.0) == order.mailbox,
+pub(super) fn mailboxes<'a>(
+    point: &'a RestorePoint,
+    request: &RestoreRequest,
+) -> Vec<&'a SavedMailbox> {
+    let is_selected = |one: &&SavedMailbox| match &request.domain {
+        Some(domain) => one.owner.domain.eq_ignore_ascii_case(domain),
+        None => Some(one.id.0) == request.mailbox,
     };
-    browse::offered(point).filter(is_meant).collect()
+    browse::browsable_mailboxes(point).filter(is_selected).collect()
 }
 
 /// A saved mailbox and the mailbox that it is restored into.
-pub(super) struct Target<'a> {
-    order: &'a Order,
+pub(super) struct RestoreTarget<'a> {
+    request: &'a RestoreRequest,
     pub(super) saved: &'a SavedMailbox,
     pub(super) mailbox: Uuid,
     pub(super) address: String,
@@ -37,71 +40,71 @@ pub(super) struct Target<'a> {
 }
 
 /// A saved folder, a live folder, or a matching pair of both.
-pub(super) struct Pair {
+pub(super) struct FolderPair {
     /// The path in the destination mailbox.
     pub(super) path: String,
     pub(super) name: String,
     pub(super) kind: FolderKind,
     /// The special use to assign if the folder has to be created.
     pub(super) purpose: FolderUse,
-    pub(super) saved: Option<Shown>,
-    pub(super) here: Option<LiveFolder>,
+    pub(super) saved: Option<VisibleFolder>,
+    pub(super) current: Option<LiveFolder>,
 }
 
-impl<'a> Target<'a> {
+impl<'a> RestoreTarget<'a> {
     /// Resolves the destination mailbox. The error explains why it cannot be used.
-    pub(super) fn of(
+    pub(super) fn new(
         directory: &Directory,
-        order: &'a Order,
+        request: &'a RestoreRequest,
         at: Timestamp,
         saved: &'a SavedMailbox,
     ) -> Result<Self, String> {
-        let id = AccountId(order.to.unwrap_or(saved.id.0));
-        let is_own = id.0 == saved.id.0;
+        let id = AccountId(request.to.unwrap_or(saved.id.0));
+        let is_same_mailbox = id.0 == saved.id.0;
         if directory.store_of(id).is_none() {
-            return Err(match is_own {
+            return Err(match is_same_mailbox {
                 true => "this user was removed. Restore the mailbox into that of somebody else, or make the user again and name that one".into(),
                 false => "there is no such mailbox to restore into".into(),
             });
         }
-        if order.way == Way::Replace && !is_own {
+        if request.way == RestoreMode::Replace && !is_same_mailbox {
             return Err(
                 "the mail of somebody else is not replaced: restore beside it, or what is missing"
                     .into(),
             );
         }
-        if order.way == Way::Replace && directory.bin_days(id) == 0 {
+        if request.way == RestoreMode::Replace && directory.recovery_days(id) == 0 {
             return Err("the bin is switched off for this mailbox, so what is replaced would be lost: switch it on, or restore what is missing".into());
         }
         let account = directory.account(id);
         let address = account.as_ref().and_then(|account| directory.address_of(account));
         let day = jiff::Timestamp::from_millisecond(i64::try_from(at.0).unwrap_or_default());
         let mut label = format!("Restored {}", day.unwrap_or_default().strftime("%Y-%m-%d"));
-        if !is_own {
-            let whose = browse::called(saved);
-            let plain = whose.chars().take_while(|c| *c != '@').filter(|c| *c != '/');
+        if !is_same_mailbox {
+            let owner = browse::mailbox_label(saved);
+            let plain = owner.chars().take_while(|c| *c != '@').filter(|c| *c != '/');
             label = format!("{label} {}", plain.take(50).collect::<String>());
         }
         Ok(Self {
-            order,
+            request,
             saved,
             mailbox: id.0,
-            address: address.unwrap_or_else(|| browse::called(saved)),
-            label: order.under.clone().unwrap_or(label),
+            address: address.unwrap_or_else(|| browse::mailbox_label(saved)),
+            label: request.under.clone().unwrap_or(label),
             is_public: account.is_some_and(|account| account.is_public()),
         })
     }
 
     /// Describes what the request restores. Fails if the restore point does not contain it.
     pub(super) async fn describe(&self, repository: &Repository) -> crate::Result<String> {
-        let whose = browse::called(self.saved);
-        let mut what = format!("the mailbox of {whose}");
-        if let Some(path) = &self.order.folder {
-            let folders = browse::shown(repository, self.saved).await?;
+        let owner = browse::mailbox_label(self.saved);
+        let mut what = format!("the mailbox of {owner}");
+        if let Some(path) = &self.request.folder {
+            let folders = browse::visible_folders(repository, self.saved).await?;
             let folder = folders.iter().find(|one| one.path() == path);
-            let folder = folder.ok_or(BackupError::NoSuch("folder in this restore point"))?;
-            what = format!("\"{}\" of {whose}", folder.name);
-            let wanted: HashSet<_> = self.order.items.iter().collect();
+            let folder = folder.ok_or(BackupError::NotFound("folder in this restore point"))?;
+            what = format!("\"{}\" of {owner}", folder.name);
+            let wanted: HashSet<_> = self.request.items.iter().collect();
             if !wanted.is_empty() {
                 if self.items(repository, folder).await?.len() < wanted.len() {
                     return Err(invalid("items", "the folder had no item of such a number"));
@@ -110,20 +113,24 @@ impl<'a> Target<'a> {
                 what = format!("{} {word} of {what}", wanted.len());
             }
         }
-        let is_own = self.mailbox == self.saved.id.0;
-        Ok(if is_own { what } else { format!("{what} into the mailbox of {}", self.address) })
+        let is_same_mailbox = self.mailbox == self.saved.id.0;
+        Ok(if is_same_mailbox {
+            what
+        } else {
+            format!("{what} into the mailbox of {}", self.address)
+        })
     }
 
     fn covers(&self, path: &str) -> bool {
-        let Some(top) = &self.order.folder else { return true };
-        let is_below = |rest: &str| rest.starts_with('/') && self.order.items.is_empty();
+        let Some(top) = &self.request.folder else { return true };
+        let is_below = |rest: &str| rest.starts_with('/') && self.request.items.is_empty();
         path.strip_prefix(top.as_str()).is_some_and(|rest| rest.is_empty() || is_below(rest))
     }
 
     /// Returns the path and name of a folder in the destination mailbox.
-    fn place(&self, folder: &Shown) -> (String, String) {
+    fn destination(&self, folder: &VisibleFolder) -> (String, String) {
         let (path, label) = (folder.path(), &self.label);
-        if self.order.way != Way::Beside {
+        if self.request.way != RestoreMode::Beside {
             return (path.to_owned(), folder.name.clone());
         }
         if folder.kind != FolderKind::Mail {
@@ -149,52 +156,55 @@ impl<'a> Target<'a> {
     pub(super) async fn pairs(
         &self,
         repository: &Repository,
-        live: &Live<'_>,
-    ) -> Result<Vec<Pair>, Halt> {
-        let is_beside = self.order.way == Way::Beside;
-        let mut saved = browse::shown(repository, self.saved).await?;
+        live: &LiveMailbox<'_>,
+    ) -> Result<Vec<FolderPair>, RestoreError> {
+        let is_beside = self.request.way == RestoreMode::Beside;
+        let mut saved = browse::visible_folders(repository, self.saved).await?;
         saved.retain(|one| self.covers(one.path()));
-        let here = live.folders().await?;
-        let uses: HashSet<_> = here.iter().map(|one| one.purpose).collect();
-        let mut here: HashMap<_, _> = here.into_iter().map(|one| (one.path.clone(), one)).collect();
+        let current = live.folders().await?;
+        let uses: HashSet<_> = current.iter().map(|one| one.purpose).collect();
+        let mut current: HashMap<_, _> =
+            current.into_iter().map(|one| (one.path.clone(), one)).collect();
         let mut pairs = Vec::new();
         for folder in saved.into_iter().filter(|one| !is_beside || one.count() > 0) {
-            let (path, name) = self.place(&folder);
+            let (path, name) = self.destination(&folder);
             let (kind, purpose) = (folder.kind, folder.saved.state.folder.purpose);
             let is_plain = kind == FolderKind::Mail && (is_beside || uses.contains(&purpose));
             let purpose = if is_plain { FolderUse::None } else { purpose };
-            let here = here.remove(&path);
-            pairs.push(Pair { path, name, kind, purpose, saved: Some(folder), here });
+            let current = current.remove(&path);
+            pairs.push(FolderPair { path, name, kind, purpose, saved: Some(folder), current });
         }
-        if self.removes() {
-            pairs.extend(here.into_values().filter(|one| self.covers(&one.path)).map(|one| Pair {
-                path: one.path.clone(),
-                name: one.name.clone(),
-                kind: one.kind,
-                purpose: one.purpose,
-                saved: None,
-                here: Some(one),
+        if self.removes_extra() {
+            pairs.extend(current.into_values().filter(|one| self.covers(&one.path)).map(|one| {
+                FolderPair {
+                    path: one.path.clone(),
+                    name: one.name.clone(),
+                    kind: one.kind,
+                    purpose: one.purpose,
+                    saved: None,
+                    current: Some(one),
+                }
             }));
         }
         Ok(pairs)
     }
 
     /// Returns whether items that are absent from the saved folder are moved to recoverable items.
-    pub(super) fn removes(&self) -> bool {
-        self.order.way == Way::Replace && self.order.items.is_empty()
+    pub(super) fn removes_extra(&self) -> bool {
+        self.request.way == RestoreMode::Replace && self.request.items.is_empty()
     }
 
     async fn items(
         &self,
         repository: &Repository,
-        folder: &Shown,
+        folder: &VisibleFolder,
     ) -> crate::Result<Vec<SavedItem>> {
-        let wanted: HashSet<_> = self.order.items.iter().copied().collect();
-        let spans: HashSet<_> = wanted.iter().map(|uid| Piece::of(*uid)).collect();
+        let wanted: HashSet<_> = self.request.items.iter().copied().collect();
+        let spans: HashSet<_> = wanted.iter().map(|uid| FolderSegment::span_of(*uid)).collect();
         let mut all = Vec::new();
-        for piece in &folder.saved.pieces {
-            if wanted.is_empty() || spans.contains(&piece.span) {
-                all.extend(repository.items(piece).await?);
+        for segment in &folder.saved.segments {
+            if wanted.is_empty() || spans.contains(&segment.span) {
+                all.extend(repository.items(segment).await?);
             }
         }
         all.retain(|one| wanted.is_empty() || wanted.contains(&one.item.uid));
@@ -205,18 +215,18 @@ impl<'a> Target<'a> {
     pub(super) async fn compare(
         &self,
         repository: &Repository,
-        live: &Live<'_>,
-        pair: &Pair,
-        mark: ModSeq,
-    ) -> Result<Both, Halt> {
+        live: &LiveMailbox<'_>,
+        pair: &FolderPair,
+        watermark: ModSeq,
+    ) -> Result<FolderDiff, RestoreError> {
         let saved = match &pair.saved {
             Some(folder) => self.items(repository, folder).await?,
             None => Vec::new(),
         };
-        let here = match &pair.here {
+        let current = match &pair.current {
             Some(folder) => live.items(folder).await?,
             None => Vec::new(),
         };
-        Ok(Both::of(saved, here, (self.order.way, self.removes()), mark))
+        Ok(FolderDiff::new(saved, current, (self.request.way, self.removes_extra()), watermark))
     }
 }

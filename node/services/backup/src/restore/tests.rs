@@ -8,21 +8,21 @@ mod objects;
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_store::{
-    BodyHash, FlagChange, Flags, FolderId, FolderUse, Keep, MailboxId, Message, NewItem, Pick,
-    Request, Response, UidSet,
+    BodyHash, DeletedItemRetention, FlagChange, Flags, FolderId, FolderUse, MailboxId, Message,
+    NewItem, RecoverableFilter, Request, Response, UidSet,
 };
 
 use super::*;
-use crate::testing::{World, actor};
+use crate::testing::{BackupFixture, actor};
 
-struct Lab {
-    world: World,
-    restores: Restores,
+struct RestoreFixture {
+    world: BackupFixture,
+    restores: RestoreService,
     anna: MailboxId,
 }
 
 /// The folder, body, flags and date of an item.
-type Seen = (String, Bytes, (u8, Vec<String>), u64);
+type ItemSnapshot = (String, Bytes, (u8, Vec<String>), u64);
 
 fn new_item(subject: &str) -> NewItem {
     let text = format!("From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\nof {subject}\r\n");
@@ -36,34 +36,37 @@ fn new_item(subject: &str) -> NewItem {
 }
 
 /// Returns the numbers of added, changed and removed items.
-fn deeds(report: &Option<Report>) -> [u64; 3] {
+fn change_counts(report: &Option<RestoreReport>) -> [u64; 3] {
     let counts = report.as_ref().unwrap().counts;
     [counts.added, counts.changed, counts.removed]
 }
 
-impl Lab {
+impl RestoreFixture {
     async fn new() -> Self {
-        let world = World::new().await;
+        let world = BackupFixture::new().await;
         let store = world.parts.stores.store(GroupId(1)).unwrap();
-        let stores = Stores::single_keeping(store, Keep { days: 30, held: false });
-        let restores = Restores::new(world.parts.directory.clone(), stores, world.plans.clone());
+        let stores =
+            Stores::single_with_retention(store, DeletedItemRetention { days: 30, on_hold: false });
+        let restores =
+            RestoreService::new(world.parts.directory.clone(), stores, world.plans.clone());
         Self { anna: world.user("anna").await, world, restores }
     }
 
-    fn live(&self, mailbox: MailboxId) -> Live<'_> {
-        Live::new(&self.restores.stores, mailbox.0)
+    fn live(&self, mailbox: MailboxId) -> LiveMailbox<'_> {
+        LiveMailbox::new(&self.restores.stores, mailbox.0)
     }
 
     /// Sends a request that bypasses recoverable items, so that only a restore adds any.
-    async fn ask(&self, request: Request) -> Response {
+    async fn request(&self, request: Request) -> Response {
         self.world.parts.stores.request(request).await.unwrap()
     }
 
     async fn add(&self, mailbox: MailboxId, folder: &str, subjects: &[&str]) {
         let (name, purpose) = (folder.to_owned(), FolderUse::None);
-        self.ask(Request::CreateFolder { mailbox, name, purpose }).await;
+        self.request(Request::CreateFolder { mailbox, name, purpose }).await;
         let messages = subjects.iter().map(|subject| new_item(subject)).collect();
-        let added = self.ask(Request::Append { mailbox, folder: folder.into(), messages }).await;
+        let added =
+            self.request(Request::Append { mailbox, folder: folder.into(), messages }).await;
         assert!(matches!(added, Response::Appended { .. }), "{added:?}");
     }
 
@@ -73,19 +76,26 @@ impl Lab {
 
     async fn remove(&self, mailbox: MailboxId, path: &str, uids: (u32, u32)) {
         let (folder, uids) = (self.folder(mailbox, path).await, UidSet(vec![uids]));
-        self.ask(Request::Remove { mailbox, folder, uids }).await;
+        self.request(Request::Remove { mailbox, folder, uids }).await;
     }
 
     async fn flag(&self, path: &str, uid: u32) {
         let (mailbox, folder) = (self.anna, self.folder(self.anna, path).await);
         let (uids, change) = (UidSet::from_uids([uid]), FlagChange::Replace);
         let flags = Flags { system: Flags::DRAFT, keywords: vec!["Later".into()] };
-        self.ask(Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None })
-            .await;
+        self.request(Request::SetFlags {
+            mailbox,
+            folder,
+            uids,
+            change,
+            flags,
+            unchanged_since: None,
+        })
+        .await;
     }
 
     /// Returns all items of a mailbox, sorted. Objects have no date.
-    async fn seen(&self, mailbox: MailboxId) -> Vec<Seen> {
+    async fn snapshot(&self, mailbox: MailboxId) -> Vec<ItemSnapshot> {
         let (live, mut all) = (self.live(mailbox), Vec::new());
         for folder in live.folders().await.unwrap() {
             for one in live.items(&folder).await.unwrap() {
@@ -104,26 +114,31 @@ impl Lab {
     }
 
     /// Returns the sorted body hashes of the recoverable items.
-    async fn binned(&self) -> Vec<BodyHash> {
-        let all = (Pick::default(), String::new());
-        let page = self.restores.stores.binned(self.anna, all, None, 100).await.unwrap();
+    async fn recoverable_hashes(&self) -> Vec<BodyHash> {
+        let all = (RecoverableFilter::default(), String::new());
+        let page = self.restores.stores.recoverable_items(self.anna, all, None, 100).await.unwrap();
         let mut all: Vec<_> = page.items.iter().map(|one| one.body).collect();
         all.sort();
         all
     }
 
-    fn order(&self, point: u64, folder: Option<&str>, way: Way) -> Order {
+    fn restore_request(
+        &self,
+        point: u64,
+        folder: Option<&str>,
+        mode: RestoreMode,
+    ) -> RestoreRequest {
         let (plan, mailbox, folder) = (self.world.plan, Some(self.anna.0), folder.map(Into::into));
-        Order { plan, point, mailbox, folder, way, ..Order::default() }
+        RestoreRequest { plan, point, mailbox, folder, way: mode, ..RestoreRequest::default() }
     }
 
     /// Runs a runner until the condition holds, then drops it in mid-operation.
-    async fn until(&self, id: Uuid, holds: impl Fn(&RestoreView) -> bool) -> RestoreView {
+    async fn run_until(&self, id: Uuid, condition: impl Fn(&RestoreView) -> bool) -> RestoreView {
         let mut updates = self.restores.directory.updates();
         let watch = async {
             loop {
                 let view = self.restores.get(id).unwrap();
-                if holds(&view) {
+                if condition(&view) {
                     return view;
                 }
                 let _ = updates.recv().await;
@@ -136,25 +151,25 @@ impl Lab {
         }
     }
 
-    async fn preview(&self, order: Order) -> RestoreView {
+    async fn preview(&self, order: RestoreRequest) -> RestoreView {
         let id = self.restores.prepare(actor(), order).await.unwrap().id;
-        self.until(id, |view| !view.state.is_open()).await
+        self.run_until(id, |view| !view.state.is_active()).await
     }
 
     async fn finish(&self, id: Uuid) -> RestoreView {
         self.restores.start(actor(), id).await.unwrap();
-        self.until(id, |view| !view.state.is_open()).await
+        self.run_until(id, |view| !view.state.is_active()).await
     }
 
     /// Runs a restore and asserts that it does exactly what its preview reported.
-    async fn restore(&self, order: Order) -> [u64; 3] {
+    async fn restore(&self, order: RestoreRequest) -> [u64; 3] {
         let done = self.finish(self.preview(order).await.id).await;
-        assert_eq!(done.state, State::Done, "{done:?}");
+        assert_eq!(done.state, RestoreState::Done, "{done:?}");
         assert_eq!(done.preview.as_ref().unwrap().counts, done.report.as_ref().unwrap().counts);
-        deeds(&done.report)
+        change_counts(&done.report)
     }
 
-    async fn refusal(&self, order: Order) -> String {
+    async fn prepare_error(&self, order: RestoreRequest) -> String {
         self.restores.prepare(actor(), order).await.unwrap_err().to_string()
     }
 }

@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::browse::ItemView;
+use super::browse::SavedItemView;
 
 /// What to restore, and where.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = RestoreOrder)]
-pub struct Order {
+pub struct RestoreRequest {
     /// The backup plan that the restore point belongs to.
     pub plan: Uuid,
     /// The id of the restore point.
@@ -29,7 +29,7 @@ pub struct Order {
     pub items: Vec<u32>,
     /// How existing items are treated.
     #[serde(default)]
-    pub way: Way,
+    pub way: RestoreMode,
     /// Restore into the mailbox of this account instead of the original mailbox.
     pub to: Option<Uuid>,
     /// The folder name for `beside`, instead of `Restored <date>`.
@@ -40,7 +40,7 @@ pub struct Order {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreWay)]
-pub enum Way {
+pub enum RestoreMode {
     /// Keep existing items, and restore everything into new folders and calendars.
     #[default]
     Beside,
@@ -55,7 +55,7 @@ pub enum Way {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreState)]
-pub enum State {
+pub enum RestoreState {
     /// The preview is being prepared.
     Previewing,
     /// The preview is ready. Nothing changes until the restore is started.
@@ -72,9 +72,9 @@ pub enum State {
     Cancelled,
 }
 
-impl State {
+impl RestoreState {
     /// Returns whether a node has to work on the job.
-    pub fn is_open(self) -> bool {
+    pub fn is_active(self) -> bool {
         matches!(self, Self::Previewing | Self::Running)
     }
 }
@@ -86,7 +86,7 @@ pub struct RestoreView {
     /// The id of the restore.
     pub id: Uuid,
     /// The request.
-    pub order: Order,
+    pub order: RestoreRequest,
     /// A description of the request.
     pub what: String,
     /// The time of the restore point, in milliseconds since the Unix epoch.
@@ -96,25 +96,25 @@ pub struct RestoreView {
     #[schema(value_type = u64)]
     pub asked: Timestamp,
     /// The current state.
-    pub state: State,
+    pub state: RestoreState,
     /// The changes that the restore would make, as far as they have been determined.
-    pub preview: Option<Report>,
+    pub preview: Option<RestoreReport>,
     /// The changes that the restore has made.
-    pub report: Option<Report>,
+    pub report: Option<RestoreReport>,
 }
 
 /// The changes that a restore would make or has made.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreReport)]
-pub struct Report {
+pub struct RestoreReport {
     /// The totals.
-    pub counts: Counts,
+    pub counts: RestoreCounts,
     /// The number of selected mailboxes.
     pub mailboxes: u32,
     /// The number of mailboxes that have been processed.
     pub done: u32,
     /// In a preview, the folders that would change.
-    pub lines: Vec<Line>,
+    pub lines: Vec<PreviewLine>,
     /// The number of further folders that did not fit into `lines`.
     pub more_lines: u64,
     /// What cannot be restored, and why.
@@ -128,10 +128,10 @@ pub struct Report {
     pub error: Option<String>,
 }
 
-impl Report {
+impl RestoreReport {
     /// Returns whether this preview covers the removal of `items` items from a folder, or was
     /// truncated before it could list the folder.
-    pub(super) fn lets_go(&self, (mailbox, path): (Uuid, &str), items: usize) -> bool {
+    pub(super) fn allows_removal(&self, (mailbox, path): (Uuid, &str), items: usize) -> bool {
         match self.lines.iter().find(|line| line.mailbox == mailbox && line.path == path) {
             Some(line) => items as u64 <= line.counts.removed,
             None => items == 0 || self.more_lines > 0,
@@ -142,7 +142,7 @@ impl Report {
 /// The numbers of messages, events and contacts, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreCounts)]
-pub struct Counts {
+pub struct RestoreCounts {
     /// Items that are restored.
     pub added: u64,
     /// Messages whose flags are reverted, and events and contacts whose content is reverted.
@@ -159,8 +159,8 @@ pub struct Counts {
     pub bytes: u64,
 }
 
-impl Counts {
-    fn each(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
+impl RestoreCounts {
+    fn combine(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
         Self {
             added: with(self.added, other.added),
             changed: with(self.changed, other.changed),
@@ -173,15 +173,15 @@ impl Counts {
     }
 
     pub(super) fn plus(self, other: Self) -> Self {
-        self.each(other, u64::saturating_add)
+        self.combine(other, u64::saturating_add)
     }
 
     pub(super) fn minus(self, other: Self) -> Self {
-        self.each(other, u64::saturating_sub)
+        self.combine(other, u64::saturating_sub)
     }
 
     /// Returns whether the counts represent any change to a mailbox.
-    pub(super) fn is_work(self) -> bool {
+    pub(super) fn has_changes(self) -> bool {
         self.added + self.changed + self.removed + self.folders > 0
     }
 }
@@ -189,7 +189,7 @@ impl Counts {
 /// The changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreLine)]
-pub struct Line {
+pub struct PreviewLine {
     /// The mailbox in the restore point.
     pub mailbox: Uuid,
     /// The address of the destination mailbox.
@@ -201,7 +201,7 @@ pub struct Line {
     /// The type of items in the folder.
     pub kind: FolderKind,
     /// The numbers of affected items.
-    pub counts: Counts,
+    pub counts: RestoreCounts,
 }
 
 /// The type of items in a folder.
@@ -223,7 +223,7 @@ pub enum FolderKind {
 
 impl FolderKind {
     /// Returns `None` for folders that are hidden from users, namely recovery folders.
-    pub(super) fn of(purpose: FolderUse) -> Option<Self> {
+    pub(super) fn from_use(purpose: FolderUse) -> Option<Self> {
         match purpose {
             FolderUse::Calendar => Some(Self::Calendar),
             FolderUse::Tasks => Some(Self::Tasks),
@@ -237,9 +237,9 @@ impl FolderKind {
 /// A page of the changes that a restore would make in one folder.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = RestoreChanges)]
-pub struct ChangeList {
+pub struct RestoreChangePage {
     /// The changes on this page.
-    pub items: Vec<ChangeView>,
+    pub items: Vec<RestoreChangeView>,
     /// The total number of changes.
     pub total: usize,
 }
@@ -247,18 +247,19 @@ pub struct ChangeList {
 /// The change that a restore would make to one item.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = RestoreChange)]
-pub struct ChangeView {
+pub struct RestoreChangeView {
     /// The action.
-    pub deed: Deed,
+    #[serde(rename = "deed")]
+    pub action: RestoreAction,
     /// The affected item.
-    pub item: ItemView,
+    pub item: SavedItemView,
 }
 
 /// What a restore does with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreDeed)]
-pub enum Deed {
+pub enum RestoreAction {
     /// The item is restored.
     Add,
     /// The item is reverted to its saved version.

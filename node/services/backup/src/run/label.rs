@@ -1,16 +1,16 @@
 //! Extracts the sender and subject of an item, so that a restore point can be searched without
 //! reading bodies.
 
-use posthouse_mime::{MailEnvelope, Structure, decode_words};
+use posthouse_mime::{MailEnvelope, MessageStructure, decode_words};
 
-const LONGEST: usize = 200;
+const MAX_LABEL_CHARS: usize = 200;
 
-fn cut(text: &str) -> String {
-    text.trim().chars().take(LONGEST).collect()
+fn truncate(text: &str) -> String {
+    text.trim().chars().take(MAX_LABEL_CHARS).collect()
 }
 
 /// Returns the sender and subject.
-pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
+pub(super) fn from_envelope(envelope: &MailEnvelope) -> (String, String) {
     let from = envelope.from.iter().find_map(|from| {
         let address = format!("{}@{}", from.mailbox.as_ref()?, from.host.as_ref()?);
         Some(match &from.name {
@@ -19,13 +19,13 @@ pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
         })
     });
     let subject = decode_words(envelope.subject.as_deref().unwrap_or_default());
-    (cut(&from.unwrap_or_default()), cut(&subject))
+    (truncate(&from.unwrap_or_default()), truncate(&subject))
 }
 
 /// Returns the sender and subject of a message body, or the title of an event or contact.
-pub(crate) fn of_body(body: &[u8]) -> (String, String) {
+pub(crate) fn from_body(body: &[u8]) -> (String, String) {
     if !body.get(..6).is_some_and(|first| first.eq_ignore_ascii_case(b"BEGIN:")) {
-        return of_envelope(&Structure::parse(body).envelope);
+        return from_envelope(&MessageStructure::parse(body).envelope);
     }
     let text = String::from_utf8_lossy(body).replace("\r\n", "\n").replace("\n ", "");
     let title = text.lines().find_map(|line| {
@@ -33,5 +33,5 @@ pub(crate) fn of_body(body: &[u8]) -> (String, String) {
         let name = name.split(';').next()?.to_ascii_uppercase();
         matches!(name.as_str(), "SUMMARY" | "FN").then_some(value)
     });
-    (String::new(), cut(&title.unwrap_or_default().replace("\\,", ",").replace("\\;", ";")))
+    (String::new(), truncate(&title.unwrap_or_default().replace("\\,", ",").replace("\\;", ";")))
 }

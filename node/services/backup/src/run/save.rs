@@ -7,23 +7,24 @@ use posthouse_store::{
     UidSet,
 };
 
-use super::{Run, label};
+use super::{BackupRun, label};
 use crate::{
-    Address, BackupError, Piece, Result, SavedFolder, SavedItem, SavedMailbox, Whose,
-    file::of_point::portions,
-    mailbox::{Changes, Index, Source},
+    BackupError, BlobAddress, FolderSegment, MailboxOwner, Result, SavedFolder, SavedItem,
+    SavedMailbox,
+    file::point_reader::batches,
+    mailbox_reader::{FolderChanges, MailboxReader, MailboxSnapshot},
     repository::{
-        pack::{Blob, PackId, Sort},
-        point::{MailboxList, TrailPart, each_once},
+        manifest::{AuditLogChunk, MailboxManifest, sorted_unique},
+        pack::{Blob, PackId, PackKind},
     },
 };
 
 /// The age after which stores have deleted a row of the mailbox audit log.
-const TRAIL: u64 = (posthouse_store::Trace::DAYS + 2) * 86_400_000;
+const AUDIT_LOG_RETENTION_MS: u64 = (posthouse_store::AuditRecord::RETENTION_DAYS + 2) * 86_400_000;
 
 /// The new and changed items of one folder segment.
 #[derive(Default)]
-struct News {
+struct SegmentChanges {
     items: Vec<MovedItem>,
     objects: Vec<ObjectRow>,
     emails: Vec<MovedEmail>,
@@ -31,55 +32,56 @@ struct News {
 
 /// The previous restore point is unreadable or inconsistent with the store, so the mailbox must be
 /// read in full.
-struct Unfit;
+struct BaselineMismatch;
 
 /// Returns a hash that stays the same as long as the mailbox is unchanged.
-fn print(state: &MailboxState, folders: &[&FolderState]) -> Result<[u8; 32]> {
+fn fingerprint(state: &MailboxState, folders: &[&FolderState]) -> Result<[u8; 32]> {
     let bytes = postcard::to_stdvec(&(state, folders)).map_err(BackupError::storage)?;
     Ok(*blake3::hash(&bytes).as_bytes())
 }
 
-impl Run<'_> {
+impl BackupRun<'_> {
     /// Saves a mailbox. Returns `None` if it does not exist.
-    pub(super) async fn save(
+    pub(super) async fn save_mailbox(
         &mut self,
-        source: &Source<'_>,
-        whose: &Whose,
-        before: Option<&SavedMailbox>,
+        source: &MailboxReader<'_>,
+        owner: &MailboxOwner,
+        previous: Option<&SavedMailbox>,
     ) -> Result<Option<SavedMailbox>> {
-        if let Some(before) = before {
-            let Some((state, folders)) = source.outline().await? else { return Ok(None) };
-            let now = print(&state, &folders.iter().collect::<Vec<_>>())?;
-            if before.print == Some(now) && !self.is_hurt(&before.packs) {
-                return Ok(Some(SavedMailbox { whose: whose.clone(), ..before.clone() }));
+        if let Some(previous) = previous {
+            let Some((state, folders)) = source.read_folders().await? else { return Ok(None) };
+            let now = fingerprint(&state, &folders.iter().collect::<Vec<_>>())?;
+            if previous.fingerprint == Some(now) && !self.has_damaged_pack(&previous.packs) {
+                return Ok(Some(SavedMailbox { owner: owner.clone(), ..previous.clone() }));
             }
-            if let Ok(folders) = self.read_list(before.list).await?
-                && let Ok(saved) = self.save_changes(source, whose, folders).await?
+            if let Ok(folders) = self.read_manifest(previous.manifest).await?
+                && let Ok(saved) = self.save_changes(source, owner, folders).await?
             {
                 return Ok(saved);
             }
         }
-        let saved = self.save_changes(source, whose, MailboxList::default()).await?;
-        saved.map_err(|Unfit| BackupError::unavailable("its lists contradict each other"))
+        let saved = self.save_changes(source, owner, MailboxManifest::default()).await?;
+        saved
+            .map_err(|BaselineMismatch| BackupError::unavailable("its lists contradict each other"))
     }
 
-    fn is_hurt(&self, packs: &[PackId]) -> bool {
-        packs.iter().any(|pack| self.hurt.contains(pack))
+    fn has_damaged_pack(&self, packs: &[PackId]) -> bool {
+        packs.iter().any(|pack| self.damaged.contains(pack))
     }
 
-    async fn read_list<T: serde::de::DeserializeOwned>(
+    async fn read_manifest<T: serde::de::DeserializeOwned>(
         &mut self,
-        list: Address,
-    ) -> Result<Result<T, Unfit>> {
-        match self.repository.read_list(list).await {
+        list: BlobAddress,
+    ) -> Result<Result<T, BaselineMismatch>> {
+        match self.repository.read_manifest(list).await {
             Ok(list) => Ok(Ok(list)),
-            Err(BackupError::Lost(_)) => {
+            Err(BackupError::MissingOrDamaged(_)) => {
                 // Otherwise an identical manifest would be deduplicated against the damaged one.
-                self.packer.known.forget(list.pack).await?;
-                if !self.hurt.contains(&list.pack) {
-                    self.repository.note_damage(list.pack);
+                self.packer.index.remove_pack(list.pack).await?;
+                if !self.damaged.contains(&list.pack) {
+                    self.repository.record_damage(list.pack);
                 }
-                Ok(Err(Unfit))
+                Ok(Err(BaselineMismatch))
             }
             Err(error) => Err(error),
         }
@@ -87,150 +89,166 @@ impl Run<'_> {
 
     async fn save_changes(
         &mut self,
-        source: &Source<'_>,
-        whose: &Whose,
-        MailboxList { folders: before, trail }: MailboxList,
-    ) -> Result<Result<Option<SavedMailbox>, Unfit>> {
-        let known = before.iter().map(|one| (one.state.folder.id, one.state.folder.clone()));
+        source: &MailboxReader<'_>,
+        owner: &MailboxOwner,
+        MailboxManifest { folders: previous, audit_log }: MailboxManifest,
+    ) -> Result<Result<Option<SavedMailbox>, BaselineMismatch>> {
+        let known = previous.iter().map(|one| (one.state.folder.id, one.state.folder.clone()));
         let known = known.collect();
-        let Some(Index { state, folders }) = source.index(&known).await? else {
+        let Some(MailboxSnapshot { state, folders }) = source.snapshot(&known).await? else {
             return Ok(Ok(None));
         };
-        let mut before: HashMap<_, _> =
-            before.into_iter().map(|one| (one.state.folder.id, one)).collect();
-        let (mut saved, mut is_all) = (Vec::new(), true);
+        let mut previous: HashMap<_, _> =
+            previous.into_iter().map(|one| (one.state.folder.id, one)).collect();
+        let (mut saved, mut is_complete) = (Vec::new(), true);
         for (state, changes) in folders {
             let is_new = changes.as_ref().is_some_and(|changes| changes.since.is_none());
-            let before = before.remove(&state.folder.id).filter(|_| !is_new);
-            let (properties, pieces) =
-                before.map(|one| (one.properties, one.pieces)).unwrap_or_default();
+            let previous = previous.remove(&state.folder.id).filter(|_| !is_new);
+            let (properties, segments) =
+                previous.map(|one| (one.properties, one.segments)).unwrap_or_default();
             let properties =
                 changes.as_ref().map_or(properties, |new| new.objects.properties.clone());
-            let Ok(pieces) =
-                self.save_folder(source, whose, &state.folder, changes, pieces).await?
+            let Ok(segments) =
+                self.save_folder(source, owner, &state.folder, changes, segments).await?
             else {
-                return Ok(Err(Unfit));
+                return Ok(Err(BaselineMismatch));
             };
-            let count: u32 = pieces.iter().map(|piece| piece.count).sum();
-            let bytes: u64 = pieces.iter().map(|piece| piece.bytes).sum();
+            let count: u32 = segments.iter().map(|segment| segment.count).sum();
+            let bytes: u64 = segments.iter().map(|segment| segment.bytes).sum();
             if (count, bytes) != (state.folder.exists, state.folder.size) {
                 if !is_new {
-                    return Ok(Err(Unfit));
+                    return Ok(Err(BaselineMismatch));
                 }
-                is_all = false;
+                is_complete = false;
             }
-            saved.push(SavedFolder { state, properties, pieces });
+            saved.push(SavedFolder { state, properties, segments });
         }
-        let trail = self.save_trail(source, trail).await?;
-        let whole = MailboxList { folders: saved, trail };
-        let (list, saved) = (self.packer.list(&whole).await?, &whole.folders);
-        let own = whole.trail.iter().map(|part| part.list.pack).chain([list.pack]);
-        let pieces = || saved.iter().flat_map(|folder| &folder.pieces);
-        let now = print(&state, &saved.iter().map(|one| &one.state).collect::<Vec<_>>())?;
+        let audit_log = self.save_audit_log(source, audit_log).await?;
+        let manifest = MailboxManifest { folders: saved, audit_log };
+        let (list, saved) = (self.packer.add_manifest(&manifest).await?, &manifest.folders);
+        let own = manifest.audit_log.iter().map(|part| part.manifest.pack).chain([list.pack]);
+        let segments = || saved.iter().flat_map(|folder| &folder.segments);
+        let now = fingerprint(&state, &saved.iter().map(|one| &one.state).collect::<Vec<_>>())?;
         Ok(Ok(Some(SavedMailbox {
             id: source.mailbox,
-            whose: whose.clone(),
-            messages: pieces().map(|piece| u64::from(piece.count)).sum(),
-            bytes: pieces().map(|piece| piece.bytes).sum(),
+            owner: owner.clone(),
+            messages: segments().map(|segment| u64::from(segment.count)).sum(),
+            bytes: segments().map(|segment| segment.bytes).sum(),
             state,
-            list,
-            print: is_all.then_some(now),
-            packs: each_once(pieces().flat_map(|one| one.packs.iter().copied()).chain(own)),
+            manifest: list,
+            fingerprint: is_complete.then_some(now),
+            packs: sorted_unique(segments().flat_map(|one| one.packs.iter().copied()).chain(own)),
         })))
     }
 
     /// Returns the unexpired chunks of the audit log, followed by newly saved ones.
-    async fn save_trail(
+    async fn save_audit_log(
         &mut self,
-        source: &Source<'_>,
-        mut parts: Vec<TrailPart>,
-    ) -> Result<Vec<TrailPart>> {
-        if parts.iter().any(|part| self.hurt.contains(&part.list.pack)) {
+        source: &MailboxReader<'_>,
+        mut parts: Vec<AuditLogChunk>,
+    ) -> Result<Vec<AuditLogChunk>> {
+        if parts.iter().any(|part| self.damaged.contains(&part.manifest.pack)) {
             parts.clear();
         }
         let (mut after, mut until) = (parts.last().map_or(0, |part| part.last.0), None);
-        parts.retain(|part| part.last.1.0.saturating_add(TRAIL) > self.order.start.at.0);
-        while let Some(rows) = source.trail(&mut after, &mut until).await? {
+        parts.retain(|part| {
+            part.last.1.0.saturating_add(AUDIT_LOG_RETENTION_MS) > self.options.header.at.0
+        });
+        while let Some(rows) = source.next_audit_rows(&mut after, &mut until).await? {
             let newest = rows.iter().map(|row| row.at).max().unwrap_or_default();
-            parts.push(TrailPart { list: self.packer.list(&rows).await?, last: (after, newest) });
+            parts.push(AuditLogChunk {
+                manifest: self.packer.add_manifest(&rows).await?,
+                last: (after, newest),
+            });
         }
         Ok(parts)
     }
 
     async fn save_folder(
         &mut self,
-        source: &Source<'_>,
-        whose: &Whose,
+        source: &MailboxReader<'_>,
+        owner: &MailboxOwner,
         folder: &Folder,
-        changes: Option<Changes>,
-        before: Vec<Piece>,
-    ) -> Result<Result<Vec<Piece>, Unfit>> {
-        let mut pieces: BTreeMap<_, _> = before.into_iter().map(|one| (one.span, one)).collect();
-        let mut news: BTreeMap<u32, News> = BTreeMap::new();
-        for piece in pieces.values().filter(|piece| self.is_hurt(&piece.packs)) {
-            news.entry(piece.span).or_default();
+        changes: Option<FolderChanges>,
+        previous: Vec<FolderSegment>,
+    ) -> Result<Result<Vec<FolderSegment>, BaselineMismatch>> {
+        let mut segments: BTreeMap<_, _> =
+            previous.into_iter().map(|one| (one.span, one)).collect();
+        let mut updates: BTreeMap<u32, SegmentChanges> = BTreeMap::new();
+        for segment in segments.values().filter(|segment| self.has_damaged_pack(&segment.packs)) {
+            updates.entry(segment.span).or_default();
         }
-        let mut there = None;
+        let mut existing = None;
         if let Some(changes) = changes {
             let mut counts: BTreeMap<u32, u32> = BTreeMap::new();
-            for uid in changes.there.iter() {
-                *counts.entry(Piece::of(uid)).or_default() += 1;
+            for uid in changes.existing.iter() {
+                *counts.entry(FolderSegment::span_of(uid)).or_default() += 1;
             }
-            pieces.retain(|span, _| counts.contains_key(span));
+            segments.retain(|span, _| counts.contains_key(span));
             // A changed item count is the only sign of a deletion.
-            for piece in
-                pieces.values().filter(|piece| counts.get(&piece.span) != Some(&piece.count))
+            for segment in segments
+                .values()
+                .filter(|segment| counts.get(&segment.span) != Some(&segment.count))
             {
-                news.entry(piece.span).or_default();
+                updates.entry(segment.span).or_default();
             }
-            let mut after = changes.beginning();
-            while let Some(emails) = source.emails(folder, &mut after).await? {
+            let mut after = changes.start_position();
+            while let Some(emails) = source.next_emails(folder, &mut after).await? {
                 for email in emails {
-                    news.entry(Piece::of(email.uid)).or_default().emails.push(email);
+                    updates
+                        .entry(FolderSegment::span_of(email.uid))
+                        .or_default()
+                        .emails
+                        .push(email);
                 }
             }
             for item in changes.items.into_values() {
-                news.entry(Piece::of(item.uid)).or_default().items.push(item);
+                updates.entry(FolderSegment::span_of(item.uid)).or_default().items.push(item);
             }
             for row in changes.objects.rows {
-                news.entry(Piece::of(row.uid)).or_default().objects.push(row);
+                updates.entry(FolderSegment::span_of(row.uid)).or_default().objects.push(row);
             }
-            there = Some(changes.there);
+            existing = Some(changes.existing);
         }
-        for (span, news) in news {
-            let mut old: Vec<SavedItem> = match pieces.remove(&span) {
-                Some(piece) => match self.read_list(piece.list).await? {
+        for (span, updates) in updates {
+            let mut old: Vec<SavedItem> = match segments.remove(&span) {
+                Some(segment) => match self.read_manifest(segment.manifest).await? {
                     Ok(items) => items,
-                    Err(unfit) => return Ok(Err(unfit)),
+                    Err(mismatch) => return Ok(Err(mismatch)),
                 },
                 None => Vec::new(),
             };
-            old.retain(|one| there.as_ref().is_none_or(|there| there.contains(one.item.uid)));
-            let items = self.save_items(source, whose, folder, old, news).await?;
+            old.retain(|one| {
+                existing.as_ref().is_none_or(|existing| existing.contains(one.item.uid))
+            });
+            let items = self.save_items(source, owner, folder, old, updates).await?;
             if !items.is_empty() {
-                let list = self.packer.list(&items).await?;
-                let packs = each_once(items.iter().map(|one| one.pack).chain([list.pack]));
+                let manifest = self.packer.add_manifest(&items).await?;
+                let packs = sorted_unique(items.iter().map(|one| one.pack).chain([manifest.pack]));
                 let bytes = items.iter().map(|one| u64::from(one.item.size)).sum();
-                pieces.insert(span, Piece { span, count: items.len() as u32, bytes, list, packs });
+                segments.insert(
+                    span,
+                    FolderSegment { span, count: items.len() as u32, bytes, manifest, packs },
+                );
             }
         }
-        Ok(Ok(pieces.into_values().collect()))
+        Ok(Ok(segments.into_values().collect()))
     }
 
     /// Returns the current items of a segment after storing their bodies in packs. Items that were
     /// deleted in the meantime are omitted.
     async fn save_items(
         &mut self,
-        source: &Source<'_>,
-        whose: &Whose,
+        source: &MailboxReader<'_>,
+        owner: &MailboxOwner,
         folder: &Folder,
         old: Vec<SavedItem>,
-        news: News,
+        updates: SegmentChanges,
     ) -> Result<Vec<SavedItem>> {
         let mut all: BTreeMap<Uid, SavedItem> =
             old.into_iter().map(|one| (one.item.uid, one)).collect();
         let mut new = BTreeSet::new();
-        for item in news.items {
+        for item in updates.items {
             match all.get_mut(&item.uid).filter(|old| old.item.body == item.body) {
                 Some(old) => old.item = item,
                 None => {
@@ -243,56 +261,58 @@ impl Run<'_> {
                 }
             }
         }
-        for row in news.objects {
+        for row in updates.objects {
             all.entry(row.uid).and_modify(|one| one.object = Some(row));
         }
-        for email in news.emails {
+        for email in updates.emails {
             all.entry(email.uid).and_modify(|one| one.email = Some(email));
         }
         let envelopes = match folder.purpose.is_mail() && !new.is_empty() {
             true => source.envelopes(folder.id, UidSet::from_uids(new.iter().copied())).await,
             false => HashMap::new(),
         };
-        let is_open =
-            |one: &&SavedItem| new.contains(&one.item.uid) || self.hurt.contains(&one.pack);
-        let open: Vec<_> = all.values().filter(is_open).map(|one| one.item.clone()).collect();
-        let mut found = self.packer.find(open.iter().map(|item| item.body).collect()).await?;
-        for some in portions(&open, |item| item.size) {
+        let needs_body =
+            |one: &&SavedItem| new.contains(&one.item.uid) || self.damaged.contains(&one.pack);
+        let pending: Vec<_> = all.values().filter(needs_body).map(|one| one.item.clone()).collect();
+        let mut found = self.packer.find(pending.iter().map(|item| item.body).collect()).await?;
+        for batch in batches(&pending, |item| item.size) {
             // Recoverable items cannot be browsed in a restore point, so they need no label.
-            let is_shown = folder.purpose != FolderUse::Bin;
+            let is_browsable = folder.purpose != FolderUse::Recovery;
             let lacks_label =
-                |uid: Uid| is_shown && new.contains(&uid) && !envelopes.contains_key(&uid);
+                |uid: Uid| is_browsable && new.contains(&uid) && !envelopes.contains_key(&uid);
             let wanted =
-                some.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
+                batch.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
             let wanted: HashSet<BodyHash> = wanted.map(|item| item.body).collect();
             let (bodies, damaged) = source.bodies(&wanted).await?;
             if let Some(error) = damaged {
-                self.miss(&format!("{}, {}: {error}", whose.shown(), folder.name));
+                self.report_skipped(&format!("{}, {}: {error}", owner.label(), folder.name));
             }
             self.count_read(bodies.values().map(|body| body.0.len() as u64).sum());
-            let mut mended: BTreeMap<PackId, Vec<Blob>> = BTreeMap::new();
-            for MovedItem { uid, body: hash, .. } in some {
+            let mut repaired: BTreeMap<PackId, Vec<Blob>> = BTreeMap::new();
+            for MovedItem { uid, body: hash, .. } in batch {
                 let Some(one) = all.get_mut(uid) else { continue };
                 let body = bodies.get(hash).map(|body| body.0.clone());
                 if new.contains(uid) {
-                    let label = envelopes.get(uid).map(label::of_envelope);
-                    let label = label.or_else(|| body.as_deref().map(label::of_body));
+                    let label = envelopes.get(uid).map(label::from_envelope);
+                    let label = label.or_else(|| body.as_deref().map(label::from_body));
                     (one.from, one.subject) = label.unwrap_or_default();
                 }
                 match (found.get(hash), body) {
                     (Some(pack), _) => one.pack = *pack,
                     (None, Some(body)) => {
                         match new.contains(uid) {
-                            true => one.pack = self.packer.add(Sort::Bodies, *hash, body).await?,
-                            false => mended.entry(one.pack).or_default().push((*hash, body)),
+                            true => {
+                                one.pack = self.packer.add(PackKind::Bodies, *hash, body).await?
+                            }
+                            false => repaired.entry(one.pack).or_default().push((*hash, body)),
                         }
                         found.insert(*hash, one.pack);
                     }
                     (None, None) => drop(all.remove(uid)),
                 }
             }
-            for (pack, blobs) in mended {
-                self.packer.send(pack, blobs).await?;
+            for (pack, blobs) in repaired {
+                self.packer.start_upload(pack, blobs).await?;
             }
         }
         Ok(all.into_values().collect())

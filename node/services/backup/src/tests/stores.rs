@@ -2,21 +2,25 @@
 
 use std::sync::Arc;
 
-use posthouse_cluster::{GroupId, NodeId, network::Alone};
+use posthouse_cluster::{GroupId, NodeId, network::NoNetwork};
 use posthouse_store::{
-    Arriving, DeliveryId, Entry, Envelope, LocalRecipient, Locate, Message, Party, Response, Store,
-    StoreOptions, Stores,
+    ArchiveEnvelope, ArchiveParty, DeliveryId, Envelope, IncomingMessage, LocalRecipient, Message,
+    Response, Store, StoreLocator, StoreOptions, Stores,
 };
 
 use super::*;
-use crate::{Holder, file::Restore};
+use crate::{OwnerKind, file::FullRestore};
 
 /// Places Ben in the second store and archives all mail.
-struct Two(posthouse_directory::Directory);
+struct TwoStoreLocator(posthouse_directory::Directory);
 
-impl Locate for Two {
+impl StoreLocator for TwoStoreLocator {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
-        GroupId(if self.0.login("ben").is_some_and(|ben| ben.id.0 == mailbox.0) { 2 } else { 1 })
+        GroupId(if self.0.user_by_login("ben").is_some_and(|ben| ben.id.0 == mailbox.0) {
+            2
+        } else {
+            1
+        })
     }
 
     fn replicas(&self, _: GroupId) -> Vec<NodeId> {
@@ -31,19 +35,29 @@ impl Locate for Two {
         posthouse_cluster::LEVEL
     }
 
-    fn archives(&self) -> bool {
+    fn is_archiving_enabled(&self) -> bool {
         true
     }
 
-    fn entry(&self, _: &Arriving<'_>) -> Option<Entry> {
-        let (ways, recipients, signed_on, client, author, subject) = Default::default();
+    fn archive_envelope(&self, _: &IncomingMessage<'_>) -> Option<ArchiveEnvelope> {
+        let (matched_scopes, recipients, authenticated, client, author, subject) =
+            Default::default();
         let (delivery, sender) =
-            (DeliveryId(rand::random()), Party { address: String::new(), account: None });
-        Some(Entry { delivery, ways, sender, recipients, signed_on, client, author, subject })
+            (DeliveryId(rand::random()), ArchiveParty { address: String::new(), account: None });
+        Some(ArchiveEnvelope {
+            delivery,
+            matched_scopes,
+            sender,
+            recipients,
+            authenticated,
+            client,
+            author,
+            subject,
+        })
     }
 }
 
-async fn deliver(parts: &Parts, mailbox: MailboxId, subject: &str) {
+async fn deliver(parts: &NodeState, mailbox: MailboxId, subject: &str) {
     let (sender, envelope_id, return_full, eight_bit, utf8) = Default::default();
     let request = Request::Deliver {
         envelope: Envelope { sender, envelope_id, return_full, eight_bit, utf8 },
@@ -51,14 +65,14 @@ async fn deliver(parts: &Parts, mailbox: MailboxId, subject: &str) {
         relay: Vec::new(),
         message: Message(format!("Subject: {subject}\r\n\r\ntext").into()),
     };
-    let answer = parts.stores.request_in(parts.stores.store_of(mailbox), request).await.unwrap();
-    assert!(!matches!(answer, Response::Refused(_)), "{answer:?}");
+    let response = parts.stores.request_in(parts.stores.store_of(mailbox), request).await.unwrap();
+    assert!(!matches!(response, Response::Refused(_)), "{response:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_archive_comes_along_and_a_store_that_is_away_costs_no_other_its_backup() {
+async fn backup_includes_archive_and_tolerates_an_unavailable_store() {
     let folder = tempfile::tempdir().unwrap();
-    let (node, mut parts) = open(folder.path(), 1, 1).await;
+    let (node, mut parts) = open_node(folder.path(), 1, 1).await;
     let options = StoreOptions {
         group: GroupId(2),
         folder: folder.path().join("2"),
@@ -66,50 +80,53 @@ async fn the_archive_comes_along_and_a_store_that_is_away_costs_no_other_its_bac
         readers: 1,
     };
     let second = Store::open(&node, options).await.unwrap();
-    let stores =
-        Stores::new(parts.env.clone(), Arc::new(Alone), Arc::new(Two(parts.directory.clone())));
+    let stores = Stores::new(
+        parts.env.clone(),
+        Arc::new(NoNetwork),
+        Arc::new(TwoStoreLocator(parts.directory.clone())),
+    );
     stores.add(parts.stores.local().remove(0));
     stores.add(second.clone());
     parts.stores = stores;
-    let mut world = World::on(folder, node, parts).await;
-    let (anna, ben) = (world.user("anna").await, world.user("ben").await);
-    deliver(&world.parts, anna, "one").await;
-    deliver(&world.parts, ben, "two").await;
-    let (first, then) = (world.back_up().await, live(&world.parts).await);
-    let point = world.repository().point(first).await.unwrap();
-    let volumes = point.mailboxes.iter().filter(|one| one.whose.holder == Holder::Archive);
+    let mut fixture = BackupFixture::on_node(folder, node, parts).await;
+    let (anna, ben) = (fixture.user("anna").await, fixture.user("ben").await);
+    deliver(&fixture.parts, anna, "one").await;
+    deliver(&fixture.parts, ben, "two").await;
+    let (first, then) = (fixture.back_up().await, live_items(&fixture.parts).await);
+    let point = fixture.repository().point(first).await.unwrap();
+    let volumes = point.mailboxes.iter().filter(|one| one.owner.kind == OwnerKind::Archive);
     assert_eq!(
         volumes.map(|one| one.messages).collect::<Vec<_>>(),
         [2, 2],
         "a message and its record each"
     );
-    assert!(world.rehearse().await.passed);
+    assert!(fixture.run_restore_test().await.passed);
     let home = tempfile::tempdir().unwrap();
-    let mut restore = Restore::of_point(&world.repository(), None).await.unwrap();
-    assert_eq!(live(&restored(&mut restore, home.path()).await.1).await, then);
+    let mut restore = FullRestore::from_point(&fixture.repository(), None).await.unwrap();
+    assert_eq!(live_items(&restore_node(&mut restore, home.path()).await.1).await, then);
 
-    world.append(anna, "INBOX", "meanwhile", 10).await;
-    let now = live(&world.parts).await;
-    world.parts.stores.remove(GroupId(2));
-    world.runner.parts.stores = world.parts.stores.patient(std::time::Duration::ZERO);
-    world.hurry.store(true, std::sync::atomic::Ordering::Relaxed);
-    let report = world.try_to_back_up().await;
+    fixture.append(anna, "INBOX", "meanwhile", 10).await;
+    let now = live_items(&fixture.parts).await;
+    fixture.parts.stores.remove(GroupId(2));
+    fixture.runner.parts.stores = fixture.parts.stores.with_timeout(std::time::Duration::ZERO);
+    fixture.fast_forward.store(true, std::sync::atomic::Ordering::Relaxed);
+    let report = fixture.try_to_back_up().await;
     let point = report.point.unwrap();
     assert!(
         !point.complete && report.missed[0].starts_with("ben@example.test"),
         "{:?}",
         report.missed
     );
-    assert_eq!(saved(&world.repository(), point.id).await, now);
-    let view = world.view();
+    assert_eq!(saved_items(&fixture.repository(), point.id).await, now);
+    let view = fixture.view();
     assert_eq!(
-        (view.last_good.unwrap().id, view.troubles[0].title.as_str()),
+        (view.last_good.unwrap().id, view.alerts[0].title.as_str()),
         (first, "A backup lacks something")
     );
 
-    world.hurry.store(false, std::sync::atomic::Ordering::Relaxed);
-    world.runner.parts.stores = world.parts.stores.clone();
-    world.parts.stores.add(second);
-    world.pass(DAY / 6);
-    assert_eq!((world.runner.look().await, world.view().troubles), (1, Vec::new()));
+    fixture.fast_forward.store(false, std::sync::atomic::Ordering::Relaxed);
+    fixture.runner.parts.stores = fixture.parts.stores.clone();
+    fixture.parts.stores.add(second);
+    fixture.advance_clock(DAY / 6);
+    assert_eq!((fixture.runner.run_due_jobs().await, fixture.view().alerts), (1, Vec::new()));
 }

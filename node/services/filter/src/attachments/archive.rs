@@ -4,28 +4,38 @@ use std::io::{Cursor, Read};
 
 use ::zip::ZipArchive;
 
-use super::{Kind, Look, names, office, within};
+use super::{AttachmentKind, Inspector, file_names, nested_name, office};
 
 /// Maximum size of an unpacked file, and maximum compression ratio.
-const MAX_FILE: u64 = 64 << 20;
+const MAX_FILE_SIZE: u64 = 64 << 20;
 const MAX_RATIO: u64 = 200;
 
 /// Inspects every file in a ZIP archive. Returns the class of the archive itself.
-pub(super) fn zip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
-    let Ok(mut archive) = ZipArchive::new(Cursor::new(bytes)) else { return Kind::Unchecked };
-    let mut worst = Kind::Other;
+pub(super) fn inspect_zip(
+    inspector: &mut Inspector,
+    name: &str,
+    bytes: &[u8],
+    depth: usize,
+) -> AttachmentKind {
+    let Ok(mut archive) = ZipArchive::new(Cursor::new(bytes)) else {
+        return AttachmentKind::Unchecked;
+    };
+    let mut worst = AttachmentKind::Other;
     let is_office = archive.file_names_raw().any(|name| name == b"[Content_Types].xml");
     for index in 0..archive.len() {
-        if std::time::Instant::now() > look.until || index > super::MAX_FILES {
-            return worst.max(Kind::Unchecked);
+        if std::time::Instant::now() > inspector.deadline || index > super::MAX_FILES {
+            return worst.max(AttachmentKind::Unchecked);
         }
         let Ok(mut file) = archive.by_index_raw(index) else {
-            worst = worst.max(Kind::Unchecked);
+            worst = worst.max(AttachmentKind::Unchecked);
             continue;
         };
         let inner = String::from_utf8_lossy(file.name_raw()).into_owned();
-        if is_office && office::is_part(&inner) && names::kind(&inner) != Kind::Program {
-            worst = worst.max(office::part(&inner));
+        if is_office
+            && office::is_ooxml_part(&inner)
+            && file_names::classify(&inner) != AttachmentKind::Executable
+        {
+            worst = worst.max(office::classify_part(&inner));
             continue;
         }
         if inner.ends_with('/') {
@@ -33,38 +43,54 @@ pub(super) fn zip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
         }
         if file.encrypted() {
             // File names are readable even if the content is encrypted.
-            look.found(&within(name, &inner), names::kind(&inner));
-            worst = worst.max(Kind::Encrypted);
+            inspector.record(&nested_name(name, &inner), file_names::classify(&inner));
+            worst = worst.max(AttachmentKind::Encrypted);
             continue;
         }
         let _ = file.read(&mut []);
         drop(file);
         let unpacked = archive.by_index(index).ok().and_then(|file| {
-            let most = MAX_FILE.min(file.compressed_size().saturating_mul(MAX_RATIO).max(1 << 20));
-            read(file, most)
+            let limit =
+                MAX_FILE_SIZE.min(file.compressed_size().saturating_mul(MAX_RATIO).max(1 << 20));
+            read_limited(file, limit)
         });
-        match unpacked.filter(|bytes| look.afford(bytes.len()).is_some()) {
-            Some(bytes) => look.file(&within(name, &inner), &bytes, Kind::Other, depth + 1),
-            None => worst = worst.max(Kind::Unchecked).max(names::kind(&inner)),
+        match unpacked.filter(|bytes| inspector.charge(bytes.len()).is_some()) {
+            Some(bytes) => inspector.inspect_file(
+                &nested_name(name, &inner),
+                &bytes,
+                AttachmentKind::Other,
+                depth + 1,
+            ),
+            None => worst = worst.max(AttachmentKind::Unchecked).max(file_names::classify(&inner)),
         }
     }
     worst
 }
 
 /// Inspects the single file in a gzip stream. Its name is that of the stream without the extension.
-pub(super) fn gzip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
-    let most = MAX_FILE.min((bytes.len() as u64).saturating_mul(MAX_RATIO).max(1 << 20));
-    let unpacked = read(flate2::read::MultiGzDecoder::new(bytes), most);
-    let Some(unpacked) = unpacked.filter(|bytes| look.afford(bytes.len()).is_some()) else {
-        return Kind::Unchecked;
+pub(super) fn inspect_gzip(
+    inspector: &mut Inspector,
+    name: &str,
+    bytes: &[u8],
+    depth: usize,
+) -> AttachmentKind {
+    let limit = MAX_FILE_SIZE.min((bytes.len() as u64).saturating_mul(MAX_RATIO).max(1 << 20));
+    let unpacked = read_limited(flate2::read::MultiGzDecoder::new(bytes), limit);
+    let Some(unpacked) = unpacked.filter(|bytes| inspector.charge(bytes.len()).is_some()) else {
+        return AttachmentKind::Unchecked;
     };
     let inner = name.strip_suffix(".gz").or_else(|| name.strip_suffix(".tgz")).unwrap_or(name);
-    look.file(inner, &unpacked, Kind::Other, depth + 1);
-    Kind::Other
+    inspector.inspect_file(inner, &unpacked, AttachmentKind::Other, depth + 1);
+    AttachmentKind::Other
 }
 
 /// Inspects every file in a tar archive (POSIX.1-2017, pax, *ustar Interchange Format*).
-pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
+pub(super) fn inspect_tar(
+    inspector: &mut Inspector,
+    name: &str,
+    bytes: &[u8],
+    depth: usize,
+) -> AttachmentKind {
     const BLOCK: usize = 512;
     let (mut at, mut long_name) = (0, None);
     while let Some(header) =
@@ -75,10 +101,12 @@ pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
             let end = field.iter().position(|byte| *byte == 0).unwrap_or(field.len());
             String::from_utf8_lossy(field.get(..end).unwrap_or_default()).trim().to_owned()
         };
-        let Ok(size) = usize::from_str_radix(&text(124..136), 8) else { return Kind::Unchecked };
+        let Ok(size) = usize::from_str_radix(&text(124..136), 8) else {
+            return AttachmentKind::Unchecked;
+        };
         let start = at + BLOCK;
         let Some(file) = start.checked_add(size).and_then(|end| bytes.get(start..end)) else {
-            return Kind::Unchecked;
+            return AttachmentKind::Unchecked;
         };
         match header.get(156) {
             // GNU tar and pax store a long name in an entry before the file.
@@ -92,17 +120,22 @@ pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
             Some(b'1'..=b'6' | b'g' | b'K') => long_name = None,
             _ => {
                 let inner = long_name.take().unwrap_or_else(|| text(0..100));
-                look.file(&within(name, &inner), file, Kind::Other, depth + 1);
+                inspector.inspect_file(
+                    &nested_name(name, &inner),
+                    file,
+                    AttachmentKind::Other,
+                    depth + 1,
+                );
             }
         }
         at = start + size.next_multiple_of(BLOCK);
     }
-    Kind::Other
+    AttachmentKind::Other
 }
 
 /// Reads the whole file. Returns `None` if it is unreadable or longer than `limit` bytes.
-fn read(file: impl Read, most: u64) -> Option<Vec<u8>> {
+fn read_limited(file: impl Read, limit: u64) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
-    file.take(most + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() as u64 <= most).then_some(bytes)
+    file.take(limit + 1).read_to_end(&mut bytes).ok()?;
+    (bytes.len() as u64 <= limit).then_some(bytes)
 }

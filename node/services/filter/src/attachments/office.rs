@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use super::{Kind, Look, MAX_FILES, within};
+use super::{AttachmentKind, Inspector, MAX_FILES, nested_name};
 
 /// Maximum number of entries that are inspected in one compound file.
 const MAX_ENTRIES: usize = 10_000;
@@ -23,7 +23,7 @@ const OLE_PACKAGE: &str = "Package";
 /// Returns whether the name is that of a standard part of an Office Open XML document. Any archive
 /// can contain such parts, so all other entries, and embedded objects, are inspected like ordinary
 /// files.
-pub(super) fn is_part(name: &str) -> bool {
+pub(super) fn is_ooxml_part(name: &str) -> bool {
     const FOLDERS: &[&str] =
         &["_rels/", "customxml/", "docprops/", "ppt/", "visio/", "word/", "xl/"];
     let name = name.to_ascii_lowercase();
@@ -34,25 +34,32 @@ pub(super) fn is_part(name: &str) -> bool {
 }
 
 /// Classifies a part of an Office Open XML document by its name (ECMA-376 part 2).
-pub(super) fn part(name: &str) -> Kind {
+pub(super) fn classify_part(name: &str) -> AttachmentKind {
     let last = name.rsplit('/').next().unwrap_or(name).to_ascii_lowercase();
     match last.as_str() {
-        "vbaproject.bin" | "vbadata.xml" => Kind::Macros,
-        _ if name.to_ascii_lowercase().contains("/macrosheets/") => Kind::Macros,
-        _ => Kind::Other,
+        "vbaproject.bin" | "vbadata.xml" => AttachmentKind::Macros,
+        _ if name.to_ascii_lowercase().contains("/macrosheets/") => AttachmentKind::Macros,
+        _ => AttachmentKind::Other,
     }
 }
 
 /// Inspects a compound file (MS-CFB): an Office file from before 2007, or a newer one with a
 /// password (MS-OFFCRYPTO §2.3.4). Embedded objects and the attachments of an Outlook message are
 /// checked like any other file.
-pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
-    let Ok(mut file) = cfb::CompoundFile::open(Cursor::new(bytes)) else { return Kind::Unchecked };
-    let mut worst = Kind::Other;
+pub(super) fn inspect_compound(
+    inspector: &mut Inspector,
+    name: &str,
+    bytes: &[u8],
+    depth: usize,
+) -> AttachmentKind {
+    let Ok(mut file) = cfb::CompoundFile::open(Cursor::new(bytes)) else {
+        return AttachmentKind::Unchecked;
+    };
+    let mut worst = AttachmentKind::Other;
     let mut attachments = Vec::new();
     for (index, entry) in file.walk().enumerate() {
         if index >= MAX_ENTRIES || attachments.len() > MAX_FILES {
-            worst = worst.max(Kind::Unchecked);
+            worst = worst.max(AttachmentKind::Unchecked);
             break;
         }
         let streams = [ATTACHMENT_DATA, OLE_NATIVE, OLE_PACKAGE];
@@ -60,22 +67,22 @@ pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) 
             attachments.push(entry.path().to_owned());
         }
         worst = worst.max(match entry.name() {
-            "EncryptedPackage" | "EncryptionInfo" => Kind::Encrypted,
+            "EncryptedPackage" | "EncryptionInfo" => AttachmentKind::Encrypted,
             // This is the storage of a VBA project (MS-OVBA §2.2.1).
             "VBA" | "_VBA_PROJECT_CUR" | "_VBA_PROJECT"
                 if entry.path().components().count() > 1 =>
             {
-                Kind::Macros
+                AttachmentKind::Macros
             }
-            _ => Kind::Other,
+            _ => AttachmentKind::Other,
         });
     }
     for path in attachments {
         let mut read = |path: &Path| {
             let mut content = Vec::new();
-            let limit = look.bytes.min(bytes.len() as u64) + 1;
+            let limit = inspector.bytes_left.min(bytes.len() as u64) + 1;
             file.open_stream(path).ok()?.take(limit).read_to_end(&mut content).ok()?;
-            look.afford(content.len()).map(|()| content)
+            inspector.charge(content.len()).map(|()| content)
         };
         let wide = read(&path.with_file_name(ATTACHMENT_NAME)).map(|name| {
             let units = name.as_chunks::<2>().0.iter().map(|unit| u16::from_le_bytes(*unit));
@@ -85,11 +92,16 @@ pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) 
             let name = read(&path.with_file_name(ATTACHMENT_NAME_8BIT))?;
             Some(String::from_utf8_lossy(&name).into_owned())
         });
-        let Some(content) = read(&path) else { return worst.max(Kind::Unchecked) };
+        let Some(content) = read(&path) else { return worst.max(AttachmentKind::Unchecked) };
         let is_native = path.file_name().is_some_and(|last| last.eq_ignore_ascii_case(OLE_NATIVE));
         let packaged = is_native.then(|| packaged_file(&content)).flatten();
         let (inner, content) = packaged.unwrap_or((inner.unwrap_or_default(), &content));
-        look.file(&within(name, &inner), content, Kind::Other, depth + 1);
+        inspector.inspect_file(
+            &nested_name(name, &inner),
+            content,
+            AttachmentKind::Other,
+            depth + 1,
+        );
     }
     worst
 }

@@ -13,7 +13,7 @@ fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
     writer.finish().unwrap().into_inner()
 }
 
-fn encoded(bytes: &[u8]) -> String {
+fn encode_base64(bytes: &[u8]) -> String {
     const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut out = String::new();
     for three in bytes.chunks(3) {
@@ -27,21 +27,24 @@ fn encoded(bytes: &[u8]) -> String {
     out
 }
 
-fn mail(name: &str, bytes: &[u8]) -> String {
+fn message_with_attachment(name: &str, bytes: &[u8]) -> String {
     format!(
         "From: a@b.test\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=x\r\n\r\n--x\r\n\r\nsee there\r\n--x\r\n\
          Content-Type: application/octet-stream\r\nContent-Disposition: attachment; filename=\"{name}\"\r\n\
          Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--x--\r\n",
-        encoded(bytes)
+        encode_base64(bytes)
     )
 }
 
-fn found(name: &str, bytes: &[u8]) -> Vec<(String, Kind)> {
-    look(mail(name, bytes).as_bytes()).into_iter().map(|file| (file.name, file.kind)).collect()
+fn classify_attachment(name: &str, bytes: &[u8]) -> Vec<(String, AttachmentKind)> {
+    inspect(message_with_attachment(name, bytes).as_bytes())
+        .into_iter()
+        .map(|file| (file.name, file.kind))
+        .collect()
 }
 
 #[test]
-fn files_are_known_by_their_content_at_any_depth() {
+fn files_are_classified_by_content_in_nested_archives() {
     let program = b"MZ\x90\0 a program";
     let inner = zipped(&[("letter.pdf", program)]);
     let deep = (0..8).fold(program.to_vec(), |bytes, _| zipped(&[("x", &bytes)]));
@@ -49,51 +52,62 @@ fn files_are_known_by_their_content_at_any_depth() {
     let plain = zipped(&[("[Content_Types].xml", b""), ("word/document.xml", b"x")]);
     for (name, bytes, want) in [
         ("text.txt", b"hello".to_vec(), vec![]),
-        ("letter.pdf", program.to_vec(), vec![("letter.pdf", Kind::Program)]),
-        ("setup.exe", b"text".to_vec(), vec![("setup.exe", Kind::Program)]),
-        ("a.zip", inner.clone(), vec![("a.zip: letter.pdf", Kind::Program)]),
-        ("b.zip", zipped(&[("a.zip", &inner)]), vec![("b.zip: a.zip: letter.pdf", Kind::Program)]),
-        ("letter.docx", macros, vec![("letter.docx", Kind::Macros)]),
+        ("letter.pdf", program.to_vec(), vec![("letter.pdf", AttachmentKind::Executable)]),
+        ("setup.exe", b"text".to_vec(), vec![("setup.exe", AttachmentKind::Executable)]),
+        ("a.zip", inner.clone(), vec![("a.zip: letter.pdf", AttachmentKind::Executable)]),
+        (
+            "b.zip",
+            zipped(&[("a.zip", &inner)]),
+            vec![("b.zip: a.zip: letter.pdf", AttachmentKind::Executable)],
+        ),
+        ("letter.docx", macros, vec![("letter.docx", AttachmentKind::Macros)]),
         ("letter.docx", plain, vec![]),
         (
             "letter.zip",
             zipped(&[("[Content_Types].xml", b""), ("letter.pdf", program), ("word/a.exe", b"x")]),
             vec![
-                ("letter.zip: letter.pdf", Kind::Program),
-                ("letter.zip: word/a.exe", Kind::Program),
+                ("letter.zip: letter.pdf", AttachmentKind::Executable),
+                ("letter.zip: word/a.exe", AttachmentKind::Executable),
             ],
         ),
         (
             "form.bin",
             b"\xef\xbb\xbf <!DOCTYPE html><form>".to_vec(),
-            vec![("form.bin", Kind::Page)],
+            vec![("form.bin", AttachmentKind::Html)],
         ),
-        ("a.rar", b"Rar!\x1a\x07\x01\0".to_vec(), vec![("a.rar", Kind::Unchecked)]),
-        ("cut.zip", inner[..30].to_vec(), vec![("cut.zip", Kind::Unchecked)]),
+        ("a.rar", b"Rar!\x1a\x07\x01\0".to_vec(), vec![("a.rar", AttachmentKind::Unchecked)]),
+        ("cut.zip", inner[..30].to_vec(), vec![("cut.zip", AttachmentKind::Unchecked)]),
     ] {
-        let got = found(name, &bytes);
+        let got = classify_attachment(name, &bytes);
         let got: Vec<_> = got.iter().map(|(name, kind)| (name.as_str(), *kind)).collect();
         assert_eq!(got, want, "{name}");
     }
-    let deep = found("deep.zip", &deep);
-    assert_eq!(deep.last().map(|(_, kind)| *kind), Some(Kind::Unchecked), "{deep:?}");
+    let deep = classify_attachment("deep.zip", &deep);
+    assert_eq!(deep.last().map(|(_, kind)| *kind), Some(AttachmentKind::Unchecked), "{deep:?}");
 }
 
 #[test]
-fn what_unpacks_to_too_much_is_not_unpacked() {
+fn archive_bombs_are_reported_as_unchecked() {
     let began = Instant::now();
     let zeros = vec![0; 70 << 20];
     let bomb = zipped(&[("zeros", &zeros)]);
     assert!(bomb.len() < 100_000);
-    assert_eq!(found("bomb.zip", &bomb), [("bomb.zip".to_owned(), Kind::Unchecked)]);
+    assert_eq!(
+        classify_attachment("bomb.zip", &bomb),
+        [("bomb.zip".to_owned(), AttachmentKind::Unchecked)]
+    );
     let many: Vec<_> = (0..3_000).map(|number| format!("{number}.txt")).collect();
     let many: Vec<(&str, &[u8])> = many.iter().map(|name| (name.as_str(), &b"x"[..])).collect();
-    assert!(found("many.zip", &zipped(&many)).iter().any(|(_, kind)| *kind == Kind::Unchecked));
+    assert!(
+        classify_attachment("many.zip", &zipped(&many))
+            .iter()
+            .any(|(_, kind)| *kind == AttachmentKind::Unchecked)
+    );
     assert!(began.elapsed() < MAX_TIME * 4);
 }
 
 #[test]
-fn winmail_dat_is_looked_into() {
+fn files_in_winmail_dat_are_checked() {
     let attribute = |id: u32, value: &[u8]| {
         let length = (value.len() as u32).to_le_bytes();
         [&[2][..], &id.to_le_bytes(), &length, value, &[0, 0]].concat()
@@ -108,15 +122,15 @@ fn winmail_dat_is_looked_into() {
         attribute(0x0006_800f, b"text"),
     ];
     let whole = parts.concat();
-    let program = ("winmail.dat: letter.pdf".to_owned(), Kind::Program);
-    assert_eq!(found("winmail.dat", &whole), [program]);
+    let program = ("winmail.dat: letter.pdf".to_owned(), AttachmentKind::Executable);
+    assert_eq!(classify_attachment("winmail.dat", &whole), [program]);
     for length in 0..whole.len() {
-        found("winmail.dat", &whole[..length]);
+        classify_attachment("winmail.dat", &whole[..length]);
     }
 }
 
 #[test]
-fn base64_is_read_as_programs_read_it() {
+fn base64_is_decoded_leniently() {
     for (text, want) in
         [("aGk=", "hi"), ("a G\r\nk", "hi"), ("aGk=aGk=", "hihi"), ("!!", ""), ("aGkx", "hi1")]
     {
@@ -124,7 +138,7 @@ fn base64_is_read_as_programs_read_it() {
     }
 }
 
-const PROGRAM: &str = "Content-Disposition: attachment; filename=\"setup.exe\"\r\n\r\nx";
+const EXECUTABLE_PART: &str = "Content-Disposition: attachment; filename=\"setup.exe\"\r\n\r\nx";
 
 fn multipart(boundary: usize, before: &str, last: &str) -> String {
     let before = before.replace("--\r\n", &format!("--b{boundary}\r\n"));
@@ -135,18 +149,21 @@ fn multipart(boundary: usize, before: &str, last: &str) -> String {
 }
 
 #[test]
-fn a_part_that_the_parser_skips_counts_as_not_checked() {
-    let behind = |parts: usize| multipart(0, &"--\r\n\r\n\r\n".repeat(parts), PROGRAM);
-    let below =
-        |levels| (0..levels).fold(PROGRAM.to_owned(), |inner, at| multipart(at, "", &inner));
-    let forwarded = |levels| "Content-Type: message/rfc822\r\n\r\n".repeat(levels) + PROGRAM;
-    let padded = |padding: String| PROGRAM.replace("attachment;", &format!("attachment;{padding}"));
+fn parts_that_the_parser_skips_are_reported_as_unchecked() {
+    let behind = |parts: usize| multipart(0, &"--\r\n\r\n\r\n".repeat(parts), EXECUTABLE_PART);
+    let below = |levels| {
+        (0..levels).fold(EXECUTABLE_PART.to_owned(), |inner, at| multipart(at, "", &inner))
+    };
+    let forwarded =
+        |levels| "Content-Type: message/rfc822\r\n\r\n".repeat(levels) + EXECUTABLE_PART;
+    let padded =
+        |padding: String| EXECUTABLE_PART.replace("attachment;", &format!("attachment;{padding}"));
     let described = format!("--\r\nContent-Description: {}\r\n\r\n\r\n", "x".repeat(60_000));
     let in_base64 = |fields: &str, content: &str| {
-        let content = encoded(content.as_bytes());
+        let content = encode_base64(content.as_bytes());
         format!("Content-Type: {fields}\r\nContent-Transfer-Encoding: base64\r\n\r\n{content}")
     };
-    let parts = format!("--b\r\n{PROGRAM}\r\n--b--\r\n");
+    let parts = format!("--b\r\n{EXECUTABLE_PART}\r\n--b--\r\n");
     let two_boundaries = format!(
         "Content-Type: multipart/mixed; boundary=a\r\nContent-Type: multipart/mixed; boundary=b\r\n\
          \r\n{parts}--a\r\n\r\nx\r\n--a--\r\n"
@@ -154,31 +171,39 @@ fn a_part_that_the_parser_skips_counts_as_not_checked() {
     let uuencoded =
         "Content-Type: application/zip\r\nContent-Transfer-Encoding: x-uuencode\r\n\r\nx";
     let second = "Content-Type: text/plain\r\nContent-Type: text/plain; name=setup.exe\r\n\r\nx";
-    use Kind::{Program, Unchecked};
+    use AttachmentKind::{Executable, Unchecked};
     for (case, message, want) in [
-        ("500 parts", behind(500), Some(Program)),
+        ("500 parts", behind(500), Some(Executable)),
         ("2,100 parts", behind(2_100), Some(Unchecked)),
         ("as many parts as fit", behind(1_998).replace(".exe", ".txt"), None),
-        ("40 levels", below(40), Some(Program)),
+        ("40 levels", below(40), Some(Executable)),
         ("70 levels", below(70), Some(Unchecked)),
-        ("40 messages", forwarded(40), Some(Program)),
+        ("40 messages", forwarded(40), Some(Executable)),
         // The remainder is opened like an attached file, until the depth limit for those is reached.
-        ("70 messages", forwarded(70), Some(Program)),
+        ("70 messages", forwarded(70), Some(Executable)),
         ("500 messages", forwarded(500), Some(Unchecked)),
         ("many parameters", padded(" a=b;".repeat(70)), Some(Unchecked)),
         ("a long field", padded("\r\n ".repeat(30_000)), Some(Unchecked)),
         ("much header text", multipart(1, &described.repeat(18), &below(1)), Some(Unchecked)),
-        ("an encoded message", in_base64("message/rfc822", &below(1)), Some(Program)),
+        ("an encoded message", in_base64("message/rfc822", &below(1)), Some(Executable)),
         ("a large encoded message", in_base64("message/rfc822", &below(70)), Some(Unchecked)),
         ("an encoded multipart", in_base64("multipart/mixed; boundary=b", &parts), Some(Unchecked)),
-        ("an .eml file", mail("a.zip", &zipped(&[("a.eml", PROGRAM.as_bytes())])), Some(Program)),
-        ("a harmless .eml file", mail("a.eml", mail("a.txt", b"x").as_bytes()), None),
+        (
+            "an .eml file",
+            message_with_attachment("a.zip", &zipped(&[("a.eml", EXECUTABLE_PART.as_bytes())])),
+            Some(Executable),
+        ),
+        (
+            "a harmless .eml file",
+            message_with_attachment("a.eml", message_with_attachment("a.txt", b"x").as_bytes()),
+            None,
+        ),
         ("two boundaries", two_boundaries, Some(Unchecked)),
         ("uuencode", uuencoded.to_owned(), Some(Unchecked)),
-        ("a second field", second.to_owned(), Some(Program)),
-        ("a second parameter", padded(" filename=a.txt;".to_owned()), Some(Program)),
+        ("a second field", second.to_owned(), Some(Executable)),
+        ("a second parameter", padded(" filename=a.txt;".to_owned()), Some(Executable)),
     ] {
-        let worst = look(message.as_bytes()).into_iter().map(|file| file.kind).max();
+        let worst = inspect(message.as_bytes()).into_iter().map(|file| file.kind).max();
         assert_eq!(worst, want, "{case}");
     }
 }
@@ -198,9 +223,9 @@ fn files_that_are_uuencoded_in_plain_text_are_checked() {
         ("begin 100 days at example.com\r\nBEST REGARDS\r\nBob\r\n".to_owned(), vec![]),
         ("begin 100 days at example.com\r\nand tell us about them.\r\n".to_owned(), vec![]),
     ] {
-        let files = look(text(body.clone()).as_bytes());
+        let files = inspect(text(body.clone()).as_bytes());
         assert_eq!(files.iter().map(|file| &file.name).collect::<Vec<_>>(), want, "{body}");
-        assert!(files.iter().all(|file| file.kind == Kind::Program), "{body}");
+        assert!(files.iter().all(|file| file.kind == AttachmentKind::Executable), "{body}");
     }
     for data in crate::fuzz::mutated(file("a.txt", program).as_bytes(), 2_000) {
         let decoded: usize = uuencode::files(&data).map(|(_, content)| content.len()).sum();
@@ -228,23 +253,28 @@ fn objects_that_are_embedded_in_office_files_are_checked() {
         zipped(&[("[Content_Types].xml", b""), (&format!("word/embeddings/{name}"), content)])
     };
     let workbook = |part| zipped(&[("[Content_Types].xml", b""), (part, b"x")]);
-    use Kind::{Macros, Program};
+    use AttachmentKind::{Executable, Macros};
     for (case, file, want) in [
-        ("a script", document("oleObject1.bin", &object("run.bat", b"x")), Some(Program)),
-        ("a renamed program", document("oleObject1.bin", &object("a.pdf", b"MZ")), Some(Program)),
+        ("a script", document("oleObject1.bin", &object("run.bat", b"x")), Some(Executable)),
+        (
+            "a renamed program",
+            document("oleObject1.bin", &object("a.pdf", b"MZ")),
+            Some(Executable),
+        ),
         ("a text file", document("oleObject1.bin", &object("a.txt", b"x")), None),
-        ("a script in Word 97", object("run.bat", b"x"), Some(Program)),
+        ("a script in Word 97", object("run.bat", b"x"), Some(Executable)),
         ("a bitmap", compound("/\u{1}Ole10Native", b"\x06\0\0\0BM\0\0\0\0"), None),
         ("the data of a chart", document("Sheet1.xlsx", &workbook("xl/workbook.xml")), None),
         ("binary chart data", document("Sheet1.xlsb", &workbook("xl/workbook.bin")), None),
         ("macros", document("Sheet1.xlsx", &workbook("xl/vbaProject.bin")), Some(Macros)),
         ("macros in Word 97", compound("/Package", &workbook("xl/vbaProject.bin")), Some(Macros)),
     ] {
-        let worst = found("letter.docx", &file).into_iter().map(|(_, kind)| kind).max();
+        let worst =
+            classify_attachment("letter.docx", &file).into_iter().map(|(_, kind)| kind).max();
         assert_eq!(worst, want, "{case}");
     }
     for data in crate::fuzz::mutated(&packaged("a.txt", b"x"), 300) {
-        let files = found("letter.doc", &compound("/\u{1}Ole10Native", &data));
+        let files = classify_attachment("letter.doc", &compound("/\u{1}Ole10Native", &data));
         assert!(files.iter().all(|(name, _)| name.starts_with("letter.doc: ")), "{files:?}");
     }
 }
@@ -260,7 +290,10 @@ fn outlook_messages_and_long_names_in_tar_are_checked() {
         message.create_stream(path).unwrap().write_all(content).unwrap();
     }
     let message = message.into_inner().into_inner();
-    assert_eq!(found("a.msg", &message), [("a.msg: run.bat".to_owned(), Kind::Program)]);
+    assert_eq!(
+        classify_attachment("a.msg", &message),
+        [("a.msg: run.bat".to_owned(), AttachmentKind::Executable)]
+    );
 
     let entry = |kind: u8, content: &[u8]| {
         let mut blocks = vec![0; 1024];
@@ -273,6 +306,9 @@ fn outlook_messages_and_long_names_in_tar_are_checked() {
     };
     for long_name in [entry(b'L', b"run.bat\0"), entry(b'x', b"16 path=run.bat\n")] {
         let archive = [long_name, entry(b'0', b"x")].concat();
-        assert_eq!(found("a.tar", &archive), [("a.tar: run.bat".to_owned(), Kind::Program)]);
+        assert_eq!(
+            classify_attachment("a.tar", &archive),
+            [("a.tar: run.bat".to_owned(), AttachmentKind::Executable)]
+        );
     }
 }

@@ -3,13 +3,13 @@
 
 use std::{cell::OnceCell, net::IpAddr};
 
-use posthouse_directory::{network_names, networks};
+use posthouse_directory::{network_group_names, parse_networks};
 use posthouse_mime::{Header, decode_words};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::script::{quoted, quoted_list};
-use crate::attachments::Kind;
+use super::interpreter::{quote_string, quote_string_list};
+use crate::attachments::AttachmentKind;
 
 /// Maximum number of bytes of body text that are searched.
 const MAX_TEXT: usize = 256 << 10;
@@ -17,7 +17,8 @@ const MAX_TEXT: usize = 256 << 10;
 /// How a value is compared. Comparisons ignore case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum How {
+#[schema(as = How)]
+pub enum MatchType {
     /// The field contains the text.
     #[default]
     Contains,
@@ -45,13 +46,13 @@ pub struct Condition {
     /// `encrypted`, `unchecked` or `page`) and `group` (the address of a local group or user).
     pub field: String,
     /// How the field is compared.
-    pub how: How,
+    pub how: MatchType,
     /// The value with which the field is compared.
     pub text: String,
 }
 
 /// A message and its envelope, against which conditions are evaluated.
-pub struct Seen<'a> {
+pub struct RuleInput<'a> {
     message: &'a [u8],
     header: Header<'a>,
     client: IpAddr,
@@ -60,14 +61,14 @@ pub struct Seen<'a> {
     text: OnceCell<String>,
 }
 
-impl<'a> Seen<'a> {
+impl<'a> RuleInput<'a> {
     pub fn new(
         message: &'a [u8],
         client: IpAddr,
         sender: &'a str,
         recipients: &'a [String],
     ) -> Self {
-        let header = Header::of(message);
+        let header = Header::parse(message);
         Self { message, header, client, sender, recipients, text: OnceCell::new() }
     }
 
@@ -95,16 +96,16 @@ impl<'a> Seen<'a> {
     }
 
     /// Returns whether the message meets the condition.
-    pub fn holds(&self, condition: &Condition) -> bool {
-        let wanted = condition.text.trim().to_lowercase();
+    pub fn satisfies(&self, condition: &Condition) -> bool {
+        let expected = condition.text.trim().to_lowercase();
         let values = match condition.field.to_lowercase().as_str() {
             "size" => {
-                let most = wanted.parse::<usize>().unwrap_or(usize::MAX);
-                return self.message.len() > most.saturating_mul(1024);
+                let limit = expected.parse::<usize>().unwrap_or(usize::MAX);
+                return self.message.len() > limit.saturating_mul(1024);
             }
             "client" => {
                 let client = self.client.to_canonical();
-                return networks(&wanted)
+                return parse_networks(&expected)
                     .is_ok_and(|all| all.iter().any(|net| net.contains(&client)));
             }
             "body" => vec![self.text().to_owned()],
@@ -113,56 +114,60 @@ impl<'a> Seen<'a> {
             "to" => self.values(&["To", "Cc"]),
             name => self.values(&[name]),
         };
-        let any = |test: fn(&str, &str) -> bool| values.iter().any(|value| test(value, &wanted));
+        let any = |test: fn(&str, &str) -> bool| values.iter().any(|value| test(value, &expected));
         match condition.how {
-            How::Contains => any(|value, wanted| value.contains(wanted)),
-            How::Lacks => !any(|value, wanted| value.contains(wanted)),
-            How::Is => any(|value, wanted| value == wanted || address(value) == wanted),
-            How::Matches => any(matches),
-            How::Exists => !values.is_empty(),
-            How::Missing => values.iter().all(|value| value.is_empty()),
-            How::Over => false,
+            MatchType::Contains => any(|value, expected| value.contains(expected)),
+            MatchType::Lacks => !any(|value, expected| value.contains(expected)),
+            MatchType::Is => {
+                any(|value, expected| value == expected || bare_address(value) == expected)
+            }
+            MatchType::Matches => any(wildcard_match),
+            MatchType::Exists => !values.is_empty(),
+            MatchType::Missing => values.iter().all(|value| value.is_empty()),
+            MatchType::Over => false,
         }
     }
 }
 
 /// Returns the address in a field value that has a single address.
-fn address(value: &str) -> &str {
+fn bare_address(value: &str) -> &str {
     value.rsplit_once('<').and_then(|(_, rest)| rest.split_once('>')).map_or(value, |(one, _)| one)
 }
 
 /// Returns whether the text matches a pattern with `*` and `?`. Each character is examined a
 /// bounded number of times.
-fn matches(text: &str, pattern: &str) -> bool {
+fn wildcard_match(text: &str, pattern: &str) -> bool {
     let (text, pattern): (Vec<char>, Vec<char>) =
         (text.chars().collect(), pattern.chars().collect());
-    let (mut at, mut of, mut star) = (0, 0, None);
-    while at < text.len() {
-        match pattern.get(of) {
+    let (mut text_index, mut pattern_index, mut star) = (0, 0, None);
+    while text_index < text.len() {
+        match pattern.get(pattern_index) {
             Some('*') => {
-                star = Some((of, at));
-                of += 1;
+                star = Some((pattern_index, text_index));
+                pattern_index += 1;
             }
-            Some(sign) if *sign == '?' || text.get(at) == Some(sign) => (at, of) = (at + 1, of + 1),
+            Some(symbol) if *symbol == '?' || text.get(text_index) == Some(symbol) => {
+                (text_index, pattern_index) = (text_index + 1, pattern_index + 1)
+            }
             _ => {
                 let Some((from, taken)) = star else { return false };
                 star = Some((from, taken + 1));
-                (of, at) = (from + 1, taken + 1);
+                (pattern_index, text_index) = (from + 1, taken + 1);
             }
         }
     }
-    pattern.iter().skip(of).all(|sign| *sign == '*')
+    pattern.iter().skip(pattern_index).all(|symbol| *symbol == '*')
 }
 
 impl Condition {
-    pub fn is_about(&self, field: &str) -> bool {
+    pub fn tests_field(&self, field: &str) -> bool {
         self.field.eq_ignore_ascii_case(field)
     }
 
     /// Returns an error message if the condition is invalid.
-    pub fn problem(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         let is_field = |c: char| c.is_ascii_graphic() && c != ':';
-        let needs_text = !matches!(self.how, How::Exists | How::Missing);
+        let needs_text = !matches!(self.how, MatchType::Exists | MatchType::Missing);
         match self.field.to_lowercase().as_str() {
             "" => Some("say which field is meant".to_owned()),
             _ if !self.field.chars().all(is_field) => {
@@ -171,8 +176,8 @@ impl Condition {
             "size" if self.text.trim().parse::<u32>().is_err() => {
                 Some("a size is a whole number of KiB".to_owned())
             }
-            "client" => network_names(&self.text).err(),
-            "attachment" if Kind::named(&self.text).is_none() => {
+            "client" => network_group_names(&self.text).err(),
+            "attachment" if AttachmentKind::from_name(&self.text).is_none() => {
                 Some("an attachment is program, macros, encrypted, unchecked or page".to_owned())
             }
             _ if needs_text && self.text.trim().is_empty() => {
@@ -183,34 +188,38 @@ impl Condition {
     }
 
     /// Translates the condition to a Sieve test.
-    pub(super) fn test(&self) -> String {
+    pub(super) fn to_sieve(&self) -> String {
         let field = self.field.to_lowercase();
         if field == "size" {
             return format!("size :over {}K", self.text.trim().parse::<u32>().unwrap_or(u32::MAX));
         }
         let text = &match self.how {
             // Only `*` and `?` are special in the forms, but `:matches` also has an escape character.
-            How::Matches => self.text.trim().replace('\\', "\\\\"),
+            MatchType::Matches => self.text.trim().replace('\\', "\\\\"),
             _ => self.text.trim().to_owned(),
         };
         let how = match self.how {
-            How::Is => ":is",
-            How::Matches => ":matches",
+            MatchType::Is => ":is",
+            MatchType::Matches => ":matches",
             _ => ":contains",
         };
         let names: Vec<&str> = match field.as_str() {
             "to" => vec!["To", "Cc"],
             name => vec![name],
         };
-        let fields = quoted_list(names.iter().copied());
+        let fields = quote_string_list(names.iter().copied());
         let test = match (field.as_str(), self.how) {
-            ("body", _) => format!("body :text {how} {}", quoted(text)),
-            (_, How::Exists | How::Missing) => format!("header :matches {fields} \"?*\""),
-            ("from" | "to", How::Is) => format!("address :all :is {fields} {}", quoted(text)),
-            _ => format!("header {how} {fields} {}", quoted(text)),
+            ("body", _) => format!("body :text {how} {}", quote_string(text)),
+            (_, MatchType::Exists | MatchType::Missing) => {
+                format!("header :matches {fields} \"?*\"")
+            }
+            ("from" | "to", MatchType::Is) => {
+                format!("address :all :is {fields} {}", quote_string(text))
+            }
+            _ => format!("header {how} {fields} {}", quote_string(text)),
         };
         match self.how {
-            How::Lacks | How::Missing => format!("not {test}"),
+            MatchType::Lacks | MatchType::Missing => format!("not {test}"),
             _ => test,
         }
     }
@@ -221,51 +230,51 @@ mod tests {
     use super::*;
 
     #[test]
-    fn conditions_hold_as_people_read_them() {
+    fn conditions_match_decoded_values_ignoring_case() {
         let message = "From: =?utf-8?q?J=C3=B6rg?= <Joerg@x.test>\r\nTo: a@us.test\r\nCc: b@us.test\r\nSubject: Ihr Angebot\r\nX-Empty:\r\n\r\nHerr SCHMIDT, bitte\r\n";
         let recipients = ["c@us.test".to_owned()];
-        let seen =
-            Seen::new(message.as_bytes(), [192, 0, 2, 9].into(), "bounce@x.test", &recipients);
+        let input =
+            RuleInput::new(message.as_bytes(), [192, 0, 2, 9].into(), "bounce@x.test", &recipients);
         for (field, how, text, want) in [
-            ("from", How::Contains, "jörg", true),
-            ("From", How::Is, "joerg@X.test", true),
-            ("from", How::Is, "x.test", false),
-            ("to", How::Is, "b@us.test", true),
-            ("subject", How::Matches, "ihr*bot", true),
-            ("subject", How::Matches, "ihr*bo", false),
-            ("subject", How::Matches, "*a*g?b*", true),
-            ("subject", How::Lacks, "rechnung", true),
-            ("body", How::Contains, "schmidt", true),
-            ("x-empty", How::Exists, "", true),
-            ("x-empty", How::Missing, "", true),
-            ("x-other", How::Missing, "", true),
-            ("x-other", How::Exists, "", false),
-            ("size", How::Over, "0", true),
-            ("size", How::Over, "1", false),
-            ("sender", How::Contains, "bounce@", true),
-            ("recipient", How::Is, "c@us.test", true),
-            ("client", How::Is, "192.0.2.0/24", true),
-            ("client", How::Is, "192.0.3.0/24", false),
+            ("from", MatchType::Contains, "jörg", true),
+            ("From", MatchType::Is, "joerg@X.test", true),
+            ("from", MatchType::Is, "x.test", false),
+            ("to", MatchType::Is, "b@us.test", true),
+            ("subject", MatchType::Matches, "ihr*bot", true),
+            ("subject", MatchType::Matches, "ihr*bo", false),
+            ("subject", MatchType::Matches, "*a*g?b*", true),
+            ("subject", MatchType::Lacks, "rechnung", true),
+            ("body", MatchType::Contains, "schmidt", true),
+            ("x-empty", MatchType::Exists, "", true),
+            ("x-empty", MatchType::Missing, "", true),
+            ("x-other", MatchType::Missing, "", true),
+            ("x-other", MatchType::Exists, "", false),
+            ("size", MatchType::Over, "0", true),
+            ("size", MatchType::Over, "1", false),
+            ("sender", MatchType::Contains, "bounce@", true),
+            ("recipient", MatchType::Is, "c@us.test", true),
+            ("client", MatchType::Is, "192.0.2.0/24", true),
+            ("client", MatchType::Is, "192.0.3.0/24", false),
         ] {
             let condition = Condition { field: field.into(), how, text: text.into() };
-            assert_eq!(condition.problem(), None, "{condition:?}");
-            assert_eq!(seen.holds(&condition), want, "{condition:?}");
+            assert_eq!(condition.validation_error(), None, "{condition:?}");
+            assert_eq!(input.satisfies(&condition), want, "{condition:?}");
         }
         let hostile = format!("{}b", "a".repeat(20_000));
-        assert!(!matches(&hostile, &format!("{}c", "*a".repeat(200))));
+        assert!(!wildcard_match(&hostile, &format!("{}c", "*a".repeat(200))));
     }
 
     #[test]
-    fn what_makes_no_sense_is_named() {
+    fn invalid_conditions_are_rejected() {
         for (field, how, text) in [
-            ("", How::Contains, "x"),
-            ("two words", How::Contains, "x"),
-            ("from", How::Contains, " "),
-            ("size", How::Over, "big"),
-            ("client", How::Is, "everybody"),
+            ("", MatchType::Contains, "x"),
+            ("two words", MatchType::Contains, "x"),
+            ("from", MatchType::Contains, " "),
+            ("size", MatchType::Over, "big"),
+            ("client", MatchType::Is, "everybody"),
         ] {
             let condition = Condition { field: field.into(), how, text: text.into() };
-            assert!(condition.problem().is_some(), "{condition:?}");
+            assert!(condition.validation_error().is_some(), "{condition:?}");
         }
     }
 }

@@ -14,7 +14,7 @@ const BACKSLASH: &str = "${hex:5c}";
 
 /// The extensions required so far that give `${…}` a meaning.
 #[derive(Default)]
-struct Required {
+struct RequiredExtensions {
     variables: bool,
     encoded_character: bool,
 }
@@ -22,7 +22,7 @@ struct Required {
 /// Returns the script in the form that the interpreter needs. Syntax errors are left to its compiler.
 pub(super) fn rewrite(script: &str) -> String {
     let mut out = String::with_capacity(script.len());
-    let (mut required, mut in_require) = (Required::default(), false);
+    let (mut required, mut in_require) = (RequiredExtensions::default(), false);
     let mut rest = script;
     while !rest.is_empty() {
         if let Some(quoted) = rest.strip_prefix('"') {
@@ -46,7 +46,7 @@ pub(super) fn rewrite(script: &str) -> String {
     out
 }
 
-impl Required {
+impl RequiredExtensions {
     /// Makes each `${` literal unless the script requires the extension that it belongs to.
     fn protect(&self, value: &str) -> String {
         let mut pieces = value.split("${");

@@ -3,51 +3,58 @@
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{Pipe, Scanned};
+use super::{ScanResult, ScannerStream};
 
 /// The size of a chunk, in bytes.
-const PIECE: usize = 64 << 10;
+const CHUNK_SIZE: usize = 64 << 10;
 /// Maximum size of a response, in bytes.
-const MAX_ANSWER: u64 = 4096;
+const MAX_RESPONSE: u64 = 4096;
 
-pub(super) async fn scan(mut pipe: Box<dyn Pipe>, message: &[u8]) -> Result<Scanned, String> {
+pub(super) async fn scan(
+    mut stream: Box<dyn ScannerStream>,
+    message: &[u8],
+) -> Result<ScanResult, String> {
     let sent = async {
-        pipe.write_all(b"zINSTREAM\0").await?;
-        for piece in message.chunks(PIECE) {
-            pipe.write_all(&(piece.len() as u32).to_be_bytes()).await?;
-            pipe.write_all(piece).await?;
+        stream.write_all(b"zINSTREAM\0").await?;
+        for chunk in message.chunks(CHUNK_SIZE) {
+            stream.write_all(&(chunk.len() as u32).to_be_bytes()).await?;
+            stream.write_all(chunk).await?;
         }
-        pipe.write_all(&[0; 4]).await?;
-        pipe.flush().await
+        stream.write_all(&[0; 4]).await?;
+        stream.flush().await
     };
     // clamd disconnects if the message is too large, but responds first, so the response is read
     // even after a write error.
     let sent: std::io::Result<()> = sent.await;
-    let mut answer = Vec::new();
-    let read = (&mut pipe).take(MAX_ANSWER).read_to_end(&mut answer).await;
-    let answer = String::from_utf8_lossy(&answer).trim_end_matches(['\0', '\n']).to_owned();
-    if answer.is_empty() {
+    let mut response = Vec::new();
+    let read = (&mut stream).take(MAX_RESPONSE).read_to_end(&mut response).await;
+    let response = String::from_utf8_lossy(&response).trim_end_matches(['\0', '\n']).to_owned();
+    if response.is_empty() {
         let error = sent.err().or(read.err());
         return Err(error.map_or_else(|| "it says nothing".to_owned(), |error| error.to_string()));
     }
-    understand(&answer)
+    parse_response(&response)
 }
 
-fn understand(answer: &str) -> Result<Scanned, String> {
-    let said = answer.strip_prefix("stream: ").unwrap_or(answer);
-    if said == "OK" {
-        return Ok(Scanned::Clean);
+fn parse_response(response: &str) -> Result<ScanResult, String> {
+    let status = response.strip_prefix("stream: ").unwrap_or(response);
+    if status == "OK" {
+        return Ok(ScanResult::Clean);
     }
-    if let Some(name) = said.strip_suffix(" FOUND") {
+    if let Some(name) = status.strip_suffix(" FOUND") {
         let is_unchecked = ["Heuristics.Limits.Exceeded", "Heuristics.Encrypted"]
             .iter()
             .any(|start| name.starts_with(start));
         let name = name.to_owned();
-        return Ok(if is_unchecked { Scanned::Unchecked(name) } else { Scanned::Found(name) });
+        return Ok(if is_unchecked {
+            ScanResult::Unchecked(name)
+        } else {
+            ScanResult::Infected(name)
+        });
     }
-    match said.contains("size limit exceeded") {
-        true => Ok(Scanned::Unchecked("larger than the scanner takes".to_owned())),
-        false => Err(said.to_owned()),
+    match status.contains("size limit exceeded") {
+        true => Ok(ScanResult::Unchecked("larger than the scanner takes".to_owned())),
+        false => Err(status.to_owned()),
     }
 }
 
@@ -56,11 +63,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_told_apart() {
-        use Scanned::{Clean, Found, Unchecked};
-        for (answer, want) in [
+    fn parses_clamd_responses() {
+        use ScanResult::{Clean, Infected, Unchecked};
+        for (response, want) in [
             ("stream: OK", Ok(Clean)),
-            ("stream: Eicar-Test FOUND", Ok(Found("Eicar-Test".into()))),
+            ("stream: Eicar-Test FOUND", Ok(Infected("Eicar-Test".into()))),
             (
                 "stream: Heuristics.Limits.Exceeded.MaxRecursion FOUND",
                 Ok(Unchecked("Heuristics.Limits.Exceeded.MaxRecursion".into())),
@@ -71,7 +78,7 @@ mod tests {
             ),
             ("stream: No database ERROR", Err("No database ERROR".to_owned())),
         ] {
-            assert_eq!(understand(answer), want, "{answer}");
+            assert_eq!(parse_response(response), want, "{response}");
         }
     }
 }

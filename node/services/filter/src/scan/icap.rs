@@ -2,23 +2,23 @@
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
-use super::{Place, Scanned, place::Pipe};
+use super::{ScanResult, ScannerAddress, address::ScannerStream};
 
 /// Maximum size of a response header, in bytes.
-const MAX_HEAD: u64 = 64 << 10;
+const MAX_HEADER_SIZE: u64 = 64 << 10;
 
 pub(super) async fn scan(
-    place: &Place,
-    mut pipe: Box<dyn Pipe>,
+    scanner: &ScannerAddress,
+    mut stream: Box<dyn ScannerStream>,
     message: &[u8],
-) -> Result<Scanned, String> {
-    let (host, service) = (&place.address, &place.service);
+) -> Result<ScanResult, String> {
+    let (host, service) = (&scanner.address, &scanner.service);
     let request = format!("GET /message HTTP/1.1\r\nHost: {host}\r\n\r\n");
     let response = format!(
         "HTTP/1.1 200 OK\r\nContent-Type: message/rfc822\r\nContent-Length: {}\r\n\r\n",
         message.len()
     );
-    let head = format!(
+    let header = format!(
         "RESPMOD icap://{host}/{service} ICAP/1.0\r\nHost: {host}\r\nAllow: 204\r\nConnection: close\r\n\
          Encapsulated: req-hdr=0, res-hdr={}, res-body={}\r\n\r\n{request}{response}{:x}\r\n",
         request.len(),
@@ -27,29 +27,32 @@ pub(super) async fn scan(
     );
     let body = if message.is_empty() { b"\n".as_slice() } else { message };
     let sent: std::io::Result<()> = async {
-        pipe.write_all(head.as_bytes()).await?;
-        pipe.write_all(body).await?;
-        pipe.write_all(b"\r\n0\r\n\r\n").await?;
-        pipe.flush().await
+        stream.write_all(header.as_bytes()).await?;
+        stream.write_all(body).await?;
+        stream.write_all(b"\r\n0\r\n\r\n").await?;
+        stream.flush().await
     }
     .await;
-    let answer = read(&mut BufReader::new(pipe), body).await;
-    answer.map_err(|error| sent.err().map_or(error, |sent| sent.to_string()))
+    let result = read_response(&mut BufReader::new(stream), body).await;
+    result.map_err(|error| sent.err().map_or(error, |sent| sent.to_string()))
 }
 
-async fn read(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<Scanned, String> {
-    let (status, fields) = head(pipe).await?;
+async fn read_response(
+    stream: &mut BufReader<Box<dyn ScannerStream>>,
+    sent: &[u8],
+) -> Result<ScanResult, String> {
+    let (status, fields) = read_header(stream).await?;
     let field = |names: &[&str]| {
         let named = |(name, _): &&(String, String)| names.contains(&name.as_str());
         fields.iter().find(named).map(|(_, value)| value.clone())
     };
     let found = field(&["x-infection-found", "x-virus-id", "x-violations-found"]);
     match (status, found) {
-        (204, _) => return Ok(Scanned::Clean),
+        (204, _) => return Ok(ScanResult::Clean),
         (200 | 201, Some(found)) => {
             // The value has the form `Type=0; Resolution=2; Threat=Name;`.
             let threat = found.split(';').find_map(|part| part.trim().strip_prefix("Threat="));
-            return Ok(Scanned::Found(threat.unwrap_or(&found).trim().to_owned()));
+            return Ok(ScanResult::Infected(threat.unwrap_or(&found).trim().to_owned()));
         }
         (200 | 201, None) => {}
         (404, _) => return Err("there is no such service".to_owned()),
@@ -58,16 +61,22 @@ async fn read(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<Scanne
     // Some servers always return the message, which is clean if it is unchanged.
     let parts = field(&["encapsulated"]).unwrap_or_default();
     if parts.contains("req-hdr") {
-        head(pipe).await?;
+        read_header(stream).await?;
     }
-    let (status, _) = head(pipe).await?;
-    let same = status == 200 && body(pipe, sent).await?;
-    Ok(if same { Scanned::Clean } else { Scanned::Found("the scanner has changed it".to_owned()) })
+    let (status, _) = read_header(stream).await?;
+    let same = status == 200 && body_matches(stream, sent).await?;
+    Ok(if same {
+        ScanResult::Clean
+    } else {
+        ScanResult::Infected("the scanner has changed it".to_owned())
+    })
 }
 
 /// Reads the status code and the header fields, with field names in lower case.
-async fn head(pipe: &mut BufReader<Box<dyn Pipe>>) -> Result<(u16, Vec<(String, String)>), String> {
-    let mut left = pipe.take(MAX_HEAD);
+async fn read_header(
+    stream: &mut BufReader<Box<dyn ScannerStream>>,
+) -> Result<(u16, Vec<(String, String)>), String> {
+    let mut left = stream.take(MAX_HEADER_SIZE);
     let (mut status, mut fields) = (None, Vec::new());
     loop {
         let mut line = String::new();
@@ -91,24 +100,27 @@ async fn head(pipe: &mut BufReader<Box<dyn Pipe>>) -> Result<(u16, Vec<(String, 
 }
 
 /// Reads a chunked body and returns whether it equals `sent`.
-async fn body(pipe: &mut BufReader<Box<dyn Pipe>>, sent: &[u8]) -> Result<bool, String> {
-    let broken = |error: std::io::Error| error.to_string();
+async fn body_matches(
+    stream: &mut BufReader<Box<dyn ScannerStream>>,
+    sent: &[u8],
+) -> Result<bool, String> {
+    let io_error = |error: std::io::Error| error.to_string();
     let mut rest = sent;
     loop {
         let mut line = String::new();
-        (&mut *pipe).take(64).read_line(&mut line).await.map_err(broken)?;
+        (&mut *stream).take(64).read_line(&mut line).await.map_err(io_error)?;
         let size = line.trim().split(';').next().unwrap_or_default();
         let size =
             usize::from_str_radix(size, 16).map_err(|_| "its answer cannot be read".to_owned())?;
         if size == 0 {
             return Ok(rest.is_empty());
         }
-        let Some((expected, behind)) = rest.split_at_checked(size) else { return Ok(false) };
-        let mut piece = vec![0; size + 2];
-        pipe.read_exact(&mut piece).await.map_err(broken)?;
-        if piece.get(..size) != Some(expected) {
+        let Some((expected, after)) = rest.split_at_checked(size) else { return Ok(false) };
+        let mut chunk = vec![0; size + 2];
+        stream.read_exact(&mut chunk).await.map_err(io_error)?;
+        if chunk.get(..size) != Some(expected) {
             return Ok(false);
         }
-        rest = behind;
+        rest = after;
     }
 }

@@ -2,101 +2,122 @@
 
 use std::collections::HashSet;
 
-use posthouse_store::{BinChange, Folder, FolderUse, Refusal, Request, Response};
+use posthouse_store::{Folder, FolderUse, RecoverableChange, Refusal, Request, Response};
 
-use super::{Mail, There};
+use super::{FolderSync, MailImporter};
 use crate::{
-    here::{Fault, refusal, wrong},
-    ledger::{Hash, Link, Note},
+    ledger::{FolderMapping, LedgerRecord, ShortHash},
+    target::{RunError, split_refusal, unexpected_response},
 };
 
-impl Mail<'_> {
+impl MailImporter<'_> {
     /// Returns the local folder to which a source folder is mapped, even if it has been renamed.
     /// Returns `None` if it was deleted locally.
-    pub(super) fn linked(&self, shelf: Hash) -> Option<&Folder> {
-        self.ours.get(&self.ledger.shelves.get(&shelf)?.link.here)
+    pub(super) fn mapped_folder(&self, folder_key: ShortHash) -> Option<&Folder> {
+        self.local_folders.get(&self.ledger.folders.get(&folder_key)?.mapping.target)
     }
 
     /// Creates the local folder for a source folder that is seen for the first time, even an empty
     /// one, and synchronises its subscription.
-    pub(super) async fn link(&mut self, there: &There<'_>) -> Result<(), Fault> {
-        let Some(link) = self.ledger.shelves.get(&there.shelf).map(|it| it.link.clone()) else {
-            return self.target(there).await.map(drop);
+    pub(super) async fn sync_folder(&mut self, sync: &FolderSync<'_>) -> Result<(), RunError> {
+        let Some(mapping) = self.ledger.folders.get(&sync.folder_key).map(|it| it.mapping.clone())
+        else {
+            return self.target_folder(sync).await.map(drop);
         };
-        let subscribed = there.folder.subscribed;
-        if link.subscribed != subscribed && self.visit.run.follows {
-            if let Some(ours) = self.linked(there.shelf).filter(|_| link.is_made) {
-                self.subscribe(ours, subscribed).await?;
+        let subscribed = sync.folder.subscribed;
+        if mapping.subscribed != subscribed && self.source_run.run.syncs_changes {
+            if let Some(local) = self.mapped_folder(sync.folder_key).filter(|_| mapping.is_created)
+            {
+                self.subscribe(local, subscribed).await?;
             }
-            self.ledger.note(Note::Folder(there.shelf, Some(Link { subscribed, ..link })));
+            self.ledger.record(LedgerRecord::Folder(
+                sync.folder_key,
+                Some(FolderMapping { subscribed, ..mapping }),
+            ));
         }
         Ok(())
     }
 
-    async fn subscribe(&self, folder: &Folder, subscribed: bool) -> Result<(), Fault> {
-        let (here, name) = (&self.visit.run.here, folder.name.clone());
+    async fn subscribe(&self, folder: &Folder, subscribed: bool) -> Result<(), RunError> {
+        let (target, name) = (&self.source_run.run.target, folder.name.clone());
         if folder.subscribed != subscribed {
-            here.ask(Request::Subscribe { mailbox: here.mailbox, name, subscribed }).await?;
+            target
+                .request(Request::Subscribe { mailbox: target.mailbox, name, subscribed })
+                .await?;
         }
         Ok(())
     }
 
     /// Returns the local folder for new messages. A folder that was deleted locally is recreated
     /// only when there are such messages.
-    pub(super) async fn target(&mut self, there: &There<'_>) -> Result<Folder, Fault> {
-        if let Some(ours) = self.linked(there.shelf) {
-            return Ok(ours.clone());
+    pub(super) async fn target_folder(
+        &mut self,
+        sync: &FolderSync<'_>,
+    ) -> Result<Folder, RunError> {
+        if let Some(local) = self.mapped_folder(sync.folder_key) {
+            return Ok(local.clone());
         }
-        let here = &self.visit.run.here;
-        let (mailbox, name, subscribed) = (here.mailbox, &there.name, there.folder.subscribed);
-        let mut answer = refusal(here.ask(Request::Folder { mailbox, name: name.clone() }).await)?;
-        let is_made = answer == Err(Refusal::NoSuchFolder);
-        if is_made {
+        let target = &self.source_run.run.target;
+        let (mailbox, name, subscribed) = (target.mailbox, &sync.name, sync.folder.subscribed);
+        let mut response =
+            split_refusal(target.request(Request::Folder { mailbox, name: name.clone() }).await)?;
+        let is_created = response == Err(Refusal::NoSuchFolder);
+        if is_created {
             let (name, purpose) = (name.clone(), FolderUse::None);
-            answer = Ok(here.ask(Request::CreateFolder { mailbox, name, purpose }).await?);
+            response = Ok(target.request(Request::CreateFolder { mailbox, name, purpose }).await?);
         }
-        let Response::Folder(ours) = answer.map_err(Fault::Refused)? else { return wrong() };
-        if is_made || subscribed {
-            self.subscribe(&ours, subscribed).await?;
+        let Response::Folder(local) = response.map_err(RunError::Refused)? else {
+            return unexpected_response();
+        };
+        if is_created || subscribed {
+            self.subscribe(&local, subscribed).await?;
         }
-        let link = Link { origin: self.visit.origin, here: ours.id.0, is_made, subscribed };
-        self.ledger.note(Note::Folder(there.shelf, Some(link)));
-        self.ours.insert(ours.id.0, ours.clone());
-        Ok(ours)
+        let mapping = FolderMapping {
+            origin: self.source_run.origin,
+            target: local.id.0,
+            is_created,
+            subscribed,
+        };
+        self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
+        self.local_folders.insert(local.id.0, local.clone());
+        Ok(local)
     }
 
     /// Deletes the local folders that the migration created for source folders that no longer
     /// exist, provided that they are empty.
-    pub(super) async fn remove_folders(&mut self, listed: &HashSet<Hash>) -> Result<(), Fault> {
-        let (visit, here) = (self.visit, &self.visit.run.here);
+    pub(super) async fn remove_folders(
+        &mut self,
+        listed: &HashSet<ShortHash>,
+    ) -> Result<(), RunError> {
+        let (source_run, target) = (self.source_run, &self.source_run.run.target);
         let mut gone = Vec::new();
-        for (id, shelf) in &self.ledger.shelves {
-            let is_empty = shelf.messages.is_empty() && shelf.objects.is_empty();
-            let is_own =
-                shelf.link.origin == visit.origin && self.ours.contains_key(&shelf.link.here);
+        for (id, state) in &self.ledger.folders {
+            let is_empty = state.messages.is_empty() && state.objects.is_empty();
+            let is_own = state.mapping.origin == source_run.origin
+                && self.local_folders.contains_key(&state.mapping.target);
             if is_empty && is_own && !listed.contains(id) {
-                gone.push((*id, shelf.link.clone()));
+                gone.push((*id, state.mapping.clone()));
             }
         }
         if gone.is_empty() {
             return Ok(());
         }
-        let shelves = self.ledger.shelves.iter().filter(|(id, _)| listed.contains(id));
-        let used: HashSet<u64> = shelves.map(|(_, shelf)| shelf.link.here).collect();
-        let made: HashSet<u64> =
-            gone.iter().filter(|it| it.1.is_made).map(|it| it.1.here).collect();
+        let states = self.ledger.folders.iter().filter(|(id, _)| listed.contains(id));
+        let used: HashSet<u64> = states.map(|(_, state)| state.mapping.target).collect();
+        let created: HashSet<u64> =
+            gone.iter().filter(|it| it.1.is_created).map(|it| it.1.target).collect();
         // Children are deleted before their parents.
-        for ours in here.folders().await?.into_iter().rev() {
-            if made.contains(&ours.id.0) && !used.contains(&ours.id.0) && ours.exists == 0 {
-                let change = BinChange::RemoveEmpty(ours.id);
-                let request = Request::ChangeBin { mailbox: here.mailbox, change };
-                if refusal(here.ask(request).await)?.is_ok() {
-                    refusal(self.subscribe(&ours, false).await)?.ok();
-                    visit.run.tally.followed(1);
+        for local in target.mail_folders().await?.into_iter().rev() {
+            if created.contains(&local.id.0) && !used.contains(&local.id.0) && local.exists == 0 {
+                let change = RecoverableChange::RemoveEmpty(local.id);
+                let request = Request::ChangeRecoverable { mailbox: target.mailbox, change };
+                if split_refusal(target.request(request).await)?.is_ok() {
+                    split_refusal(self.subscribe(&local, false).await)?.ok();
+                    source_run.run.tracker.add_synced(1);
                 }
             }
         }
-        gone.into_iter().for_each(|(id, _)| self.ledger.note(Note::Folder(id, None)));
+        gone.into_iter().for_each(|(id, _)| self.ledger.record(LedgerRecord::Folder(id, None)));
         Ok(())
     }
 }

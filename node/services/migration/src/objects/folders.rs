@@ -2,22 +2,22 @@
 
 use std::collections::{HashMap, HashSet};
 
-use posthouse_import::{Folder, Role};
+use posthouse_import::{FolderRole, SourceFolder};
 use posthouse_store::{
-    BodyHash, FolderId, FolderUse, Object, ObjectChange, ObjectFolder, ObjectKind, Property,
-    Request, Response, Which,
+    BodyHash, FolderId, FolderUse, Object, ObjectChange, ObjectFolder, ObjectKind, ObjectSelector,
+    Property, Request, Response,
 };
 
-use super::{Objects, There};
+use super::{FolderSync, ObjectImporter};
 use crate::{
-    entries::{Entry, revision},
-    here::{Fault, refusal, wrong},
-    ledger::{HeldObject, Link, Note, hash},
-    tally::called,
+    entries::{ParsedObject, revision},
+    ledger::{FolderMapping, ImportedObject, LedgerRecord, hash},
+    target::{RunError, split_refusal, unexpected_response},
+    tracker::display_name,
 };
 
 /// The names that servers give to the default calendar and address book, in lower case.
-const USUAL: [&str; 20] = [
+const DEFAULT_FOLDER_NAMES: [&str; 20] = [
     "default",
     "personal",
     "calendar",
@@ -41,109 +41,132 @@ const USUAL: [&str; 20] = [
 ];
 
 /// The property in which CalDAV stores the colour of a calendar.
-const COLOUR: &str = "{http://apple.com/ns/ical/}calendar-color";
+const COLOUR_PROPERTY: &str = "{http://apple.com/ns/ical/}calendar-color";
 
-fn colour(said: &str) -> Option<String> {
-    let digits = said.strip_prefix('#')?.get(..6)?;
+fn colour_element(value: &str) -> Option<String> {
+    let digits = value.strip_prefix('#')?.get(..6)?;
     let element =
         format!("<calendar-color xmlns=\"http://apple.com/ns/ical/\">#{digits}</calendar-color>");
     digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(element)
 }
 
 /// Returns, for each folder, whether it is the default folder of its kind.
-pub(super) fn usual(folders: &[Folder], is_server: bool) -> Vec<bool> {
-    let (mut counts, mut taken) = (HashMap::<Role, usize>::new(), HashSet::new());
+pub(super) fn default_folders(folders: &[SourceFolder], is_server: bool) -> Vec<bool> {
+    let (mut counts, mut taken) = (HashMap::<FolderRole, usize>::new(), HashSet::new());
     folders.iter().for_each(|folder| *counts.entry(folder.role).or_default() += 1);
-    let is_usual = |folder: &Folder| {
+    let is_default = |folder: &SourceFolder| {
         let is_only = is_server && counts.get(&folder.role) == Some(&1);
-        (is_only || USUAL.contains(&called(folder).to_lowercase().as_str()))
+        (is_only || DEFAULT_FOLDER_NAMES.contains(&display_name(folder).to_lowercase().as_str()))
             && taken.insert(folder.role)
     };
-    folders.iter().map(is_usual).collect()
+    folders.iter().map(is_default).collect()
 }
 
-fn purpose(there: &There<'_>, kind: Option<ObjectKind>) -> FolderUse {
-    match (kind, there.folder.role) {
-        (_, Role::Contacts) => FolderUse::Contacts,
-        (Some(ObjectKind::Task), _) | (None, Role::Tasks) => FolderUse::Tasks,
-        (Some(ObjectKind::Note), _) | (None, Role::Notes) => FolderUse::Notes,
+fn purpose(sync: &FolderSync<'_>, kind: Option<ObjectKind>) -> FolderUse {
+    match (kind, sync.folder.role) {
+        (_, FolderRole::Contacts) => FolderUse::Contacts,
+        (Some(ObjectKind::Task), _) | (None, FolderRole::Tasks) => FolderUse::Tasks,
+        (Some(ObjectKind::Note), _) | (None, FolderRole::Notes) => FolderUse::Notes,
         _ => FolderUse::Calendar,
     }
 }
 
-fn slug(there: &There<'_>, purpose: FolderUse) -> String {
-    let of = format!("{} {purpose:?}", there.shelf);
-    format!("moved-{:08x}", hash(of.as_bytes()).as_fields().0)
+fn slug(sync: &FolderSync<'_>, purpose: FolderUse) -> String {
+    let seed = format!("{} {purpose:?}", sync.folder_key);
+    format!("moved-{:08x}", hash(seed.as_bytes()).as_fields().0)
 }
 
-impl Objects<'_> {
+impl ObjectImporter<'_> {
     /// Finds the local folder for objects of this kind from a source folder. If `kind` is `None`,
     /// the source folder's own kind is used.
-    fn find(&self, there: &There<'_>, kind: Option<ObjectKind>) -> Option<&ObjectFolder> {
-        let (purpose, name) = (purpose(there, kind), called(there.folder));
-        let (slug, link) = (slug(there, purpose), self.ledger.shelves.get(&there.shelf));
-        let takes =
-            |ours: &&ObjectFolder| kind.map_or(ours.purpose == purpose, |it| ours.takes(it));
-        let all = || self.ours.iter().filter(takes);
-        let linked = all().find(|ours| link.is_some_and(|shelf| shelf.link.here == ours.id.0));
-        (linked.or_else(|| all().find(|ours| ours.slug == slug)))
-            .or_else(|| all().filter(|_| there.is_usual).min_by_key(|ours| ours.id))
-            .or_else(|| all().find(|ours| ours.property(Property::NAME) == Some(&name)))
+    fn find(&self, sync: &FolderSync<'_>, kind: Option<ObjectKind>) -> Option<&ObjectFolder> {
+        let (purpose, name) = (purpose(sync, kind), display_name(sync.folder));
+        let (slug, mapping) = (slug(sync, purpose), self.ledger.folders.get(&sync.folder_key));
+        let accepts =
+            |local: &&ObjectFolder| kind.map_or(local.purpose == purpose, |it| local.accepts(it));
+        let all = || self.local_folders.iter().filter(accepts);
+        let mapped =
+            all().find(|local| mapping.is_some_and(|state| state.mapping.target == local.id.0));
+        (mapped.or_else(|| all().find(|local| local.slug == slug)))
+            .or_else(|| all().filter(|_| sync.is_default).min_by_key(|local| local.id))
+            .or_else(|| all().find(|local| local.property(Property::NAME) == Some(&name)))
     }
 
-    pub(super) fn name_here(&self, there: &There<'_>) -> String {
-        let name = self.find(there, None).and_then(|ours| ours.property(Property::NAME));
-        name.map_or_else(|| called(there.folder), str::to_owned)
+    pub(super) fn local_name(&self, sync: &FolderSync<'_>) -> String {
+        let name = self.find(sync, None).and_then(|local| local.property(Property::NAME));
+        name.map_or_else(|| display_name(sync.folder), str::to_owned)
     }
 
     /// Like [`Self::find`], but creates the folder if there is none.
-    pub(super) async fn target(
+    pub(super) async fn target_folder(
         &mut self,
-        there: &There<'_>,
+        sync: &FolderSync<'_>,
         kind: Option<ObjectKind>,
-    ) -> Result<u64, Fault> {
-        let (id, is_made) = match self.find(there, kind) {
-            Some(ours) => (ours.id.0, false),
-            None => (self.make(there, purpose(there, kind)).await?, true),
+    ) -> Result<u64, RunError> {
+        let (id, is_created) = match self.find(sync, kind) {
+            Some(local) => (local.id.0, false),
+            None => (self.create_folder(sync, purpose(sync, kind)).await?, true),
         };
         if kind.is_none() {
-            let link = Link { origin: self.visit.origin, here: id, is_made, subscribed: true };
-            self.ledger.note(Note::Folder(there.shelf, Some(link)));
+            let mapping = FolderMapping {
+                origin: self.source_run.origin,
+                target: id,
+                is_created,
+                subscribed: true,
+            };
+            self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
         }
         Ok(id)
     }
 
-    async fn make(&mut self, there: &There<'_>, purpose: FolderUse) -> Result<u64, Fault> {
-        let here = &self.visit.run.here;
-        let said = [
-            (Property::NAME, Some(called(there.folder))),
-            (COLOUR, there.folder.colour.as_deref().and_then(colour)),
+    async fn create_folder(
+        &mut self,
+        sync: &FolderSync<'_>,
+        purpose: FolderUse,
+    ) -> Result<u64, RunError> {
+        let target = &self.source_run.run.target;
+        let values = [
+            (Property::NAME, Some(display_name(sync.folder))),
+            (COLOUR_PROPERTY, sync.folder.colour.as_deref().and_then(colour_element)),
         ];
-        let said = said.into_iter().filter(|(_, value)| value.is_some());
+        let values = values.into_iter().filter(|(_, value)| value.is_some());
         let properties =
-            said.map(|(name, value)| Property { viewer: None, name: name.into(), value });
-        let (slug, properties) = (slug(there, purpose), properties.collect());
-        let change = ObjectChange::Make { purpose, slug, properties };
-        let request = Request::ChangeObjects { mailbox: here.mailbox, change };
-        let Response::ObjectFolders(made) = here.ask(request).await? else { return wrong() };
-        let Some(id) = made.first().map(|folder| folder.id.0) else { return wrong() };
-        self.ours.extend(made);
+            values.map(|(name, value)| Property { viewer: None, name: name.into(), value });
+        let (slug, properties) = (slug(sync, purpose), properties.collect());
+        let change = ObjectChange::CreateFolder { purpose, slug, properties };
+        let request = Request::ChangeObjects { mailbox: target.mailbox, change };
+        let Response::ObjectFolders(created) = target.request(request).await? else {
+            return unexpected_response();
+        };
+        let Some(id) = created.first().map(|folder| folder.id.0) else {
+            return unexpected_response();
+        };
+        self.local_folders.extend(created);
         Ok(id)
     }
 
     /// Returns the selected objects of a local folder. The result is empty if the folder no longer
     /// exists.
-    async fn read(&self, folder: u64, which: Which, content: bool) -> Result<Vec<Object>, Fault> {
-        let (here, mut all) = (&self.visit.run.here, Vec::<Object>::new());
-        if self.ours.iter().all(|ours| ours.id.0 != folder) {
+    async fn load_objects(
+        &self,
+        folder: u64,
+        selector: ObjectSelector,
+        content: bool,
+    ) -> Result<Vec<Object>, RunError> {
+        let (target, mut all) = (&self.source_run.run.target, Vec::<Object>::new());
+        if self.local_folders.iter().all(|local| local.id.0 != folder) {
             return Ok(all);
         }
         loop {
             let after = all.last().map(|object| object.row.name.clone()).unwrap_or_default();
-            let (mailbox, folder, which) = (here.mailbox, FolderId(folder), which.clone());
-            let request = Request::Objects { mailbox, folder, which, after, content };
-            let Ok(answer) = refusal(here.ask(request).await)? else { return Ok(all) };
-            let Response::Objects { objects, more } = answer else { return wrong() };
+            let (mailbox, folder, selector) = (target.mailbox, FolderId(folder), selector.clone());
+            let request = Request::Objects { mailbox, folder, selector, after, content };
+            let Ok(response) = split_refusal(target.request(request).await)? else {
+                return Ok(all);
+            };
+            let Response::Objects { objects, more } = response else {
+                return unexpected_response();
+            };
             all.extend(objects);
             if !more {
                 return Ok(all);
@@ -151,12 +174,12 @@ impl Objects<'_> {
         }
     }
 
-    pub(super) async fn stored(
+    pub(super) async fn stored_objects(
         &mut self,
         folder: u64,
-    ) -> Result<&HashMap<String, (String, BodyHash)>, Fault> {
+    ) -> Result<&HashMap<String, (String, BodyHash)>, RunError> {
         if !self.stored.contains_key(&folder) {
-            let all = self.read(folder, Which::All, false).await?.into_iter();
+            let all = self.load_objects(folder, ObjectSelector::All, false).await?.into_iter();
             let all = all.map(|object| (object.row.facts.ident, (object.row.name, object.body)));
             self.stored.insert(folder, all.collect());
         }
@@ -165,11 +188,17 @@ impl Objects<'_> {
 
     /// Returns whether the source object is newer than a local object that the migration did not
     /// import. A file import applies the same rule.
-    pub(super) async fn is_newer(&self, noted: &HeldObject, object: &Entry) -> Result<bool, Fault> {
-        if self.before.contains_key(&noted.ident) {
+    pub(super) async fn is_newer(
+        &self,
+        record: &ImportedObject,
+        object: &ParsedObject,
+    ) -> Result<bool, RunError> {
+        if self.previously_imported.contains_key(&record.ident) {
             return Ok(false);
         }
-        let ours = self.read(noted.folder, Which::Ident(noted.ident.clone()), true).await?;
-        Ok(ours.first().is_some_and(|ours| object.revised > Some(revision(ours))))
+        let local = self
+            .load_objects(record.folder, ObjectSelector::Uid(record.ident.clone()), true)
+            .await?;
+        Ok(local.first().is_some_and(|local| object.revised > Some(revision(local))))
     }
 }

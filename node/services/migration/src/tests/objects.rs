@@ -1,4 +1,4 @@
-use posthouse_store::{Object, ObjectChange, Only, Property, SpoolId, Which};
+use posthouse_store::{Object, ObjectChange, ObjectSelector, Precondition, Property, SpoolId};
 
 use super::*;
 use crate::entries;
@@ -18,20 +18,22 @@ fn event(uid: &str, summary: &str) -> String {
     calendar(&part("VEVENT", uid, summary))
 }
 
-fn rewrite(old: &Old, key: &str, text: String) {
-    old.edit(key, |it| (it.0.version, it.1) = (text.clone(), text.into()));
+fn rewrite(source: &MockSource, key: &str, text: String) {
+    source.edit(key, |it| (it.0.version, it.1) = (text.clone(), text.into()));
 }
 
 /// Returns all local objects, by folder name and UID.
-async fn objects(site: &Site) -> BTreeMap<String, (FolderId, Object)> {
+async fn objects(site: &TestNode) -> BTreeMap<String, (FolderId, Object)> {
     let mut all = BTreeMap::new();
-    for ours in site.here.stores.object_folders(site.here.mailbox, None).await.unwrap().unwrap() {
-        let (folder, which, after) = (ours.id, Which::All, String::new());
+    for local in
+        site.target.stores.object_folders(site.target.mailbox, None).await.unwrap().unwrap()
+    {
+        let (folder, selector, after) = (local.id, ObjectSelector::All, String::new());
         let found = site
-            .ask(|mailbox| Request::Objects { mailbox, folder, which, after, content: true })
+            .request(|mailbox| Request::Objects { mailbox, folder, selector, after, content: true })
             .await;
         let Response::Objects { objects, .. } = found else { panic!("{found:?}") };
-        let name = ours.property(Property::NAME).unwrap();
+        let name = local.property(Property::NAME).unwrap();
         all.extend(
             objects.into_iter().map(|it| (format!("{name}: {}", it.row.facts.ident), (folder, it))),
         );
@@ -40,55 +42,58 @@ async fn objects(site: &Site) -> BTreeMap<String, (FolderId, Object)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn objects_come_with_their_bytes_follow_and_invite_nobody() {
-    let (site, old) = (Site::new().await, Old::default());
-    for (name, role) in
-        [("Kalender", Role::Calendar), ("Team", Role::Calendar), ("People", Role::Contacts)]
-    {
-        old.folder(name, role);
+async fn objects_are_imported_verbatim_and_synced_without_invitations() {
+    let (site, source) = (TestNode::new().await, MockSource::default());
+    for (name, role) in [
+        ("Kalender", FolderRole::Calendar),
+        ("Team", FolderRole::Calendar),
+        ("People", FolderRole::Contacts),
+    ] {
+        source.folder(name, role);
     }
     let [changed, deleted, moved, mine, gone_here] =
         ["changed", "deleted", "moved", "mine", "gone"]
-            .map(|uid| old.put("Kalender", &event(uid, "1")));
-    old.put("Kalender", &calendar(&part("VTODO", "task", "1")));
-    old.put("Kalender", "no calendar");
+            .map(|uid| source.put("Kalender", &event(uid, "1")));
+    source.put("Kalender", &calendar(&part("VTODO", "task", "1")));
+    source.put("Kalender", "no calendar");
     let file =
-        old.put("Team", &calendar(&(part("VEVENT", "one", "1") + &part("VEVENT", "two", "1"))));
+        source.put("Team", &calendar(&(part("VEVENT", "one", "1") + &part("VEVENT", "two", "1"))));
     let card = "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:card\r\nFN:Jörg\r\nEND:VCARD\r\n";
-    old.put("People", card);
-    let (progress, _) = site.does(site.run(Job::Rehearsal, true), &old).await;
+    source.put("People", card);
+    let (progress, _) = site.execute(site.run(MigrationJob::DryRun, true), &source).await;
     assert_eq!((progress.problems, objects(&site).await.len()), (1, 0));
-    let (progress, report) = site.copy(&old).await;
-    assert_eq!((progress.brought.objects, progress.problems), (9, 1), "{report:?}");
+    let (progress, report) = site.copy(&source).await;
+    assert_eq!((progress.imported.objects, progress.problems), (9, 1), "{report:?}");
     let found = objects(&site).await;
     assert_eq!(found["Calendar: mine"].1.content.as_ref().unwrap(), &event("mine", "1"));
     assert_eq!(found["Contacts: card"].1.content.as_ref().unwrap(), card);
-    old.fetched();
+    source.take_fetch_count();
     assert_eq!(
-        (site.copy(&old).await.0.brought.objects, old.fetched()),
+        (site.copy(&source).await.0.imported.objects, source.take_fetch_count()),
         (0, 1),
         "only the broken one"
     );
 
     let (folder, object) = found["Calendar: mine"].clone();
-    let change = entries::object(event("mine", "here").into()).unwrap().put(
+    let change = entries::parse_single_object(event("mine", "here").into()).unwrap().into_change(
         folder,
         object.row.name,
-        Only::Always,
+        Precondition::None,
     );
-    site.ask(|mailbox| Request::ChangeObjects { mailbox, change }).await;
+    site.request(|mailbox| Request::ChangeObjects { mailbox, change }).await;
     let name = found["Calendar: gone"].1.row.name.clone();
-    let change = ObjectChange::Remove { folder, name, only: Only::Always, mail: Vec::new() };
-    site.ask(|mailbox| Request::ChangeObjects { mailbox, change }).await;
+    let change =
+        ObjectChange::Remove { folder, name, precondition: Precondition::None, mail: Vec::new() };
+    site.request(|mailbox| Request::ChangeObjects { mailbox, change }).await;
     for (key, uid) in [(changed, "changed"), (mine, "mine"), (gone_here, "gone")] {
-        rewrite(&old, &key, event(uid, "2"));
+        rewrite(&source, &key, event(uid, "2"));
     }
-    rewrite(&old, &file, event("two", "1"));
-    old.remove(&deleted);
-    old.shift(&moved, "Team");
-    let (_, report) = site.copy(&old).await;
+    rewrite(&source, &file, event("two", "1"));
+    source.remove(&deleted);
+    source.move_to(&moved, "Team");
+    let (_, report) = site.copy(&source).await;
     let found = objects(&site).await;
-    let wanted = [
+    let expected = [
         "Calendar: changed",
         "Calendar: mine",
         "Contacts: card",
@@ -96,10 +101,10 @@ async fn objects_come_with_their_bytes_follow_and_invite_nobody() {
         "Team: moved",
         "Team: two",
     ];
-    assert_eq!(found.keys().collect::<Vec<_>>(), wanted);
+    assert_eq!(found.keys().collect::<Vec<_>>(), expected);
     assert_eq!(found["Calendar: changed"].1.content.as_ref().unwrap(), &event("changed", "2"));
     assert_eq!(found["Calendar: mine"].1.content.as_ref().unwrap(), &event("mine", "here"));
     assert!(report.remarks.iter().any(|it| it.why.contains("the one here stays")));
-    let spool = site.ask(|_| Request::Spool { after: SpoolId(0), limit: 10, due: None }).await;
+    let spool = site.request(|_| Request::Spool { after: SpoolId(0), limit: 10, due: None }).await;
     assert_eq!(spool, Response::Spool(Vec::new()));
 }

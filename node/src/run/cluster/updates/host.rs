@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use posthouse_datadir::door::{Answer, Question, Releases, SOCKET};
+use posthouse_datadir::update_protocol::{ReleaseStatus, SOCKET, UpdateRequest, UpdateResponse};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::UnixStream,
@@ -14,17 +14,17 @@ use tokio::{
 
 /// The environment variable that overrides [`SOCKET`]. It gives the node no privileges that the
 /// user who sets it does not already have.
-const VARIABLE: &str = "POSTHOUSE_UPDATE_SOCKET";
-const MAX_ANSWER: u64 = 64 << 10;
+const SOCKET_ENV_VAR: &str = "POSTHOUSE_UPDATE_SOCKET";
+const MAX_RESPONSE_BYTES: u64 = 64 << 10;
 
 /// The machine that this node runs on.
 #[derive(Clone, Debug)]
-pub(super) struct Host(PathBuf);
+pub(super) struct ApplianceHost(PathBuf);
 
-impl Host {
+impl ApplianceHost {
     /// Returns the host of this node.
-    pub(super) fn of_node() -> Self {
-        Self(std::env::var_os(VARIABLE).map_or_else(|| SOCKET.into(), PathBuf::from))
+    pub(super) fn from_env() -> Self {
+        Self(std::env::var_os(SOCKET_ENV_VAR).map_or_else(|| SOCKET.into(), PathBuf::from))
     }
 
     /// Returns whether the host is an appliance.
@@ -33,68 +33,68 @@ impl Host {
     }
 
     /// Returns the releases that are installed on the host.
-    pub(super) async fn releases(&self) -> Result<Releases> {
-        match self.ask(Question::Releases, None, |_| {}).await? {
-            Answer::Releases(releases) => Ok(releases),
+    pub(super) async fn releases(&self) -> Result<ReleaseStatus> {
+        match self.send_request(UpdateRequest::Releases, None, |_| {}).await? {
+            UpdateResponse::Releases(releases) => Ok(releases),
             other => bail!("a strange answer: {other:?}"),
         }
     }
 
     /// Sends a request whose response is a version. `content` is the update that accompanies the
     /// request, if any.
-    pub(super) async fn version(
+    pub(super) async fn request_version(
         &self,
-        question: Question,
+        request: UpdateRequest,
         content: Option<mpsc::Receiver<Bytes>>,
-        tell: impl FnMut(String),
+        on_progress: impl FnMut(String),
     ) -> Result<String> {
-        match self.ask(question, content, tell).await? {
-            Answer::Version(version) => Ok(version),
+        match self.send_request(request, content, on_progress).await? {
+            UpdateResponse::Version(version) => Ok(version),
             other => bail!("a strange answer: {other:?}"),
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
-        question: Question,
+        request: UpdateRequest,
         content: Option<mpsc::Receiver<Bytes>>,
-        mut tell: impl FnMut(String),
-    ) -> Result<Answer> {
+        mut on_progress: impl FnMut(String),
+    ) -> Result<UpdateResponse> {
         let stream = UnixStream::connect(&self.0).await;
         let (input, mut output) =
             stream.context("the machine does not answer the node")?.into_split();
-        let mut line = serde_json::to_vec(&question)?;
+        let mut line = serde_json::to_vec(&request)?;
         line.push(b'\n');
         output.write_all(&line).await?;
         let sending = async {
             let Some(mut content) = content else { return };
-            while let Some(piece) = content.recv().await {
+            while let Some(chunk) = content.recv().await {
                 // If the host stops reading, its response gives the reason.
-                if output.write_all(&piece).await.is_err() {
+                if output.write_all(&chunk).await.is_err() {
                     return;
                 }
             }
             let _ = output.shutdown().await;
         };
         let mut input = BufReader::new(input);
-        let hearing = async {
+        let receiving = async {
             loop {
                 let mut line = Vec::new();
-                (&mut input).take(MAX_ANSWER).read_until(b'\n', &mut line).await?;
+                (&mut input).take(MAX_RESPONSE_BYTES).read_until(b'\n', &mut line).await?;
                 if line.is_empty() {
                     bail!("the machine broke off");
                 }
                 match serde_json::from_slice(&line)? {
-                    Answer::Told(text) => tell(text),
-                    Answer::Failed(text) => bail!("{text}"),
-                    answer => return Ok(answer),
+                    UpdateResponse::Progress(text) => on_progress(text),
+                    UpdateResponse::Failed(text) => bail!("{text}"),
+                    response => return Ok(response),
                 }
             }
         };
-        tokio::pin!(sending, hearing);
+        tokio::pin!(sending, receiving);
         tokio::select! {
-            answer = &mut hearing => answer,
-            () = &mut sending => hearing.await,
+            response = &mut receiving => response,
+            () = &mut sending => receiving.await,
         }
     }
 }

@@ -6,25 +6,25 @@ use bytes::Bytes;
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
-    network::{Handler, LinkError, Network, Service},
+    network::{LinkError, Network, RequestHandler, Service},
 };
-use posthouse_datadir::door::{self, Releases};
+use posthouse_datadir::update_protocol::{self, ReleaseStatus};
 use posthouse_http::UpdateRound;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{Updates, offer::Offer};
+use super::{UpdateManager, staging::StagedUpdate};
 
 /// The timeout of a state request. The receiver starts a process to answer it, possibly on a slow
 /// machine.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
-const PIECE_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of attempts to fetch a chunk when the connection fails.
-const PIECE_TRIES: u32 = 10;
-const PIECE_PAUSE: Duration = Duration::from_secs(3);
+const MAX_CHUNK_ATTEMPTS: u32 = 10;
+const CHUNK_RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// An update request to another node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Question {
+pub(super) enum UpdateRequest {
     /// Returns the node's releases and update state.
     State,
     /// Returns a chunk of the update that is staged on the node.
@@ -46,90 +46,97 @@ pub(super) enum Question {
 
 /// The update state that a node reports about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct NodeSaid {
+pub(super) struct NodeUpdateState {
     /// The node's releases, or `None` if the node is not an appliance.
-    pub(super) releases: Option<Releases>,
+    pub(super) releases: Option<ReleaseStatus>,
     /// The version of the server binary.
     pub(super) program: String,
     /// The installation that is in progress or has failed.
-    pub(super) work: Option<Work>,
+    pub(super) work: Option<InstallProgress>,
     /// The rollout that the node coordinates or last coordinated.
     pub(super) round: Option<UpdateRound>,
 }
 
 /// The progress of installing an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Work {
+pub(super) struct InstallProgress {
     /// The progress message, or the reason for the failure.
     pub(super) text: String,
     pub(super) failed: bool,
 }
 
-impl Updates {
+impl UpdateManager {
     /// Sends a request to another node.
-    async fn ask(
+    async fn send_request(
         &self,
         node: u64,
-        question: &Question,
-        patience: Duration,
+        request: &UpdateRequest,
+        timeout: Duration,
     ) -> Result<Bytes, LinkError> {
         let to = NodeId(node);
-        let bytes = serde_json::to_vec(question)
+        let bytes = serde_json::to_vec(request)
             .map_err(|error| LinkError::Unreachable(to, error.to_string()))?;
-        self.cluster.links.ask(to, Service::UPDATES, bytes.into(), patience).await
+        self.cluster.links.request(to, Service::UPDATES, bytes.into(), timeout).await
     }
 
     /// Sends a request to any node, including this one, and decodes the response.
-    pub(super) async fn ask_any<T: DeserializeOwned>(
+    pub(super) async fn call_node<T: DeserializeOwned>(
         &self,
         node: u64,
-        question: &Question,
+        request: &UpdateRequest,
     ) -> Result<T, String> {
         let own = self.cluster.parts.node;
-        let answer = match node == own {
-            true => self.answer(NodeId(own), question.clone()).await?,
-            false => self.ask(node, question, PATIENCE).await.map_err(|error| error.to_string())?,
+        let response = match node == own {
+            true => self.handle_request(NodeId(own), request.clone()).await?,
+            false => self
+                .send_request(node, request, REQUEST_TIMEOUT)
+                .await
+                .map_err(|error| error.to_string())?,
         };
-        serde_json::from_slice(&answer).map_err(|error| error.to_string())
+        serde_json::from_slice(&response).map_err(|error| error.to_string())
     }
 
     /// Fetches a chunk of the update that is staged on another node.
-    pub(super) async fn piece(&self, node: u64, offset: u64) -> Result<Bytes, String> {
-        let mut tries = 0;
+    pub(super) async fn fetch_chunk(&self, node: u64, offset: u64) -> Result<Bytes, String> {
+        let mut attempts = 0;
         loop {
-            tries += 1;
-            match self.ask(node, &Question::Read { offset }, PIECE_PATIENCE).await {
-                Ok(piece) => return Ok(piece),
+            attempts += 1;
+            match self.send_request(node, &UpdateRequest::Read { offset }, CHUNK_TIMEOUT).await {
+                Ok(chunk) => return Ok(chunk),
                 Err(error @ LinkError::Refused(..)) => return Err(error.to_string()),
-                Err(error) if tries >= PIECE_TRIES => return Err(error.to_string()),
-                Err(_) => self.cluster.parts.env.clock.sleep(PIECE_PAUSE).await,
+                Err(error) if attempts >= MAX_CHUNK_ATTEMPTS => return Err(error.to_string()),
+                Err(_) => self.cluster.parts.env.clock.sleep(CHUNK_RETRY_DELAY).await,
             }
         }
     }
 
-    async fn answer(&self, from: NodeId, question: Question) -> Result<Bytes, String> {
+    async fn handle_request(&self, from: NodeId, request: UpdateRequest) -> Result<Bytes, String> {
         let json = |value: Result<Vec<u8>, serde_json::Error>| {
             value.map(Bytes::from).map_err(|error| error.to_string())
         };
-        match question {
-            Question::State => json(serde_json::to_vec(&self.own_state().await)),
-            Question::Read { offset } => {
-                let path = self.state.lock().offer.file();
-                let piece = super::on_disk(move || Offer::read(&path, offset)).await;
-                piece.map(Bytes::from).map_err(|error| format!("{error:#}"))
+        match request {
+            UpdateRequest::State => json(serde_json::to_vec(&self.local_state().await)),
+            UpdateRequest::Read { offset } => {
+                let path = self.state.lock().staged.file();
+                let chunk =
+                    super::run_blocking(move || StagedUpdate::read_chunk(&path, offset)).await;
+                chunk.map(Bytes::from).map_err(|error| format!("{error:#}"))
             }
-            Question::Write { size } => {
-                self.write(from.0, size)?;
+            UpdateRequest::Write { size } => {
+                self.start_install(from.0, size)?;
                 json(serde_json::to_vec(&()))
             }
-            Question::Start { version } => {
+            UpdateRequest::Start { version } => {
                 let releases = self.host.releases().await.map_err(|error| format!("{error:#}"))?;
                 if releases.written != version {
                     return Err(format!("{version} is not written here"));
                 }
                 tracing::info!(target: "operation", %from, version, "this machine starts again to try an update");
-                let asked = self.host.version(door::Question::Restart, None, |_| {}).await;
-                asked.map_err(|error| format!("{error:#}"))?;
+                let result = self
+                    .host
+                    .request_version(update_protocol::UpdateRequest::Restart, None, |_| {})
+                    .await;
+                result.map_err(|error| format!("{error:#}"))?;
                 json(serde_json::to_vec(&()))
             }
         }
@@ -137,16 +144,16 @@ impl Updates {
 }
 
 /// Handles update requests from other nodes.
-pub(super) struct Answerer(pub(super) Weak<Updates>);
+pub(super) struct UpdateRequestHandler(pub(super) Weak<UpdateManager>);
 
-impl Handler for Answerer {
-    fn handle(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, String>> {
+impl RequestHandler for UpdateRequestHandler {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
         let updates = self.0.upgrade();
         Box::pin(async move {
             let updates = updates.ok_or("the node is stopping")?;
-            let question = serde_json::from_slice(&question)
+            let request = serde_json::from_slice(&request)
                 .map_err(|_| "this program does not know the question".to_owned())?;
-            updates.answer(from, question).await
+            updates.handle_request(from, request).await
         })
     }
 }

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::super::{Step, Stop, items::check_uids};
+use super::super::{ApplyContext, OperationError, items::check_uid_space};
 use crate::{
-    Created, Edit, Edited, Email, EmailId, FlagChange, Flags, FolderId, Gist, May, ModSeq,
-    NewEmail, Refusal, UidSet, Unedited, Whereabouts,
+    CreatedEmail, EditError, EditResult, Email, EmailEdit, EmailId, EmailLocation, EmailRights,
+    EmailSummary, FlagChange, Flags, FolderId, ModSeq, NewEmail, Refusal, UidSet,
     command::NewBody,
     flags,
     rows::{FolderRow, ItemRow, MailboxRow, email::EmailRow},
 };
 
 /// A validated edit.
-struct Plan {
+struct EditPlan {
     source: FolderRow,
     item: ItemRow,
     /// The new flags, if they differ from the current ones.
@@ -21,149 +21,163 @@ struct Plan {
     target: Option<FolderRow>,
 }
 
-impl Step<'_> {
+impl ApplyContext<'_> {
     pub(super) fn edit_emails(
         &mut self,
         mut mailbox: MailboxRow,
-        edits: &[(EmailId, Edit)],
-        only_in: Option<ModSeq>,
-        may: &May,
-    ) -> Result<Edited, Stop> {
-        if edits.len() > Email::MAX {
-            return Err(Refusal::Limit(format!("{} emails in one change", Email::MAX)).into());
+        edits: &[(EmailId, EmailEdit)],
+        if_in_state: Option<ModSeq>,
+        rights: &EmailRights,
+    ) -> Result<EditResult, OperationError> {
+        if edits.len() > Email::MAX_PER_REQUEST {
+            return Err(
+                Refusal::Limit(format!("{} emails in one change", Email::MAX_PER_REQUEST)).into()
+            );
         }
-        let old_state = self.check_state(&mailbox, only_in)?;
+        let old_state = self.check_state(&mailbox, if_in_state)?;
         mailbox.modseq += 1;
         let (mut outcomes, mut touched, mut targets) =
             (Vec::new(), BTreeMap::new(), BTreeMap::new());
         for (id, edit) in edits {
-            let Plan { mut source, mut item, flags, target } =
-                match self.plan(&mailbox, *id, edit, may)? {
+            let EditPlan { mut source, mut item, flags, target } =
+                match self.plan_edit(&mailbox, *id, edit, rights)? {
                     Ok(plan) => plan,
-                    Err(why) => {
-                        outcomes.push(Err(why));
+                    Err(reason) => {
+                        outcomes.push(Err(reason));
                         continue;
                     }
                 };
-            let (from, flagged) = (source.folder.id, flags.is_some());
-            let mut now = Whereabouts { from, folder: from, uid: item.uid, flagged };
-            let is_destroyed = matches!(edit, Edit::Destroy);
+            let (from, flags_changed) = (source.folder.id, flags.is_some());
+            let mut location = EmailLocation { from, folder: from, uid: item.uid, flags_changed };
+            let is_destroyed = matches!(edit, EmailEdit::Destroy);
             let leaves = is_destroyed || target.is_some();
             if let Some(flags) = flags {
-                self.reflag(&mailbox, &mut source, &mut item, flags)?;
+                self.update_flags(&mailbox, &mut source, &mut item, flags)?;
             }
             if let Some(target) = &target {
-                (now.folder, now.uid) = (target.folder.id, target.folder.uid_next);
-                self.email_moves(&mailbox, (from, item.uid), (now.folder, now.uid))?;
+                (location.folder, location.uid) = (target.folder.id, target.folder.uid_next);
+                self.on_item_moved(&mailbox, (from, item.uid), (location.folder, location.uid))?;
                 // Keep the body referenced during the move. `add_item` takes over this reference.
                 self.add_references(item.body, 1)?;
             }
             if leaves {
-                self.leaving(&source, std::slice::from_ref(&item), target.as_ref())?;
+                self.record_removal(&source, std::slice::from_ref(&item), target.as_ref())?;
                 self.remove_item(&mut mailbox, &mut source, &item)?;
-                self.bury(&mailbox, &mut source, &UidSet::from_uids([item.uid]))?;
+                self.add_tombstones(&mailbox, &mut source, &UidSet::from_uids([item.uid]))?;
             }
             if let Some(mut target) = target {
                 self.add_item(&mut mailbox, &mut target, item)?;
                 target.save(self.db)?;
-                targets.insert(now.folder, target.folder.name.clone());
-                touched.insert(now.folder, target);
+                targets.insert(location.folder, target.folder.name.clone());
+                touched.insert(location.folder, target);
             }
-            if leaves || flagged {
+            if leaves || flags_changed {
                 source.save(self.db)?;
                 touched.insert(from, source);
             }
-            outcomes.push(Ok((!is_destroyed).then_some(now)));
+            outcomes.push(Ok((!is_destroyed).then_some(location)));
         }
         if !touched.is_empty() {
             mailbox.save(self.db)?;
         }
-        touched.values().for_each(|folder| self.changed(&mailbox, folder));
-        Ok(Edited { old_state, outcomes, targets: targets.into_iter().collect() })
+        touched.values().for_each(|folder| self.notify_folder_changed(&mailbox, folder));
+        Ok(EditResult { old_state, outcomes, targets: targets.into_iter().collect() })
     }
 
-    fn check_state(&self, mailbox: &MailboxRow, only_in: Option<ModSeq>) -> Result<ModSeq, Stop> {
-        let state = self.numbers(mailbox.row)?.state;
-        match only_in {
-            Some(wanted) if wanted != state => Err(Refusal::Changed.into()),
+    fn check_state(
+        &self,
+        mailbox: &MailboxRow,
+        if_in_state: Option<ModSeq>,
+    ) -> Result<ModSeq, OperationError> {
+        let state = self.email_counters(mailbox.row)?.state;
+        match if_in_state {
+            Some(wanted) if wanted != state => Err(Refusal::PreconditionFailed.into()),
             _ => Ok(state),
         }
     }
 
-    fn seen_folder(
+    fn visible_folder(
         &self,
         mailbox: &MailboxRow,
         id: FolderId,
-        may: &May,
-    ) -> Result<Option<FolderRow>, Stop> {
-        let is_seen = |row: &FolderRow| {
-            row.folder.is_there() && row.folder.purpose.is_mail() && may.see.has(id)
+        rights: &EmailRights,
+    ) -> Result<Option<FolderRow>, OperationError> {
+        let is_visible = |row: &FolderRow| {
+            row.folder.is_present() && row.folder.purpose.is_mail() && rights.read.contains(id)
         };
-        Ok(FolderRow::by_id(self.db, mailbox, id)?.filter(is_seen))
+        Ok(FolderRow::by_id(self.db, mailbox, id)?.filter(is_visible))
     }
 
-    fn plan(
+    fn plan_edit(
         &self,
         mailbox: &MailboxRow,
         id: EmailId,
-        edit: &Edit,
-        may: &May,
-    ) -> Result<Result<Plan, Unedited>, Stop> {
+        edit: &EmailEdit,
+        rights: &EmailRights,
+    ) -> Result<Result<EditPlan, EditError>, OperationError> {
         let email = EmailRow::by_id(self.db, mailbox.row, id)?;
-        let Some(email) = email.filter(|email| email.shown_in().is_some()) else {
-            return Ok(Err(Unedited::NotFound));
+        let Some(email) = email.filter(|email| email.visible_folder().is_some()) else {
+            return Ok(Err(EditError::NotFound));
         };
-        let Some(source) = self.seen_folder(mailbox, email.folder, may)? else {
-            return Ok(Err(Unedited::NotFound));
+        let Some(source) = self.visible_folder(mailbox, email.folder, rights)? else {
+            return Ok(Err(EditError::NotFound));
         };
         let Some(item) = self.item(&source, email.item.uid)? else {
-            return Ok(Err(Unedited::NotFound));
+            return Ok(Err(EditError::NotFound));
         };
         let from = email.folder;
-        let Edit::Update { flags, to } = edit else {
-            let plan = Plan { source, item, flags: None, target: None };
-            return Ok(may.remove.has(from).then_some(plan).ok_or(Unedited::Forbidden));
+        let EmailEdit::Update { flags, to } = edit else {
+            let plan = EditPlan { source, item, flags: None, target: None };
+            return Ok(rights.remove.contains(from).then_some(plan).ok_or(EditError::Forbidden));
         };
         let mut target = None;
         if let Some(to) = to.filter(|to| *to != from) {
-            target = match self.seen_folder(mailbox, to, may)? {
-                None => return Ok(Err(Unedited::NoSuchFolder)),
-                Some(_) if !may.remove.has(from) || !may.add.has(to) => {
-                    return Ok(Err(Unedited::Forbidden));
+            target = match self.visible_folder(mailbox, to, rights)? {
+                None => return Ok(Err(EditError::NoSuchFolder)),
+                Some(_) if !rights.remove.contains(from) || !rights.add.contains(to) => {
+                    return Ok(Err(EditError::Forbidden));
                 }
-                Some(full) if check_uids(&full, 1).is_err() => return Ok(Err(Unedited::Full)),
+                Some(full) if check_uid_space(&full, 1).is_err() => {
+                    return Ok(Err(EditError::UidsExhausted));
+                }
                 found => found,
             };
         }
         let Some((system, keywords)) = changed_flags(&item, flags) else {
-            return Ok(Err(Unedited::Keywords));
+            return Ok(Err(EditError::InvalidKeywords));
         };
         let bits = system ^ item.flags;
         let (seen, others) =
             (bits & Flags::SEEN != 0, bits & !Flags::SEEN != 0 || keywords != item.keywords);
-        if (seen && !may.mark_seen.has(from)) || (others && !may.flag.has(from)) {
-            return Ok(Err(Unedited::Forbidden));
+        if (seen && !rights.set_seen.contains(from)) || (others && !rights.set_flags.contains(from))
+        {
+            return Ok(Err(EditError::Forbidden));
         }
-        Ok(Ok(Plan { source, item, flags: (seen || others).then_some((system, keywords)), target }))
+        Ok(Ok(EditPlan {
+            source,
+            item,
+            flags: (seen || others).then_some((system, keywords)),
+            target,
+        }))
     }
 
     pub(super) fn create_email(
         &mut self,
         mut mailbox: MailboxRow,
         new: &NewEmail,
-        only_in: Option<ModSeq>,
-        gist: &Gist,
+        if_in_state: Option<ModSeq>,
+        summary: &EmailSummary,
         body: &NewBody,
-    ) -> Result<Created, Stop> {
-        self.check_state(&mailbox, only_in)?;
-        let folder = self.seen_folder(&mailbox, new.folder, &May::default())?;
+    ) -> Result<CreatedEmail, OperationError> {
+        self.check_state(&mailbox, if_in_state)?;
+        let folder = self.visible_folder(&mailbox, new.folder, &EmailRights::default())?;
         let mut folder = folder.ok_or(Refusal::NoSuchFolder)?;
         self.check_quota(&mailbox, body.size.into(), 1)?;
-        check_uids(&folder, 1)?;
-        let (system, keywords) = flags::check(&new.flags)?;
+        check_uid_space(&folder, 1)?;
+        let (system, keywords) = flags::validate(&new.flags)?;
         mailbox.modseq += 1;
-        self.note_folders(&mailbox)?;
-        let old_state = self.numbers(mailbox.row)?.state;
+        self.track_folders(&mailbox)?;
+        let old_state = self.email_counters(mailbox.row)?.state;
         let mut item = ItemRow {
             uid: 0,
             modseq: 0,
@@ -171,16 +185,16 @@ impl Step<'_> {
             size: body.size,
             received: new.received,
             sent: body.sent,
-            body: self.take_body(body, 1)?,
+            body: self.insert_body(body, 1)?,
             keywords,
         };
         let uid = self.add_item(&mut mailbox, &mut folder, item.clone())?;
         item.uid = uid;
-        let EmailRow { id, thread, .. } = self.number_item(&mailbox, &folder, item, gist)?;
+        let EmailRow { id, thread, .. } = self.assign_id(&mailbox, &folder, item, summary)?;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
-        self.changed(&mailbox, &folder);
-        Ok(Created { old_state, id, thread, uid, body: body.hash, size: body.size })
+        self.notify_folder_changed(&mailbox, &folder);
+        Ok(CreatedEmail { old_state, id, thread, uid, body: body.hash, size: body.size })
     }
 }
 
@@ -195,5 +209,5 @@ fn changed_flags(item: &ItemRow, changes: &[(FlagChange, Flags)]) -> Option<(u8,
         now = flags::change(&now, *change, by);
     }
     now.system &= !Flags::DELETED;
-    flags::check(&now).ok()
+    flags::validate(&now).ok()
 }

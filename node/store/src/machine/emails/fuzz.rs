@@ -4,8 +4,8 @@ use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 
 use crate::{
-    Edit, EmailChange, EmailId, FlagChange, Flags, FolderId, Gist, MailboxId, May, Message,
-    NewEmail, Numbering, Request,
+    EmailChange, EmailEdit, EmailId, EmailRights, EmailSummary, FlagChange, Flags, FolderId,
+    IdAssignment, MailboxId, Message, NewEmail, Request,
 };
 
 /// Queries that return a row only if an invariant is violated.
@@ -28,13 +28,13 @@ pub(crate) const INVARIANTS: &[&str] = &[
 
 const INBOX: FolderId = FolderId(1);
 
-fn gist() -> Gist {
-    Gist { links: vec![5, -6], preview: "one".into(), has_attachment: true }
+fn summary() -> EmailSummary {
+    EmailSummary { links: vec![5, -6], preview: "one".into(), has_attachment: true }
 }
 
-fn number(uids: &[u32]) -> EmailChange {
-    let items = uids.iter().map(|uid| (*uid, gist())).collect();
-    EmailChange::Number(vec![Numbering { folder: INBOX, span: (1, 2), items }])
+fn assign_ids(uids: &[u32]) -> EmailChange {
+    let items = uids.iter().map(|uid| (*uid, summary())).collect();
+    EmailChange::AssignIds(vec![IdAssignment { folder: INBOX, span: (1, 2), items }])
 }
 
 fn upload(bytes: &'static [u8]) -> EmailChange {
@@ -42,20 +42,20 @@ fn upload(bytes: &'static [u8]) -> EmailChange {
 }
 
 /// Returns the requests that create two emails of one thread in the first folder, and an upload.
-pub(crate) fn furniture(mailbox: MailboxId) -> [Request; 2] {
-    [number(&[1, 2]), upload(b"bytes")].map(|change| Request::ChangeEmails { mailbox, change })
+pub(crate) fn fixture(mailbox: MailboxId) -> [Request; 2] {
+    [assign_ids(&[1, 2]), upload(b"bytes")].map(|change| Request::ChangeEmails { mailbox, change })
 }
 
 /// Returns requests that modify the data created by [`fixture`].
 pub(crate) fn seeds(mailbox: MailboxId) -> [Request; 4] {
     let flags = Flags { system: Flags::SEEN, keywords: vec!["$Junk".into()] };
     let update =
-        Edit::Update { flags: vec![(FlagChange::Add, flags.clone())], to: Some(FolderId(2)) };
-    let edits = vec![(EmailId(1025), update), (EmailId(1026), Edit::Destroy)];
+        EmailEdit::Update { flags: vec![(FlagChange::Add, flags.clone())], to: Some(FolderId(2)) };
+    let edits = vec![(EmailId(1025), update), (EmailId(1026), EmailEdit::Destroy)];
     let message = Message(Bytes::from_static(b"Message-ID: <a@x>\r\n\r\nnew"));
     let new = NewEmail { folder: INBOX, message, flags, received: Timestamp(5) };
-    let edit = EmailChange::Edit { edits, only_in: None, may: May::default() };
-    let create = EmailChange::Create { new, only_in: None, gist: gist() };
-    [number(&[2, 3]), upload(b"more"), edit, create]
+    let edit = EmailChange::Edit { edits, if_in_state: None, rights: EmailRights::default() };
+    let create = EmailChange::Create { new, if_in_state: None, summary: summary() };
+    [assign_ids(&[2, 3]), upload(b"more"), edit, create]
         .map(|change| Request::ChangeEmails { mailbox, change })
 }

@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 use posthouse_cluster::Timestamp;
 use rusqlite::Connection;
 
-use super::View;
+use super::MailboxView;
 use crate::{
-    Changed, Cursor, EmailEvent, EmailId, FolderId, ModSeq, Refusal, ThreadId,
-    outcome::Stop,
+    ChangeCursor, ChangeSet, EmailEvent, EmailId, FolderId, ModSeq, Refusal, ThreadId,
+    error::OperationError,
     rows::{cached, signed, unsigned},
 };
 
 /// The maximum number of ids in one response.
-const MAX: u32 = 5000;
+const MAX_IDS: u32 = 5000;
 
 /// Passes the events after a cursor to `each` until it returns false.
 pub(super) fn events(
     db: &Connection,
     mailbox: i64,
-    since: Cursor,
+    since: ChangeCursor,
     mut each: impl FnMut(EmailEvent) -> bool,
-) -> Result<(), Stop> {
+) -> Result<(), OperationError> {
     let sql = "SELECT modseq, id, thread, came, went, at FROM email_events
                WHERE mailbox = ? AND (modseq, id) > (?, ?) ORDER BY modseq, id";
     let mut statement = cached(db, sql)?;
@@ -45,8 +45,8 @@ pub(super) fn events(
     Ok(())
 }
 
-impl<Id> Changed<Id> {
-    fn new(upto: Cursor, more: bool) -> Self {
+impl<Id> ChangeSet<Id> {
+    fn new(upto: ChangeCursor, more: bool) -> Self {
         let (created, updated, destroyed) = (Vec::new(), Vec::new(), Vec::new());
         Self { created, updated, destroyed, upto, more, only_counts: false }
     }
@@ -61,46 +61,51 @@ impl<Id> Changed<Id> {
     }
 }
 
-impl View<'_> {
+impl MailboxView<'_> {
     /// Returns whether the change log has all events after a cursor.
-    pub(super) fn remembers(&self, since: Cursor) -> bool {
-        let numbers = self.numbers();
-        let first = numbers.horizon + u64::from(since.within.is_some());
-        (first..=numbers.state).contains(&since.modseq)
+    pub(super) fn has_changes_since(&self, since: ChangeCursor) -> bool {
+        let counters = self.counters();
+        let first = counters.horizon + u64::from(since.within.is_some());
+        (first..=counters.state).contains(&since.modseq)
     }
 
     /// Returns whether the email was visible before an event, and whether it is visible afterwards.
-    fn sight(&self, event: &EmailEvent) -> (bool, bool) {
-        let sees = |folder: Option<FolderId>| folder.is_some_and(|id| self.among.has(id));
-        (sees(event.from), sees(event.to))
+    fn visibility(&self, event: &EmailEvent) -> (bool, bool) {
+        let is_visible =
+            |folder: Option<FolderId>| folder.is_some_and(|id| self.folder_scope.contains(id));
+        (is_visible(event.from), is_visible(event.to))
     }
 
     /// Passes events to `take` until it rejects one, and returns an empty change set with the
     /// position reached.
     fn page<Id>(
         &self,
-        since: Cursor,
+        since: ChangeCursor,
         mut take: impl FnMut(&EmailEvent) -> bool,
-    ) -> Result<Changed<Id>, Stop> {
-        if !self.remembers(since) {
-            return Err(Refusal::Forgotten.into());
+    ) -> Result<ChangeSet<Id>, OperationError> {
+        if !self.has_changes_since(since) {
+            return Err(Refusal::StateTooOld.into());
         }
         let (mut upto, mut more) = (since, false);
         events(self.db, self.mailbox.row, since, |event| {
             more = !take(&event);
             // A cursor must not reveal an email that the user may not see.
-            if !more && self.sight(&event) != (false, false) {
-                upto = Cursor { modseq: event.modseq, within: Some(event.id) };
+            if !more && self.visibility(&event) != (false, false) {
+                upto = ChangeCursor { modseq: event.modseq, within: Some(event.id) };
             }
             !more
         })?;
-        Ok(Changed::new(if more { upto } else { self.numbers().state.into() }, more))
+        Ok(ChangeSet::new(if more { upto } else { self.counters().state.into() }, more))
     }
 
-    pub(super) fn changes(&self, since: Cursor, limit: u32) -> Result<Changed<EmailId>, Stop> {
-        let (mut emails, limit) = (BTreeMap::new(), limit.clamp(1, MAX) as usize);
+    pub(super) fn changes(
+        &self,
+        since: ChangeCursor,
+        limit: u32,
+    ) -> Result<ChangeSet<EmailId>, OperationError> {
+        let (mut emails, limit) = (BTreeMap::new(), limit.clamp(1, MAX_IDS) as usize);
         let mut changed = self.page(since, |event| {
-            let (was, is) = self.sight(event);
+            let (was, is) = self.visibility(event);
             if !was && !is {
                 return true;
             }
@@ -116,16 +121,16 @@ impl View<'_> {
 
     pub(super) fn thread_changes(
         &self,
-        since: Cursor,
+        since: ChangeCursor,
         limit: u32,
-    ) -> Result<Changed<ThreadId>, Stop> {
+    ) -> Result<ChangeSet<ThreadId>, OperationError> {
         let growth = |event: &EmailEvent| {
-            let (was, is) = self.sight(event);
+            let (was, is) = self.visibility(event);
             i64::from(is) - i64::from(was)
         };
         // The net number of emails that each thread gained within this page, and after it.
         let mut threads = BTreeMap::<ThreadId, (i64, i64)>::new();
-        let limit = limit.clamp(1, MAX) as usize;
+        let limit = limit.clamp(1, MAX_IDS) as usize;
         let mut changed = self.page(since, |event| {
             if growth(event) == 0 {
                 return true;
@@ -141,25 +146,32 @@ impl View<'_> {
             true
         })?;
         for (id, (within, later)) in threads {
-            let then = self.members(id)?.len() as i64 - later;
+            let then = self.thread_emails(id)?.len() as i64 - later;
             changed.add(id, then - within > 0, then > 0);
         }
         Ok(changed)
     }
 
-    pub(super) fn folder_changes(&self, since: ModSeq) -> Result<Changed<FolderId>, Stop> {
-        let numbers = self.numbers();
-        if !(numbers.folders_horizon..=numbers.folders_state).contains(&since) {
-            return Err(Refusal::Forgotten.into());
+    pub(super) fn folder_changes(
+        &self,
+        since: ModSeq,
+    ) -> Result<ChangeSet<FolderId>, OperationError> {
+        let counters = self.counters();
+        if !(counters.folders_horizon..=counters.folders_state).contains(&since) {
+            return Err(Refusal::StateTooOld.into());
         }
-        let mut changed = Changed::new(numbers.folders_state.into(), false);
+        let mut changed = ChangeSet::new(counters.folders_state.into(), false);
         changed.only_counts = true;
-        for noted in self.noted.iter().map(|row| &row.noted) {
-            let (was, is) = (noted.born <= since, noted.gone == 0);
-            let last = noted.born.max(noted.named).max(noted.counted).max(noted.gone);
-            if last > since && self.among.has(noted.folder) {
-                changed.add(noted.folder, was, is);
-                changed.only_counts &= !(was && is && noted.named > since);
+        for tracked in self.tracked.iter().map(|row| &row.tracked) {
+            let (was, is) = (tracked.created <= since, tracked.deleted == 0);
+            let last = tracked
+                .created
+                .max(tracked.relabelled)
+                .max(tracked.counts_changed)
+                .max(tracked.deleted);
+            if last > since && self.folder_scope.contains(tracked.folder) {
+                changed.add(tracked.folder, was, is);
+                changed.only_counts &= !(was && is && tracked.relabelled > since);
             }
         }
         Ok(changed)

@@ -3,10 +3,10 @@ use crate::read::{fold::fold, references, subject};
 
 /// The Message-ID, references and subject of a message. Its position in the list determines its UID
 /// and date.
-type Letter<'a> = (&'a str, &'a str, &'a str);
+type TestMessage<'a> = (&'a str, &'a str, &'a str);
 
 /// Formats threads as in an IMAP THREAD response (RFC 5256 §4).
-fn written(threads: &[(Uid, u32)]) -> String {
+fn format_threads(threads: &[(Uid, u32)]) -> String {
     let mut text = String::new();
     for (at, (uid, depth)) in threads.iter().enumerate() {
         let last = at.checked_sub(1).map(|before| threads[before].1 + 1).unwrap_or(0);
@@ -16,30 +16,34 @@ fn written(threads: &[(Uid, u32)]) -> String {
     text + &")".repeat(threads.last().map_or(0, |(_, depth)| *depth as usize + 1))
 }
 
-fn thread(letters: &[Letter<'_>], how: Threading) -> String {
-    let read: Vec<_> = letters
+fn thread(inputs: &[TestMessage<'_>], how: ThreadAlgorithm) -> String {
+    let parsed: Vec<_> = inputs
         .iter()
-        .map(|(id, named, subject)| {
-            let named = named.split_whitespace().map(|id| format!("<{id}>")).collect::<String>();
-            let header = format!("References: {named}\r\n");
-            (references::of(header.as_bytes(), None, Some(&format!("<{id}>"))), fold(subject))
+        .map(|(id, referenced, subject)| {
+            let referenced =
+                referenced.split_whitespace().map(|id| format!("<{id}>")).collect::<String>();
+            let header = format!("References: {referenced}\r\n");
+            (
+                references::reference_hashes(header.as_bytes(), None, Some(&format!("<{id}>"))),
+                fold(subject),
+            )
         })
         .collect();
-    let messages: Vec<_> = read
+    let messages: Vec<_> = parsed
         .iter()
         .enumerate()
         .map(|(at, (references, subject))| {
-            let (subject, answers) = subject::base(subject);
+            let (subject, is_reply) = subject::base(subject);
             let uid = at as Uid + 1;
-            Message { uid, sent: i64::from(uid), subject, answers, references }
+            ThreadInput { uid, sent: i64::from(uid), subject, is_reply, references }
         })
         .collect();
-    written(&threads(&messages, how))
+    format_threads(&threads(&messages, how))
 }
 
 #[test]
-fn conversations_are_those_of_the_rfc() {
-    for (what, letters, expected) in [
+fn references_threading_follows_rfc_5256() {
+    for (what, inputs, expected) in [
         ("nothing", vec![], ""),
         ("strangers", vec![("a", "", "x"), ("b", "", "y")], "(1)(2)"),
         ("a chain", vec![("a", "", "x"), ("b", "a", "Re: x"), ("c", "a b", "Re: x")], "(1(2(3)))"),
@@ -99,25 +103,24 @@ fn conversations_are_those_of_the_rfc() {
             "(0(1)(2)(3))",
         ),
     ] {
-        assert_eq!(thread(&letters, Threading::References), expected, "{what}");
+        assert_eq!(thread(&inputs, ThreadAlgorithm::References), expected, "{what}");
     }
 }
 
 #[test]
-fn by_subject_all_answer_the_first() {
-    let letters =
-        [("a", "", "x"), ("b", "", "y"), ("c", "b", "Re: x"), ("d", "", "[list] x (fwd)")];
-    assert_eq!(thread(&letters, Threading::OrderedSubject), "(1(3)(4))(2)");
+fn ordered_subject_makes_replies_children_of_first_message() {
+    let inputs = [("a", "", "x"), ("b", "", "y"), ("c", "b", "Re: x"), ("d", "", "[list] x (fwd)")];
+    assert_eq!(thread(&inputs, ThreadAlgorithm::OrderedSubject), "(1(3)(4))(2)");
 }
 
 /// A sender must not be able to consume excessive CPU time with crafted References headers.
 #[test]
-fn crafted_references_cost_no_more_than_others() {
+fn crafted_references_are_threaded_in_bounded_time() {
     const COUNT: usize = 100_000;
     let hash = |n: usize| ((n % COUNT) as u64 + 1).to_le_bytes();
-    let strange = |n: usize| (n as u64 + 1_000_000_000).to_le_bytes();
-    type Named<'a> = (&'a str, Box<dyn Fn(usize) -> Vec<[u8; HASH]>>, &'a str);
-    let cases: Vec<Named<'_>> = vec![
+    let missing = |n: usize| (n as u64 + 1_000_000_000).to_le_bytes();
+    type Case<'a> = (&'a str, Box<dyn Fn(usize) -> Vec<[u8; HASH_LEN]>>, &'a str);
+    let cases: Vec<Case<'_>> = vec![
         ("a ring", Box::new(move |n| vec![hash(n + 1)]), "x"),
         ("a chain", Box::new(move |n| if n == 0 { vec![] } else { vec![hash(n - 1)] }), "x"),
         (
@@ -125,32 +128,32 @@ fn crafted_references_cost_no_more_than_others() {
             Box::new(move |n| (0..8).map(|k| hash(n * (k + 3) + k)).collect()),
             "x",
         ),
-        ("all the same parent", Box::new(move |_| vec![strange(1), hash(7)]), "x"),
+        ("all the same parent", Box::new(move |_| vec![missing(1), hash(7)]), "x"),
         (
             "deep parents that are not there",
-            Box::new(move |n| (0..8).map(|k| strange(n + k)).collect()),
+            Box::new(move |n| (0..8).map(|k| missing(n + k)).collect()),
             "x",
         ),
         ("one subject", Box::new(|_| vec![]), "x"),
         ("no subject", Box::new(|_| vec![]), ""),
     ];
-    for (what, named, subject) in cases {
+    for (what, referenced, subject) in cases {
         let references: Vec<Vec<u8>> =
-            (0..COUNT).map(|n| [vec![hash(n)], named(n)].concat().concat()).collect();
+            (0..COUNT).map(|n| [vec![hash(n)], referenced(n)].concat().concat()).collect();
         let message = |(n, references): (usize, &'_ Vec<u8>)| (n as Uid + 1, references.clone());
         let all: Vec<_> = references.iter().enumerate().map(message).collect();
         let messages: Vec<_> = all
             .iter()
-            .map(|(uid, references)| Message {
+            .map(|(uid, references)| ThreadInput {
                 uid: *uid,
                 sent: 0,
                 subject,
-                answers: false,
+                is_reply: false,
                 references,
             })
             .collect();
         let started = std::time::Instant::now();
-        let found = threads(&messages, Threading::References);
+        let found = threads(&messages, ThreadAlgorithm::References);
         let took = started.elapsed();
         println!("{what}: {took:?}");
         let mut uids: Vec<Uid> = found.iter().map(|(uid, _)| *uid).filter(|uid| *uid > 0).collect();

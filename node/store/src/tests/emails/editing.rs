@@ -1,20 +1,20 @@
 //! Tests threading, email edits and access restrictions.
 
 use super::*;
-use crate::{Sorted, Unedited, Way};
+use crate::{EditError, FeedbackAction, SpamFeedback};
 
 #[test]
-fn a_thread_needs_a_shared_id_and_the_same_subject_and_is_never_merged() {
-    let mut bench = Bench::with_ada();
-    let emails = bench.letters(
+fn threads_require_shared_id_and_subject_and_never_merge() {
+    let mut bench = TestBench::with_ada();
+    let emails = bench.append_emails(
         "INBOX",
         &[
-            letter("answer", "Re: Plan", &["root"]),
-            letter("root", "Plan", &[]),
-            letter("other", "AW: [team] Re: plan", &["root", "answer"]),
-            letter("hijack", "Re: Lunch", &["root"]),
-            letter("twin", "Plan", &[]),
-            letter("both", "Re: Plan", &["twin", "root"]),
+            message("answer", "Re: Plan", &["root"]),
+            message("root", "Plan", &[]),
+            message("other", "AW: [team] Re: plan", &["root", "answer"]),
+            message("hijack", "Re: Lunch", &["root"]),
+            message("twin", "Plan", &[]),
+            message("both", "Re: Plan", &["twin", "root"]),
             "Subject: Plan\r\n\r\none".into(),
             "Subject: Plan\r\n\r\ntwo".into(),
         ],
@@ -26,90 +26,113 @@ fn a_thread_needs_a_shared_id_and_the_same_subject_and_is_never_merged() {
 }
 
 #[test]
-fn a_thread_that_is_full_is_followed_by_another() {
-    let mut bench = Bench::with_ada();
-    let texts: Vec<_> = (0..205).map(|at| letter(&at.to_string(), "Long", &["root"])).collect();
-    let emails = bench.letters("INBOX", &texts);
+fn full_thread_overflows_into_new_thread() {
+    let mut bench = TestBench::with_ada();
+    let texts: Vec<_> = (0..205).map(|at| message(&at.to_string(), "Long", &["root"])).collect();
+    let emails = bench.append_emails("INBOX", &texts);
     let sizes = emails.chunk_by(|one, other| one.thread == other.thread).map(<[Email]>::len);
     assert_eq!(sizes.collect::<Vec<_>>(), [100, 100, 5]);
 }
 
 #[test]
-fn nothing_of_another_folder_shows() {
-    let mut bench = Bench::with_ada();
-    let secret = bench.letters("Sent", &[letter("a", "Plan", &[])]).remove(0);
-    let open = bench.letters("INBOX", &[letter("b", "Plan", &["a"])]).remove(0);
-    let (among, since) = (Among::Only(vec![open.folder]), bench.state().state.into());
-    bench.edit(vec![(secret.id, flagged(Flags::FLAGGED, &[]))], May::default());
-    assert_eq!((open.thread, bench.get(&among, vec![secret.id])), (secret.thread, vec![]));
-    assert_ne!(open.thread.0, secret.id.0);
-    let threads = bench.ask(&among, EmailQuestion::Threads(vec![open.thread])).unwrap().value;
-    let thread = crate::EmailThread { id: open.thread, emails: vec![open.id] };
-    assert_eq!(threads, EmailAnswer::Threads(vec![thread]));
-    let items = EmailQuestion::Items { folder: secret.folder, uids: vec![secret.uid] };
-    assert_eq!(bench.ask(&among, items).unwrap().value, EmailAnswer::Emails(vec![]));
-    for filter in [Filter::In(secret.folder), Filter::SomeInThread(Keyword::System(Flags::FLAGGED))]
+fn emails_in_inaccessible_folders_are_hidden() {
+    let mut bench = TestBench::with_ada();
+    let secret = bench.append_emails("Sent", &[message("a", "Plan", &[])]).remove(0);
+    let visible = bench.append_emails("INBOX", &[message("b", "Plan", &["a"])]).remove(0);
+    let (among, since) = (FolderScope::Only(vec![visible.folder]), bench.state().state.into());
+    bench.edit(vec![(secret.id, add_flags_edit(Flags::FLAGGED, &[]))], EmailRights::default());
+    assert_eq!((visible.thread, bench.get(&among, vec![secret.id])), (secret.thread, vec![]));
+    assert_ne!(visible.thread.0, secret.id.0);
+    let threads =
+        bench.read_emails(&among, EmailRequest::Threads(vec![visible.thread])).unwrap().value;
+    let thread = crate::EmailThread { id: visible.thread, emails: vec![visible.id] };
+    assert_eq!(threads, EmailResponse::Threads(vec![thread]));
+    let items = EmailRequest::Items { folder: secret.folder, uids: vec![secret.uid] };
+    assert_eq!(bench.read_emails(&among, items).unwrap().value, EmailResponse::Emails(vec![]));
+    for filter in
+        [EmailFilter::In(secret.folder), EmailFilter::SomeInThread(Keyword::System(Flags::FLAGGED))]
     {
         assert_eq!(bench.list(&among, query(filter.clone())).unwrap().total, Some(0));
-        assert_ne!(bench.list(&Among::All, query(filter)).unwrap().total, Some(0));
+        assert_ne!(bench.list(&FolderScope::All, query(filter)).unwrap().total, Some(0));
     }
     assert_eq!(bench.changes(&among, since, 9).unwrap().updated, []);
-    assert_eq!(bench.changes(&Among::All, since, 9).unwrap().updated, [secret.id]);
+    assert_eq!(bench.changes(&FolderScope::All, since, 9).unwrap().updated, [secret.id]);
 }
 
 #[test]
-fn each_edit_is_done_wholly_or_not_at_all_as_far_as_it_is_allowed() {
-    let mut bench = Bench::with_ada();
-    let email = bench.letters("INBOX", &[letter("a", "a", &[])]).remove(0);
-    let secret = bench.letters("Sent", &[letter("b", "b", &[])]).remove(0);
+fn each_edit_is_atomic_and_checked_against_permissions() {
+    let mut bench = TestBench::with_ada();
+    let email = bench.append_emails("INBOX", &[message("a", "a", &[])]).remove(0);
+    let secret = bench.append_emails("Sent", &[message("b", "b", &[])]).remove(0);
     let (inbox, trash) = (email.folder, bench.folder(ADA, "Trash").id);
-    let nowhere = || Among::Only(Vec::new());
-    let (see, mark_seen) = (Among::Only(vec![inbox, trash]), Among::Only(vec![inbox]));
-    let reader = May { see, mark_seen, flag: nowhere(), add: Among::All, remove: nowhere() };
+    let nowhere = || FolderScope::Only(Vec::new());
+    let (read, set_seen) = (FolderScope::Only(vec![inbox, trash]), FolderScope::Only(vec![inbox]));
+    let reader = EmailRights {
+        read,
+        set_seen,
+        set_flags: nowhere(),
+        add: FolderScope::All,
+        remove: nowhere(),
+    };
     let seen = vec![(FlagChange::Add, flags(Flags::SEEN, &[]))];
     let state = bench.state().state;
-    for (id, edit, why) in [
-        (secret.id, Edit::Destroy, Unedited::NotFound),
-        (EmailId(1), Edit::Destroy, Unedited::NotFound),
-        (email.id, Edit::Destroy, Unedited::Forbidden),
-        (email.id, flagged(Flags::SEEN, &["word"]), Unedited::Forbidden),
-        (email.id, Edit::Update { flags: seen, to: Some(trash) }, Unedited::Forbidden),
-        (email.id, moved_to(secret.folder), Unedited::NoSuchFolder),
-        (email.id, flagged(0, &["two words"]), Unedited::Keywords),
+    for (id, edit, reason) in [
+        (secret.id, EmailEdit::Destroy, EditError::NotFound),
+        (EmailId(1), EmailEdit::Destroy, EditError::NotFound),
+        (email.id, EmailEdit::Destroy, EditError::Forbidden),
+        (email.id, add_flags_edit(Flags::SEEN, &["word"]), EditError::Forbidden),
+        (email.id, EmailEdit::Update { flags: seen, to: Some(trash) }, EditError::Forbidden),
+        (email.id, move_edit(secret.folder), EditError::NoSuchFolder),
+        (email.id, add_flags_edit(0, &["two words"]), EditError::InvalidKeywords),
     ] {
-        assert_eq!(bench.edit(vec![(id, edit)], reader.clone()).outcomes, [Err(why)]);
+        assert_eq!(bench.edit(vec![(id, edit)], reader.clone()).outcomes, [Err(reason)]);
     }
     assert_eq!(
-        (bench.state().state, bench.get(&Among::All, vec![email.id])),
+        (bench.state().state, bench.get(&FolderScope::All, vec![email.id])),
         (state, vec![email.clone()])
     );
-    let edits = vec![(email.id, Edit::Destroy), (email.id, flagged(Flags::SEEN, &[]))];
+    let edits = vec![(email.id, EmailEdit::Destroy), (email.id, add_flags_edit(Flags::SEEN, &[]))];
     let edited = bench.edit(edits, reader);
     assert!(edited.old_state == state && edited.outcomes[0].is_err() && edited.outcomes[1].is_ok());
     let edit = |count, state| {
-        let edits = vec![(email.id, Edit::Destroy); count];
-        change(EmailChange::Edit { edits, only_in: Some(state), may: May::default() })
+        let edits = vec![(email.id, EmailEdit::Destroy); count];
+        change(EmailChange::Edit {
+            edits,
+            if_in_state: Some(state),
+            rights: EmailRights::default(),
+        })
     };
-    assert_eq!(bench.request(edit(1, state)), Response::Refused(Refusal::Changed));
+    assert_eq!(bench.request(edit(1, state)), Response::Refused(Refusal::PreconditionFailed));
     let now = bench.state().state;
     assert!(matches!(bench.request(edit(501, now)), Response::Refused(Refusal::Limit(_))));
     assert_eq!(bench.items(ADA, inbox)[0].flags.system, Flags::SEEN);
-    bench.done(edit(500, now));
+    bench.request_ok(edit(500, now));
     assert!(bench.items(ADA, inbox).is_empty());
 }
 
 #[test]
-fn edits_say_what_is_spam_as_moves_and_keywords_of_items_do() {
-    let mut bench = Bench::with_ada();
-    let emails = bench.letters("INBOX", &["a", "b", "c", "d"].map(|id| letter(id, id, &[])));
+fn email_edits_produce_spam_feedback_like_item_changes() {
+    let mut bench = TestBench::with_ada();
+    let emails = bench.append_emails("INBOX", &["a", "b", "c", "d"].map(|id| message(id, id, &[])));
     let (from, junk) = (emails[0].folder, bench.folder(ADA, "Junk").id);
-    let edits =
-        [moved_to(junk), flagged(0, &["$NotJunk"]), moved_to(junk), flagged(Flags::SEEN, &[])];
+    let edits = [
+        move_edit(junk),
+        add_flags_edit(0, &["$NotJunk"]),
+        move_edit(junk),
+        add_flags_edit(Flags::SEEN, &[]),
+    ];
     let edits = emails.iter().map(|email| email.id).zip(edits).collect();
-    let request = change(EmailChange::Edit { edits, only_in: None, may: May::default() });
-    let sorted = Sorted::of_edits(Sorted::verdicts(&request).unwrap(), &bench.request(request));
-    let moved =
-        Sorted { mailbox: ADA, way: Way::Moved { from, to: "Junk".into() }, uids: vec![1, 2] };
-    let way = Way::Marked { folder: from, is_spam: false };
-    assert_eq!(sorted, [moved, Sorted { mailbox: ADA, way, uids: vec![2] }]);
+    let request =
+        change(EmailChange::Edit { edits, if_in_state: None, rights: EmailRights::default() });
+    let sorted = SpamFeedback::from_edits(
+        SpamFeedback::verdicts(&request).unwrap(),
+        &bench.request(request),
+    );
+    let moved = SpamFeedback {
+        mailbox: ADA,
+        action: FeedbackAction::Moved { from, to: "Junk".into() },
+        uids: vec![1, 2],
+    };
+    let action = FeedbackAction::Marked { folder: from, is_spam: false };
+    assert_eq!(sorted, [moved, SpamFeedback { mailbox: ADA, action, uids: vec![2] }]);
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
 use posthouse_store::{
-    DeliveryId, Envelope, LocalRecipient, Locate, MailboxId, Message, Quota, RelayRecipient,
-    Request, Response, Store, StoreOptions, Stores,
+    DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Quota, RelayRecipient, Request,
+    Response, Store, StoreLocator, StoreOptions, Stores,
 };
 use tempfile::TempDir;
 
@@ -15,14 +15,14 @@ use super::wires::Wires;
 
 /// The locations of stores and mailboxes, shared by all nodes.
 #[derive(Default)]
-pub(crate) struct Places {
+pub(crate) struct MockDirectory {
     pub(crate) stores: Mutex<BTreeMap<GroupId, Vec<NodeId>>>,
     pub(crate) mailboxes: Mutex<BTreeMap<MailboxId, GroupId>>,
     /// The cluster level. `None` means level 2, the first that supports clusters.
     pub(crate) level: Mutex<Option<u32>>,
 }
 
-impl Locate for Places {
+impl StoreLocator for MockDirectory {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
         self.mailboxes.lock().get(&mailbox).copied().unwrap_or(GroupId(1))
     }
@@ -40,7 +40,7 @@ impl Locate for Places {
     }
 }
 
-pub(crate) struct Machine {
+pub(crate) struct TestNode {
     pub(crate) folder: TempDir,
     pub(crate) node: Node,
     pub(crate) stores: Stores,
@@ -48,14 +48,14 @@ pub(crate) struct Machine {
 
 pub(crate) struct Cluster {
     pub(crate) wires: Wires,
-    pub(crate) places: Arc<Places>,
-    pub(crate) machines: BTreeMap<NodeId, Machine>,
+    pub(crate) places: Arc<MockDirectory>,
+    pub(crate) machines: BTreeMap<NodeId, TestNode>,
 }
 
 /// Polls until `condition` holds, and panics after 20 seconds.
-pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
-    while !is_so() {
+    while !condition() {
         assert!(tokio::time::Instant::now() < deadline, "never: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -64,17 +64,18 @@ pub(crate) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 impl Cluster {
     /// Starts `nodes` nodes without stores.
     pub(crate) async fn new(nodes: u64) -> Self {
-        let (wires, places) = (Wires::default(), Arc::new(Places::default()));
+        let (wires, places) = (Wires::default(), Arc::new(MockDirectory::default()));
         let mut cluster = Self { wires, places, machines: BTreeMap::new() };
         for id in (1..=nodes).map(NodeId) {
             let folder = tempfile::tempdir().unwrap();
             let network = cluster.wires.end(id);
             let log = folder.path().join("log");
-            let options = NodeOptions { network: network.clone(), ..NodeOptions::alone(id, log) };
+            let options =
+                NodeOptions { network: network.clone(), ..NodeOptions::standalone(id, log) };
             let env = Environment::real();
             let node = Node::open(env.clone(), options).await.unwrap();
             let stores = Stores::new(env, network, cluster.places.clone());
-            cluster.machines.insert(id, Machine { folder, node, stores });
+            cluster.machines.insert(id, TestNode { folder, node, stores });
         }
         cluster
     }
@@ -86,7 +87,7 @@ impl Cluster {
         cluster
     }
 
-    pub(crate) fn machine(&self, node: u64) -> &Machine {
+    pub(crate) fn machine(&self, node: u64) -> &TestNode {
         self.machines.get(&NodeId(node)).unwrap()
     }
 
@@ -130,7 +131,7 @@ impl Cluster {
     }
 
     /// Creates a mailbox in the given store.
-    pub(crate) async fn mailbox(&self, mailbox: MailboxId, store: u64) {
+    pub(crate) async fn create_mailbox(&self, mailbox: MailboxId, store: u64) {
         self.places.mailboxes.lock().insert(mailbox, GroupId(store));
         let request = Request::CreateMailbox { mailbox, quota: Quota::default() };
         let (_, first) = self.machines.first_key_value().unwrap();
@@ -140,7 +141,7 @@ impl Cluster {
     /// Waits until one of the given nodes leads the store, and returns that node.
     pub(crate) async fn leader(&self, store: u64, among: &[u64]) -> u64 {
         let leads = |node: &&u64| self.store(**node, store).leads();
-        until("a leader", || among.iter().any(|node| leads(&node))).await;
+        wait_until("a leader", || among.iter().any(|node| leads(&node))).await;
         *among.iter().find(leads).unwrap()
     }
 }
@@ -169,7 +170,7 @@ pub(crate) fn deliver(delivery: u128, to: &[MailboxId], text: &[u8]) -> Request 
 }
 
 /// Builds a unique message of about `size` bytes.
-pub(crate) fn text(number: u64, size: usize) -> Vec<u8> {
+pub(crate) fn sized_message(number: u64, size: usize) -> Vec<u8> {
     let mut text = format!("Subject: number {number}\r\n\r\n").into_bytes();
     let line = format!("{number} is the number of this message, so that none is like another\r\n");
     while text.len() < size {

@@ -11,7 +11,7 @@ use std::{
 
 use posthouse_cluster::{
     Environment,
-    env::{Disk, File, Open},
+    env::{Disk, File, OpenMode},
 };
 
 /// The environment variable that disables syncs for files whose path contains its value.
@@ -22,31 +22,31 @@ pub(crate) const NO_SYNC: &str = "POSTHOUSE_TEST_NO_SYNC";
 pub(crate) fn environment() -> Environment {
     let mut env = Environment::real();
     let unsynced = std::env::var(NO_SYNC).ok();
-    env.disk = Arc::new(Leaky { inner: env.disk, unsynced, free: Arc::new(u64::MAX.into()) });
+    env.disk = Arc::new(FaultyDisk { inner: env.disk, unsynced, free: Arc::new(u64::MAX.into()) });
     env
 }
 
 /// Returns the real environment with a disk that reports `free` bytes of free space.
 pub(crate) fn with_free_space(free: Arc<AtomicU64>) -> Environment {
     let mut env = Environment::real();
-    env.disk = Arc::new(Leaky { inner: env.disk, unsynced: None, free });
+    env.disk = Arc::new(FaultyDisk { inner: env.disk, unsynced: None, free });
     env
 }
 
-struct Leaky {
+struct FaultyDisk {
     inner: Arc<dyn Disk>,
     unsynced: Option<String>,
     free: Arc<AtomicU64>,
 }
 
-struct Unsynced(Arc<dyn File>);
+struct UnsyncedFile(Arc<dyn File>);
 
-impl Disk for Leaky {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
+impl Disk for FaultyDisk {
+    fn open(&self, path: &Path, how: OpenMode) -> io::Result<Arc<dyn File>> {
         let file = self.inner.open(path, how)?;
-        let leaks =
+        let skip_sync =
             self.unsynced.as_ref().is_some_and(|text| path.to_string_lossy().contains(text));
-        Ok(if leaks { Arc::new(Unsynced(file)) } else { file })
+        Ok(if skip_sync { Arc::new(UnsyncedFile(file)) } else { file })
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -78,7 +78,7 @@ impl Disk for Leaky {
     }
 }
 
-impl File for Unsynced {
+impl File for UnsyncedFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.0.read_at(buffer, offset)
     }

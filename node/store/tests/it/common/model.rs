@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use posthouse_store::{
-    Flags, Item, MailboxId, Parts, Request, Response, SpoolId, Store, Uid, UidSet,
+    Flags, Item, ItemParts, MailboxId, Request, Response, SpoolId, Store, Uid, UidSet,
 };
 
-use super::{Action, Op, WRITERS, folder, mailbox, writer::Said};
+use super::{Action, Op, WRITERS, folder, mailbox, writer::WriterReport};
 
 /// All operations that have been started or acknowledged so far.
 #[derive(Clone, Default)]
 pub(crate) struct Model {
-    pub(crate) done: HashSet<Op>,
+    pub(crate) acknowledged: HashSet<Op>,
     pub(crate) pending: Vec<Op>,
     /// Maps a writer and a UID in its INBOX to the number of the message.
     uids: HashMap<(u64, Uid), u64>,
@@ -19,22 +19,22 @@ pub(crate) struct Model {
 }
 
 /// Identifies a message by its writer and operation number.
-type Name = (u64, u64);
+type MessageKey = (u64, u64);
 
 impl Model {
-    pub(crate) fn hear(&mut self, said: impl IntoIterator<Item = Said>) {
-        for line in said {
-            match line {
-                Said::Ready => {}
-                Said::Begun(op) => {
+    pub(crate) fn record(&mut self, reports: impl IntoIterator<Item = WriterReport>) {
+        for report in reports {
+            match report {
+                WriterReport::Ready => {}
+                WriterReport::Started(op) => {
                     self.next = self.next.max(op.number + 1);
                     if !self.pending.contains(&op) {
                         self.pending.push(op);
                     }
                 }
-                Said::Done(op, uid) => {
+                WriterReport::Acknowledged(op, uid) => {
                     self.pending.retain(|other| *other != op);
-                    self.done.insert(op);
+                    self.acknowledged.insert(op);
                     if uid > 0 {
                         self.uids.insert((op.writer, uid), op.number);
                     }
@@ -49,8 +49,8 @@ impl Model {
     }
 
     /// Returns the messages that must be in a writer's mailbox, and those that may be.
-    fn messages(&self, writer: u64) -> (HashSet<Name>, HashSet<Name>) {
-        let of = |ops: &mut dyn Iterator<Item = &Op>| {
+    fn messages(&self, writer: u64) -> (HashSet<MessageKey>, HashSet<MessageKey>) {
+        let keys = |ops: &mut dyn Iterator<Item = &Op>| {
             ops.filter(|op| match op.action {
                 Action::Small | Action::Large => op.writer == writer,
                 Action::Deliver => op.writer == writer || (op.writer + 1) % WRITERS == writer,
@@ -59,19 +59,23 @@ impl Model {
             .map(|op| (op.writer, op.number))
             .collect()
         };
-        (of(&mut self.done.iter()), of(&mut self.pending.iter()))
+        (keys(&mut self.acknowledged.iter()), keys(&mut self.pending.iter()))
     }
 
     /// Returns the message that a flag or move operation applies to.
-    fn target(&self, op: &Op) -> Option<Name> {
+    fn target(&self, op: &Op) -> Option<MessageKey> {
         let (Action::Flag(uid) | Action::Move(uid)) = op.action else { return None };
         self.uids.get(&(op.writer, uid)).map(|number| (op.writer, *number))
     }
 
     /// Compares the model with the store and returns the first difference as an error.
-    pub(crate) async fn check(&self, store: &Store, known: &mut Known) -> Result<(), String> {
+    pub(crate) async fn check(
+        &self,
+        store: &Store,
+        verified: &mut VerifiedMessages,
+    ) -> Result<(), String> {
         for writer in 0..WRITERS {
-            self.check_mailbox(store, writer, known)
+            self.check_mailbox(store, writer, verified)
                 .await
                 .map_err(|e| format!("w{writer}: {e}"))?;
         }
@@ -82,12 +86,12 @@ impl Model {
         &self,
         store: &Store,
         writer: u64,
-        known: &mut Known,
+        verified: &mut VerifiedMessages,
     ) -> Result<(), String> {
-        let mut found = BTreeMap::<Name, (&str, Flags)>::new();
+        let mut found = BTreeMap::<MessageKey, (&str, Flags)>::new();
         for name in ["INBOX", "Archive"] {
             for item in items(store, writer, name).await? {
-                let message = known.name(store, mailbox(writer), &item).await?;
+                let message = verified.verify(store, mailbox(writer), &item).await?;
                 if found.insert(message, (name, item.flags)).is_some() {
                     return Err(format!("{message:?} is there twice"));
                 }
@@ -106,11 +110,11 @@ impl Model {
     fn check_changes(
         &self,
         writer: u64,
-        found: &BTreeMap<Name, (&str, Flags)>,
+        found: &BTreeMap<MessageKey, (&str, Flags)>,
     ) -> Result<(), String> {
         let mut moved = HashSet::new();
         let mut may_move = HashSet::new();
-        for op in self.done.iter().filter(|op| op.writer == writer) {
+        for op in self.acknowledged.iter().filter(|op| op.writer == writer) {
             let Some(target) = self.target(op) else { continue };
             let Some((_, flags)) = found.get(&target) else { continue };
             match op.action {
@@ -122,10 +126,10 @@ impl Model {
             }
         }
         may_move.extend(self.pending.iter().filter_map(|op| self.target(op)));
-        for (name, (place, _)) in found {
+        for (name, (folder_name, _)) in found {
             let expected = if moved.contains(name) { "Archive" } else { "INBOX" };
-            if *place != expected && !may_move.contains(name) {
-                return Err(format!("{name:?} is in {place}"));
+            if *folder_name != expected && !may_move.contains(name) {
+                return Err(format!("{name:?} is in {folder_name}"));
             }
         }
         Ok(())
@@ -152,7 +156,7 @@ impl Model {
                 .map(|op| format!("{}/{}", op.writer, op.number))
                 .collect()
         };
-        let (must, may) = (names(&mut self.done.iter()), names(&mut self.pending.iter()));
+        let (must, may) = (names(&mut self.acknowledged.iter()), names(&mut self.pending.iter()));
         if let Some(lost) = must.difference(&found).next() {
             return Err(format!("spool entry {lost} is lost"));
         }
@@ -165,17 +169,17 @@ impl Model {
 
 /// A cache of the messages that have already been read and verified.
 #[derive(Default)]
-pub(crate) struct Known(HashMap<[u8; 32], Name>);
+pub(crate) struct VerifiedMessages(HashMap<[u8; 32], MessageKey>);
 
-impl Known {
+impl VerifiedMessages {
     /// Returns the key of an item's message. On first use, the body is read and compared byte for
     /// byte.
-    async fn name(
+    async fn verify(
         &mut self,
         store: &Store,
         mailbox: MailboxId,
         item: &Item,
-    ) -> Result<Name, String> {
+    ) -> Result<MessageKey, String> {
         if let Some(name) = self.0.get(&item.body.0) {
             return Ok(*name);
         }
@@ -183,7 +187,7 @@ impl Known {
             Ok(Response::Body(body)) => body,
             other => return Err(format!("uid {}: {other:?}", item.uid)),
         };
-        let name = name_of(&body).ok_or("a message that nobody wrote")?;
+        let name = parse_key(&body).ok_or("a message that nobody wrote")?;
         let same = [Action::Small, Action::Large, Action::Deliver].iter().any(|action| {
             let op = Op { writer: name.0, number: name.1, action: *action };
             op.message() == body[..]
@@ -196,7 +200,7 @@ impl Known {
     }
 }
 
-fn name_of(body: &[u8]) -> Option<Name> {
+fn parse_key(body: &[u8]) -> Option<MessageKey> {
     let line = body.split(|byte| *byte == b'\r').next()?;
     let (writer, number) =
         std::str::from_utf8(line).ok()?.strip_prefix("Subject: ")?.split_once('/')?;
@@ -213,7 +217,7 @@ async fn items(store: &Store, writer: u64, name: &str) -> Result<Vec<Item>, Stri
             mailbox: mailbox(writer),
             folder: row.id,
             uids: UidSet(vec![(first, Uid::MAX)]),
-            parts: Parts::default(),
+            parts: ItemParts::default(),
             changed_since: 0,
         };
         match store.request(request).await {

@@ -11,23 +11,23 @@ use parking_lot::Mutex;
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
-    network::{Handler, LinkError, Network, PeerState, Service},
+    network::{LinkError, Network, PeerState, RequestHandler, Service},
 };
 
 #[derive(Default)]
-struct State {
-    handlers: BTreeMap<(NodeId, Service), Arc<dyn Handler>>,
+struct NetworkState {
+    handlers: BTreeMap<(NodeId, Service), Arc<dyn RequestHandler>>,
     nodes: BTreeSet<NodeId>,
     cut: BTreeSet<(NodeId, NodeId)>,
-    lose: BTreeMap<Service, u32>,
-    longest: BTreeMap<Service, usize>,
+    responses_to_drop: BTreeMap<Service, u32>,
+    max_message_size: BTreeMap<Service, usize>,
 }
 
 /// The links between all nodes. This handle is cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Wires(Arc<Mutex<State>>);
+pub(crate) struct Wires(Arc<Mutex<NetworkState>>);
 
-struct End {
+struct Endpoint {
     me: NodeId,
     wires: Wires,
 }
@@ -36,7 +36,7 @@ impl Wires {
     /// Registers a node and returns its network endpoint.
     pub(crate) fn end(&self, me: NodeId) -> Arc<dyn Network> {
         self.0.lock().nodes.insert(me);
-        Arc::new(End { me, wires: self.clone() })
+        Arc::new(Endpoint { me, wires: self.clone() })
     }
 
     /// Disconnects a node from all other nodes, or only from `from`.
@@ -55,48 +55,48 @@ impl Wires {
     }
 
     /// Drops the next `count` responses of this service.
-    pub(crate) fn lose(&self, service: Service, answers: u32) {
-        self.0.lock().lose.insert(service, answers);
+    pub(crate) fn lose(&self, service: Service, count: u32) {
+        self.0.lock().responses_to_drop.insert(service, count);
     }
 
     /// Returns whether all responses that were scheduled to be dropped have been dropped.
-    pub(crate) fn lost_all(&self, service: Service) -> bool {
-        self.0.lock().lose.get(&service).is_none_or(|left| *left == 0)
+    pub(crate) fn all_responses_dropped(&self, service: Service) -> bool {
+        self.0.lock().responses_to_drop.get(&service).is_none_or(|left| *left == 0)
     }
 
     /// Returns the size of the largest request or response of this service so far.
-    pub(crate) fn longest(&self, service: Service) -> usize {
-        self.0.lock().longest.get(&service).copied().unwrap_or(0)
+    pub(crate) fn max_message_size(&self, service: Service) -> usize {
+        self.0.lock().max_message_size.get(&service).copied().unwrap_or(0)
     }
 }
 
-impl State {
-    fn note(&mut self, service: Service, length: usize) {
-        let longest = self.longest.entry(service).or_default();
-        *longest = length.max(*longest);
+impl NetworkState {
+    fn record_size(&mut self, service: Service, length: usize) {
+        let max_message_size = self.max_message_size.entry(service).or_default();
+        *max_message_size = length.max(*max_message_size);
     }
 
-    fn loses(&mut self, service: Service) -> bool {
-        let left = self.lose.entry(service).or_default();
+    fn should_drop_response(&mut self, service: Service) -> bool {
+        let left = self.responses_to_drop.entry(service).or_default();
         let loses = *left > 0;
         *left = left.saturating_sub(1);
         loses
     }
 }
 
-impl Network for End {
-    fn ask(
+impl Network for Endpoint {
+    fn request(
         &self,
         to: NodeId,
         service: Service,
-        question: Bytes,
-        patience: Duration,
+        request: Bytes,
+        timeout: Duration,
     ) -> BoxFuture<Result<Bytes, LinkError>> {
         let (me, wires) = (self.me, self.wires.clone());
         Box::pin(async move {
             let handler = {
                 let mut state = wires.0.lock();
-                state.note(service, question.len());
+                state.record_size(service, request.len());
                 let open = !state.cut.contains(&(me, to));
                 state.handlers.get(&(to, service)).cloned().filter(|_| open)
             };
@@ -105,22 +105,22 @@ impl Network for End {
                 return Err(LinkError::Unreachable(to, "the line is cut".into()));
             };
             // The handler keeps running even if the caller stops waiting for the response.
-            let answered = tokio::spawn(handler.handle(me, question));
-            let answer = match tokio::time::timeout(patience, answered).await {
-                Ok(Ok(answer)) => answer,
+            let task = tokio::spawn(handler.handle(me, request));
+            let response = match tokio::time::timeout(timeout, task).await {
+                Ok(Ok(response)) => response,
                 _ => return Err(LinkError::Lost(to, "no answer in time".into())),
             };
             let mut state = wires.0.lock();
-            if state.cut.contains(&(to, me)) || state.loses(service) {
+            if state.cut.contains(&(to, me)) || state.should_drop_response(service) {
                 return Err(LinkError::Lost(to, "the answer was lost".into()));
             }
-            let answer = answer.map_err(|text| LinkError::Refused(to, text))?;
-            state.note(service, answer.len());
-            Ok(answer)
+            let response = response.map_err(|text| LinkError::Refused(to, text))?;
+            state.record_size(service, response.len());
+            Ok(response)
         })
     }
 
-    fn serve(&self, service: Service, handler: Arc<dyn Handler>) {
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>) {
         self.wires.0.lock().handlers.insert((self.me, service), handler);
     }
 

@@ -31,14 +31,14 @@ const READY: &str = "READY";
 
 /// One line of output from the child.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Said {
+pub(crate) enum WriterReport {
     Ready,
-    Begun(Op),
+    Started(Op),
     /// The operation was acknowledged. The number is the assigned UID, or 0 if there is none.
-    Done(Op, u32),
+    Acknowledged(Op, u32),
 }
 
-fn say(line: &str) {
+fn print_line(line: &str) {
     let mut out = std::io::stdout().lock();
     // A write error means that the parent has gone, and this process is about to be killed anyway.
     let _ = writeln!(out, "\n{line}");
@@ -50,11 +50,11 @@ pub(crate) fn run_if_child() {
     let Some(folder) = std::env::var_os(FOLDER) else { return };
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    runtime.block_on(work(Path::new(&folder)));
+    runtime.block_on(run_writers(Path::new(&folder)));
     std::process::exit(0);
 }
 
-async fn work(folder: &Path) {
+async fn run_writers(folder: &Path) {
     let (_node, store) = open(disk::environment(), folder).await.unwrap();
     for writer in 0..WRITERS {
         let request = Request::CreateMailbox { mailbox: mailbox(writer), quota: Quota::default() };
@@ -62,23 +62,23 @@ async fn work(folder: &Path) {
     }
     let pending = std::env::var(PENDING).unwrap_or_default();
     for op in pending.split(';').filter_map(Op::parse) {
-        act(&store, op).await;
+        execute(&store, op).await;
     }
     let number = |name| std::env::var(name).ok().and_then(|text: String| text.parse().ok());
     let next: u64 = number(NEXT).unwrap_or(1);
     let pause = Duration::from_millis(number(PAUSE).unwrap_or(0));
     if let Some(items) = number(FILL) {
         fill(&store, items).await;
-        say(READY);
+        print_line(READY);
         std::future::pending::<()>().await;
     }
-    say(READY);
+    print_line(READY);
     let writers =
-        (0..WRITERS).map(|writer| tokio::spawn(write(store.clone(), writer, next, pause)));
+        (0..WRITERS).map(|writer| tokio::spawn(run_writer(store.clone(), writer, next, pause)));
     futures_util::future::join_all(writers).await;
 }
 
-async fn write(store: Store, writer: u64, next: u64, pause: Duration) {
+async fn run_writer(store: Store, writer: u64, next: u64, pause: Duration) {
     let mut own = Vec::new();
     for number in next.. {
         let action = match number % 8 {
@@ -89,7 +89,7 @@ async fn write(store: Store, writer: u64, next: u64, pause: Duration) {
             _ if writer == 0 && number % 61 == 0 => Action::Checkpoint,
             _ => Action::Small,
         };
-        let uid = act(&store, Op { writer, number, action }).await;
+        let uid = execute(&store, Op { writer, number, action }).await;
         if uid > 0 {
             own.push(uid);
         }
@@ -118,23 +118,23 @@ async fn fill(store: &Store, items: u64) {
 
 /// Executes an operation and reports its start and its acknowledgement. Returns the UID of a
 /// message that was appended to the writer's INBOX, or 0.
-async fn act(store: &Store, op: Op) -> u32 {
+async fn execute(store: &Store, op: Op) -> u32 {
     if op.action == Action::Checkpoint {
         store.group().checkpoint().await.unwrap();
         return 0;
     }
-    say(&format!("BEGIN {op}"));
+    print_line(&format!("BEGIN {op}"));
     let uid = match store.call(op.call()).await {
         Ok(Response::Appended { uids, .. }) => uids[0],
         Ok(Response::Copied { .. } | Response::Flagged { .. } | Response::Accepted { .. }) => 0,
         other => panic!("{op}: {other:?}"),
     };
-    say(&format!("DONE {uid} {op}"));
+    print_line(&format!("DONE {uid} {op}"));
     uid
 }
 
 /// Starts a child process that works in `folder`, by running the current test again.
-pub(crate) fn spawn(folder: &Path, variables: &[(&str, String)]) -> (Child, Lines) {
+pub(crate) fn spawn(folder: &Path, variables: &[(&str, String)]) -> (Child, ChildOutput) {
     let mut command = Command::new(std::env::current_exe().unwrap());
     let test = std::thread::current();
     command.args([test.name().unwrap(), "--exact", "--nocapture", "--test-threads=1"]);
@@ -145,64 +145,64 @@ pub(crate) fn spawn(folder: &Path, variables: &[(&str, String)]) -> (Child, Line
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || {
         for line in BufReader::new(out).lines().map_while(Result::ok) {
-            if let Some(said) = parse(&line)
-                && sender.send(said).is_err()
+            if let Some(report) = parse(&line)
+                && sender.send(report).is_err()
             {
                 break;
             }
         }
     });
-    let (sender, errors_kept) = mpsc::channel();
+    let (sender, stderr_receiver) = mpsc::channel();
     std::thread::spawn(move || {
         let _ = sender.send(std::io::read_to_string(errors).unwrap_or_default());
     });
-    (child, Lines { lines, errors: errors_kept })
+    (child, ChildOutput { lines, stderr: stderr_receiver })
 }
 
-fn parse(line: &str) -> Option<Said> {
+fn parse(line: &str) -> Option<WriterReport> {
     if line == READY {
-        return Some(Said::Ready);
+        return Some(WriterReport::Ready);
     }
     if let Some(op) = line.strip_prefix("BEGIN ") {
-        return Some(Said::Begun(Op::parse(op)?));
+        return Some(WriterReport::Started(Op::parse(op)?));
     }
     let (uid, op) = line.strip_prefix("DONE ")?.split_once(' ')?;
-    Some(Said::Done(Op::parse(op)?, uid.parse().ok()?))
+    Some(WriterReport::Acknowledged(Op::parse(op)?, uid.parse().ok()?))
 }
 
 /// The output streams of a child process.
-pub(crate) struct Lines {
-    lines: mpsc::Receiver<Said>,
-    errors: mpsc::Receiver<String>,
+pub(crate) struct ChildOutput {
+    lines: mpsc::Receiver<WriterReport>,
+    stderr: mpsc::Receiver<String>,
 }
 
-impl Lines {
+impl ChildOutput {
     /// Collects reports until the child is ready, exits or times out.
-    pub(crate) fn until_ready(&self) -> Vec<Said> {
+    pub(crate) fn until_ready(&self) -> Vec<WriterReport> {
         let deadline = Instant::now() + Duration::from_secs(120);
-        let mut said = Vec::new();
+        let mut reports = Vec::new();
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             match self.lines.recv_timeout(left) {
-                Ok(Said::Ready) => return said,
-                Ok(line) => said.push(line),
-                Err(_) => return said,
+                Ok(WriterReport::Ready) => return reports,
+                Ok(line) => reports.push(line),
+                Err(_) => return reports,
             }
         }
     }
 
     /// Returns the reports that have arrived so far, without blocking.
-    pub(crate) fn so_far(&self) -> Vec<Said> {
-        self.lines.try_iter().filter(|said| *said != Said::Ready).collect()
+    pub(crate) fn drain(&self) -> Vec<WriterReport> {
+        self.lines.try_iter().filter(|report| *report != WriterReport::Ready).collect()
     }
 
     /// Returns all remaining reports of a child that has been killed.
-    pub(crate) fn rest(&self) -> Vec<Said> {
-        self.lines.iter().filter(|said| *said != Said::Ready).collect()
+    pub(crate) fn read_to_end(&self) -> Vec<WriterReport> {
+        self.lines.iter().filter(|report| *report != WriterReport::Ready).collect()
     }
 
     /// Returns the standard error output of a child that has exited.
-    pub(crate) fn errors(&self) -> String {
-        self.errors.recv_timeout(Duration::from_secs(5)).unwrap_or_default()
+    pub(crate) fn stderr(&self) -> String {
+        self.stderr.recv_timeout(Duration::from_secs(5)).unwrap_or_default()
     }
 }

@@ -11,75 +11,75 @@ use posthouse_cluster::{
 };
 use posthouse_directory::{Actor, Change, SettingChange};
 use posthouse_store::{
-    DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Parts, Request, Response, Stores,
+    DeliveryId, Envelope, ItemParts, LocalRecipient, MailboxId, Message, Request, Response, Stores,
     Uid, UidSet,
 };
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use super::{
-    cluster::{Cluster, KEPT, Running, SORTED, ms},
+    checker::{ExpectedInbox, InvariantChecker, ObservedInbox},
+    cluster::{APPEND_ONLY_MAILBOX, Cluster, DELETION_MAILBOX, RunningNode, ms},
     emails,
-    ledger::{Certain, Ledger, Seen},
-    meetings::{self, Deed},
+    meetings::{self, MeetingAction},
 };
 
 /// How long a client waits for a node before it tries another one.
-const PATIENCE: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// A setting that affects nothing in the simulation, and its default value.
 const SETTING: &str = "ldap.size_limit";
-const UNSET: u64 = 5000;
+const DEFAULT_VALUE: u64 = 5000;
 /// One message in this many is too large to be stored inline in the Raft log.
 const LARGE_EVERY: u64 = 4;
 
 #[derive(Clone, Debug)]
-enum Ask {
+enum ClientRequest {
     Deliver(u64),
     Remove(Uid),
     Recover,
-    Look(MailboxId, Certain),
-    Meet((Deed, u64)),
-    File(u64),
-    Emails,
-    Set(u64),
-    Get,
+    ReadInbox(MailboxId, ExpectedInbox),
+    Meeting((MeetingAction, u64)),
+    FileDraft(u64),
+    ListEmails,
+    WriteSetting(u64),
+    ReadSetting,
 }
 
 #[derive(Clone, Debug)]
-enum Reply {
+enum ClientReply {
     Done,
-    Seen(Seen),
-    Emails(Vec<emails::Shown>),
+    Inbox(ObservedInbox),
+    Emails(Vec<emails::ObservedEmail>),
     Value(u64),
     /// The request may or may not have taken effect.
     Failed,
 }
 
-struct Flight {
-    ask: Ask,
+struct InFlightRequest {
+    request: ClientRequest,
     called: u64,
-    since: Duration,
-    at: Option<(NodeId, u64)>,
+    sent_at: Duration,
+    target: Option<(NodeId, u64)>,
     /// The reply, with the sequence number at which it arrived.
-    reply: Arc<Mutex<Option<(u64, Reply)>>>,
+    reply: Arc<Mutex<Option<(u64, ClientReply)>>>,
 }
 
 struct Client {
     id: u64,
     node: NodeId,
     next: Duration,
-    flight: Option<Flight>,
+    in_flight: Option<InFlightRequest>,
 }
 
 pub(crate) struct Clients {
-    pub(crate) ledger: Ledger,
+    pub(crate) checker: InvariantChecker,
     clients: Vec<Client>,
     random: ChaCha12Rng,
     serial: u64,
 }
 
 /// Returns the unique content of the message with this number.
-fn text(number: u64) -> Vec<u8> {
+fn message_text(number: u64) -> Vec<u8> {
     let lines = if number.is_multiple_of(LARGE_EVERY) { 400 } else { 2 };
     let line = format!("{number} is the number of this message, none is like another\r\n");
     format!("Subject: number {number}\r\n\r\n{}", line.repeat(lines)).into_bytes()
@@ -96,77 +96,84 @@ fn delivery(number: u64) -> Request {
             eight_bit: false,
             utf8: false,
         },
-        local: vec![to(KEPT), to(SORTED)],
+        local: vec![to(APPEND_ONLY_MAILBOX), to(DELETION_MAILBOX)],
         relay: Vec::new(),
-        message: Message(Bytes::from(text(number))),
+        message: Message(Bytes::from(message_text(number))),
     }
 }
 
 /// Reads the INBOX of a mailbox.
-pub(crate) async fn look(stores: &Stores, mailbox: MailboxId) -> Option<Seen> {
+pub(crate) async fn read_inbox(stores: &Stores, mailbox: MailboxId) -> Option<ObservedInbox> {
     let request = Request::Folder { mailbox, name: "INBOX".into() };
     let Ok(Response::Folder(folder)) = stores.request(request).await else { return None };
-    let mut seen = Seen { uid_next: folder.uid_next, ..Seen::default() };
+    let mut inbox = ObservedInbox { uid_next: folder.uid_next, ..ObservedInbox::default() };
     let mut from = 1;
     loop {
-        let (uids, parts) = (UidSet(vec![(from, u32::MAX)]), Parts::default());
+        let (uids, parts) = (UidSet(vec![(from, u32::MAX)]), ItemParts::default());
         let request = Request::Items { mailbox, folder: folder.id, uids, parts, changed_since: 0 };
         let Ok(Response::Items { items, more }) = stores.request(request).await else {
             return None;
         };
-        seen.items.extend(items.iter().map(|item| (item.uid, item.body)));
+        inbox.items.extend(items.iter().map(|item| (item.uid, item.body)));
         match items.last() {
             Some(last) if more => from = last.uid + 1,
-            _ => return Some(seen),
+            _ => return Some(inbox),
         }
     }
 }
 
 async fn remove(stores: &Stores, uid: Uid) -> Option<()> {
-    let request = Request::Folder { mailbox: SORTED, name: "INBOX".into() };
+    let request = Request::Folder { mailbox: DELETION_MAILBOX, name: "INBOX".into() };
     let Ok(Response::Folder(folder)) = stores.request(request).await else { return None };
     let uids = UidSet(vec![(uid, uid)]);
-    let request = Request::Remove { mailbox: SORTED, folder: folder.id, uids };
+    let request = Request::Remove { mailbox: DELETION_MAILBOX, folder: folder.id, uids };
     matches!(stores.request(request).await, Ok(Response::Expunged { .. })).then_some(())
 }
 
-async fn perform(ask: Ask, running: Running) -> Option<Reply> {
-    let Running { directory, stores, .. } = running;
-    match ask {
-        Ask::Deliver(number) => match stores.request(delivery(number)).await {
-            Ok(Response::Accepted { .. }) => Some(Reply::Done),
+async fn perform(request: ClientRequest, running: RunningNode) -> Option<ClientReply> {
+    let RunningNode { directory, stores, .. } = running;
+    match request {
+        ClientRequest::Deliver(number) => match stores.request(delivery(number)).await {
+            Ok(Response::Accepted { .. }) => Some(ClientReply::Done),
             _ => None,
         },
-        Ask::Remove(uid) => remove(&stores, uid).await.map(|()| Reply::Done),
-        Ask::Recover => super::bin::recover(&stores).await.map(|()| Reply::Done),
-        Ask::Look(mailbox, _) => look(&stores, mailbox).await.map(Reply::Seen),
-        Ask::Meet((deed, number)) => {
-            meetings::perform(&stores, deed, number).await.map(|()| Reply::Done)
+        ClientRequest::Remove(uid) => remove(&stores, uid).await.map(|()| ClientReply::Done),
+        ClientRequest::Recover => {
+            super::recoverable_items::recover(&stores).await.map(|()| ClientReply::Done)
         }
-        Ask::File(number) => emails::file(&stores, number).await.map(Reply::Emails),
-        Ask::Emails => emails::look(&stores).await.map(Reply::Emails),
-        Ask::Set(value) => {
+        ClientRequest::ReadInbox(mailbox, _) => {
+            read_inbox(&stores, mailbox).await.map(ClientReply::Inbox)
+        }
+        ClientRequest::Meeting((action, number)) => {
+            meetings::perform(&stores, action, number).await.map(|()| ClientReply::Done)
+        }
+        ClientRequest::FileDraft(number) => {
+            emails::file(&stores, number).await.map(ClientReply::Emails)
+        }
+        ClientRequest::ListEmails => emails::list_emails(&stores).await.map(ClientReply::Emails),
+        ClientRequest::WriteSetting(value) => {
             let change = SettingChange { name: SETTING.into(), value: Some(value.to_string()) };
             let actor = Actor::System("simulation".into());
-            directory.change(actor, Change::Set(change)).await.ok().map(|()| Reply::Done)
+            directory.change(actor, Change::Set(change)).await.ok().map(|()| ClientReply::Done)
         }
-        Ask::Get => {
+        ClientRequest::ReadSetting => {
             directory.group().read_barrier().await.ok()?;
-            Some(Reply::Value(directory.integer(SETTING)))
+            Some(ClientReply::Value(directory.integer(SETTING)))
         }
     }
 }
 
 /// Sends the request to a node, if that node is running.
-fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
-    (flight.at, flight.since, flight.reply) = (None, cluster.world.now(), Arc::default());
-    let Some((life, running)) = cluster.running(node) else { return };
+fn send(cluster: &Cluster, node: NodeId, in_flight: &mut InFlightRequest) {
+    (in_flight.target, in_flight.sent_at, in_flight.reply) =
+        (None, cluster.world.now(), Arc::default());
+    let Some((incarnation, running)) = cluster.running(node) else { return };
     let Some(disk) = cluster.world.disk(node) else { return };
-    flight.at = Some((node, life));
-    let (reply, sequence) = (flight.reply.clone(), cluster.world.sequence().clone());
-    let ask = flight.ask.clone();
+    in_flight.target = Some((node, incarnation));
+    let (reply, sequence) = (in_flight.reply.clone(), cluster.world.sequence().clone());
+    let request = in_flight.request.clone();
     cluster.world.spawn(node, async move {
-        let outcome = perform(ask, running).await.unwrap_or(Reply::Failed);
+        let outcome = perform(request, running).await.unwrap_or(ClientReply::Failed);
         // If the node has lost power in the meantime, the client never receives the reply.
         if !disk.is_off() {
             *reply.lock() = Some((sequence.next(), outcome));
@@ -176,9 +183,9 @@ fn send(cluster: &Cluster, node: NodeId, flight: &mut Flight) {
 
 impl Clients {
     pub(crate) fn new(count: u64, seed: u64) -> Self {
-        let client = |id| Client { id, node: NodeId(1), next: Duration::ZERO, flight: None };
+        let client = |id| Client { id, node: NodeId(1), next: Duration::ZERO, in_flight: None };
         Self {
-            ledger: Ledger::default(),
+            checker: InvariantChecker::default(),
             clients: (0..count).map(client).collect(),
             random: ChaCha12Rng::seed_from_u64(seed),
             serial: 0,
@@ -186,8 +193,8 @@ impl Clients {
     }
 
     /// Returns whether no client has a request in flight.
-    pub(crate) fn idle(&self) -> bool {
-        self.clients.iter().all(|client| client.flight.is_none())
+    pub(crate) fn is_idle(&self) -> bool {
+        self.clients.iter().all(|client| client.in_flight.is_none())
     }
 
     /// Advances all clients by one millisecond. If `end` is set, no new requests start.
@@ -199,96 +206,122 @@ impl Clients {
         self.clients = clients;
     }
 
-    fn ask(&mut self) -> Ask {
+    fn random_request(&mut self) -> ClientRequest {
         self.serial += 1;
         match self.random.random_range(0..19) {
             0..4 => {
-                self.ledger.offer(self.serial, &text(self.serial));
-                Ask::Deliver(self.serial)
+                self.checker.offer(self.serial, &message_text(self.serial));
+                ClientRequest::Deliver(self.serial)
             }
-            4..6 => match self.ledger.condemn() {
-                Some(uid) => Ask::Remove(uid),
-                None => Ask::Get,
+            4..6 => match self.checker.pick_uid_to_remove() {
+                Some(uid) => ClientRequest::Remove(uid),
+                None => ClientRequest::ReadSetting,
             },
-            6 => Ask::Look(SORTED, self.ledger.certain(SORTED)),
-            7..9 => Ask::Look(KEPT, self.ledger.certain(KEPT)),
-            9 => Ask::Set(UNSET + self.serial),
-            10 | 11 => Ask::Meet(self.ledger.meetings.next(Deed::Invite, self.serial)),
-            12 => Ask::Meet(self.ledger.meetings.next(Deed::Rename, self.serial)),
-            13 => Ask::Meet(self.ledger.meetings.next(Deed::CallOff, self.serial)),
-            14 => Ask::File(self.serial),
-            15 => Ask::Emails,
-            17 => Ask::Recover,
-            16 => Ask::Meet(self.ledger.meetings.next(Deed::Write, self.serial)),
-            _ => Ask::Get,
+            6 => ClientRequest::ReadInbox(
+                DELETION_MAILBOX,
+                self.checker.expected_inbox(DELETION_MAILBOX),
+            ),
+            7..9 => ClientRequest::ReadInbox(
+                APPEND_ONLY_MAILBOX,
+                self.checker.expected_inbox(APPEND_ONLY_MAILBOX),
+            ),
+            9 => ClientRequest::WriteSetting(DEFAULT_VALUE + self.serial),
+            10 | 11 => ClientRequest::Meeting(
+                self.checker.meetings.next(MeetingAction::Invite, self.serial),
+            ),
+            12 => ClientRequest::Meeting(
+                self.checker.meetings.next(MeetingAction::Rename, self.serial),
+            ),
+            13 => ClientRequest::Meeting(
+                self.checker.meetings.next(MeetingAction::Cancel, self.serial),
+            ),
+            14 => ClientRequest::FileDraft(self.serial),
+            15 => ClientRequest::ListEmails,
+            17 => ClientRequest::Recover,
+            16 => ClientRequest::Meeting(
+                self.checker.meetings.next(MeetingAction::Submit, self.serial),
+            ),
+            _ => ClientRequest::ReadSetting,
         }
     }
 
     fn step_one(&mut self, client: &mut Client, cluster: &Cluster, end: bool) {
         let now = cluster.world.now();
-        let Some(mut flight) = client.flight.take() else {
+        let Some(mut in_flight) = client.in_flight.take() else {
             if now >= client.next && !end {
-                let (ask, called) = (self.ask(), cluster.world.sequence().next());
-                let mut flight =
-                    Flight { ask, called, since: now, at: None, reply: Arc::default() };
-                send(cluster, client.node, &mut flight);
-                client.flight = Some(flight);
+                let (request, called) = (self.random_request(), cluster.world.sequence().next());
+                let mut in_flight = InFlightRequest {
+                    request,
+                    called,
+                    sent_at: now,
+                    target: None,
+                    reply: Arc::default(),
+                };
+                send(cluster, client.node, &mut in_flight);
+                client.in_flight = Some(in_flight);
             }
             return;
         };
-        let reply = flight.reply.lock().clone();
-        let dead = flight.at.is_none_or(|(node, life)| cluster.life(node) != life);
-        let late = now - flight.since > PATIENCE;
-        let again = match reply {
-            Some((_, Reply::Failed)) => true,
+        let reply = in_flight.reply.lock().clone();
+        let dead = in_flight
+            .target
+            .is_none_or(|(node, incarnation)| cluster.incarnation(node) != incarnation);
+        let timed_out = now - in_flight.sent_at > REQUEST_TIMEOUT;
+        let failed = match reply {
+            Some((_, ClientReply::Failed)) => true,
             Some((at, reply)) => {
-                self.finish(client.id, &flight, Some((at, reply)));
+                self.finish(client.id, &in_flight, Some((at, reply)));
                 client.next = now + ms(self.random.random_range(1..60));
                 return;
             }
-            None => dead || late,
+            None => dead || timed_out,
         };
-        if again {
+        if failed {
             client.node = NodeId(self.random.random_range(1..4));
             // Deliveries and every second new event are retried until they succeed. The outcome of
             // any other request remains unknown.
-            let insists = match flight.ask {
-                Ask::Deliver(_) => true,
-                Ask::Meet((Deed::Invite, number)) => number.is_multiple_of(2),
+            let must_retry = match in_flight.request {
+                ClientRequest::Deliver(_) => true,
+                ClientRequest::Meeting((MeetingAction::Invite, number)) => number.is_multiple_of(2),
                 _ => false,
             };
-            if !insists {
-                self.finish(client.id, &flight, None);
+            if !must_retry {
+                self.finish(client.id, &in_flight, None);
                 client.next = now + ms(self.random.random_range(1..60));
                 return;
             }
-            send(cluster, client.node, &mut flight);
+            send(cluster, client.node, &mut in_flight);
         }
-        client.flight = Some(flight);
+        client.in_flight = Some(in_flight);
     }
 
-    fn finish(&mut self, client: u64, flight: &Flight, outcome: Option<(u64, Reply)>) {
+    fn finish(
+        &mut self,
+        client: u64,
+        in_flight: &InFlightRequest,
+        outcome: Option<(u64, ClientReply)>,
+    ) {
         let returned = outcome.as_ref().map(|(at, _)| *at);
-        let operation = |action| Operation { client, called: flight.called, returned, action };
-        match (&flight.ask, outcome.map(|(_, reply)| reply)) {
-            (Ask::Deliver(number), Some(_)) => self.ledger.acknowledge(*number),
-            (Ask::Remove(uid), Some(_)) => self.ledger.removed(*uid),
-            (Ask::Look(mailbox, certain), Some(Reply::Seen(seen))) => {
-                self.ledger.saw(*mailbox, &seen, certain);
+        let operation = |action| Operation { client, called: in_flight.called, returned, action };
+        match (&in_flight.request, outcome.map(|(_, reply)| reply)) {
+            (ClientRequest::Deliver(number), Some(_)) => self.checker.acknowledge(*number),
+            (ClientRequest::Remove(uid), Some(_)) => self.checker.removed(*uid),
+            (ClientRequest::ReadInbox(mailbox, expected), Some(ClientReply::Inbox(inbox))) => {
+                self.checker.observe(*mailbox, &inbox, expected);
             }
-            (Ask::Meet(done), Some(_)) => {
-                self.ledger.meetings.acknowledged.insert(*done);
+            (ClientRequest::Meeting(done), Some(_)) => {
+                self.checker.meetings.acknowledged.insert(*done);
             }
-            (_, Some(Reply::Emails(shown))) => {
-                let wrong = self.ledger.emails.saw(&shown).err();
-                self.ledger.violations.extend(wrong);
+            (_, Some(ClientReply::Emails(observed))) => {
+                let violation = self.checker.emails.observe(&observed).err();
+                self.checker.violations.extend(violation);
             }
-            (Ask::Set(value), _) => {
-                self.ledger.settings.record(SETTING, operation(Action::Write(*value)));
+            (ClientRequest::WriteSetting(value), _) => {
+                self.checker.settings.record(SETTING, operation(Action::Write(*value)));
             }
-            (Ask::Get, Some(Reply::Value(value))) => {
-                let value = Some(value).filter(|value| *value != UNSET);
-                self.ledger.settings.record(SETTING, operation(Action::Read(value)));
+            (ClientRequest::ReadSetting, Some(ClientReply::Value(value))) => {
+                let value = Some(value).filter(|value| *value != DEFAULT_VALUE);
+                self.checker.settings.record(SETTING, operation(Action::Read(value)));
             }
             _ => {}
         }

@@ -15,10 +15,12 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_cluster::{
     Environment, Group, GroupId, LEVEL, Node, NodeId, NodeOptions,
-    sim::{Boot, Crash, World},
+    sim::{CrashKind, ProcessContext, World},
 };
 use posthouse_directory::{Directory, DirectoryOptions};
-use posthouse_store::{Locate, MailboxId, Quota, Request, Response, Store, StoreOptions, Stores};
+use posthouse_store::{
+    MailboxId, Quota, Request, Response, Store, StoreLocator, StoreOptions, Stores,
+};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 use rusqlite::{Connection, OpenFlags};
@@ -26,34 +28,34 @@ use tempfile::TempDir;
 use uuid::Uuid;
 
 use super::{
-    clients::look,
-    files::{Moment, Split},
-    ledger::Seen,
-    meetings::{self, Shown},
+    checker::ObservedInbox,
+    clients::read_inbox,
+    files::{FileSnapshot, SplitDisk},
+    meetings::{self, ObservedMeetings},
 };
 
 /// The mailbox from which nothing is deleted. Every message is delivered to both mailboxes.
-pub(crate) const KEPT: MailboxId = MailboxId(Uuid::from_u128(1));
+pub(crate) const APPEND_ONLY_MAILBOX: MailboxId = MailboxId(Uuid::from_u128(1));
 /// The mailbox from which the clients delete many messages.
-pub(crate) const SORTED: MailboxId = MailboxId(Uuid::from_u128(2));
+pub(crate) const DELETION_MAILBOX: MailboxId = MailboxId(Uuid::from_u128(2));
 
 pub(crate) const STORE: GroupId = GroupId(1);
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The paths of the databases, relative to a node's data directory.
 const DATABASES: [&str; 2] = ["directory/directory.sqlite", "store/store.db"];
 /// How long a starting node waits for a quorum, as the server does.
-const CATCH_UP: Duration = Duration::from_secs(5);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The simulated time within which the cluster must be bootstrapped.
-const FOUNDED: Duration = Duration::from_secs(60);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
 /// Locates every mailbox in one store that has a replica on every node.
-struct Places;
+struct SingleStoreLocator;
 
-impl Locate for Places {
+impl StoreLocator for SingleStoreLocator {
     fn store_of(&self, _: MailboxId) -> GroupId {
         STORE
     }
@@ -70,29 +72,32 @@ impl Locate for Places {
         LEVEL
     }
 
-    fn keeping(&self, _: MailboxId) -> posthouse_store::Keep {
-        posthouse_store::Keep { days: 30, held: false }
+    fn deleted_item_retention(&self, _: MailboxId) -> posthouse_store::DeletedItemRetention {
+        posthouse_store::DeletedItemRetention { days: 30, on_hold: false }
     }
 
-    fn archives(&self) -> bool {
+    fn is_archiving_enabled(&self) -> bool {
         true
     }
 
-    fn entry(&self, arriving: &posthouse_store::Arriving<'_>) -> Option<posthouse_store::Entry> {
+    fn archive_envelope(
+        &self,
+        arriving: &posthouse_store::IncomingMessage<'_>,
+    ) -> Option<posthouse_store::ArchiveEnvelope> {
         Some(super::archive::entry(arriving))
     }
 }
 
 /// The components of a running node.
 #[derive(Clone)]
-pub(crate) struct Running {
+pub(crate) struct RunningNode {
     pub(crate) node: Node,
     pub(crate) directory: Directory,
     pub(crate) store: Store,
     pub(crate) stores: Stores,
 }
 
-impl Running {
+impl RunningNode {
     fn groups(&self) -> [&Group; 2] {
         [self.directory.group(), self.store.group()]
     }
@@ -100,18 +105,18 @@ impl Running {
 
 /// The result of starting a node.
 #[derive(Default)]
-struct Started {
-    running: Option<Running>,
+struct StartResult {
+    running: Option<RunningNode>,
     failed: Option<String>,
 }
 
 /// The state of one node across its restarts.
 #[derive(Default)]
 struct Member {
-    life: u64,
-    started: Arc<Mutex<Started>>,
+    incarnation: u64,
+    started: Arc<Mutex<StartResult>>,
     /// The time at which the node restarts, if it is down.
-    due: Option<Duration>,
+    restart_at: Option<Duration>,
 }
 
 pub(crate) struct Cluster {
@@ -123,32 +128,32 @@ pub(crate) struct Cluster {
     scratch: TempDir,
 }
 
-async fn start(boot: Boot, id: NodeId) -> Result<Running, String> {
-    let Boot { mut environment, network, folder } = boot;
+async fn start(boot: ProcessContext, id: NodeId) -> Result<RunningNode, String> {
+    let ProcessContext { mut environment, network, dir } = boot;
     let real = Environment::real().disk;
-    environment.disk = Arc::new(Split { simulated: environment.disk, real });
-    fs::create_dir_all(folder.join("store")).map_err(|error| error.to_string())?;
+    environment.disk = Arc::new(SplitDisk { simulated: environment.disk, real });
+    fs::create_dir_all(dir.join("store")).map_err(|error| error.to_string())?;
     let text = |error: posthouse_cluster::OpenError| error.to_string();
-    let log = folder.join("log");
+    let log = dir.join("log");
     let options = NodeOptions { id, log, network: network.clone(), level: LEVEL };
     let node = Node::open_small(environment.clone(), options).await.map_err(text)?;
     let bootstrap = id == NodeId(1);
-    let options = DirectoryOptions { folder: folder.join("directory"), bootstrap };
+    let options = DirectoryOptions { folder: dir.join("directory"), bootstrap };
     let directory = Directory::open(&node, options).await.map_err(text)?;
-    let folder = folder.join("store");
-    let options = StoreOptions { group: STORE, folder, bootstrap, readers: 1 };
+    let dir = dir.join("store");
+    let options = StoreOptions { group: STORE, folder: dir, bootstrap, readers: 1 };
     let store = Store::open(&node, options).await.map_err(text)?;
-    let stores = Stores::new(environment.clone(), network, Arc::new(Places));
+    let stores = Stores::new(environment.clone(), network, Arc::new(SingleStoreLocator));
     stores.add(store.clone());
-    let end = environment.clock.monotonic() + CATCH_UP;
+    let end = environment.clock.monotonic() + CATCH_UP_TIMEOUT;
     while directory.group().read_barrier().await.is_err() && environment.clock.monotonic() < end {
         environment.clock.sleep(ms(50)).await;
     }
-    Ok(Running { node, directory, store, stores })
+    Ok(RunningNode { node, directory, store, stores })
 }
 
 /// Makes all nodes voters of both groups and creates the mailboxes.
-async fn found(running: Running) {
+async fn bootstrap_cluster(running: RunningNode) {
     let clock = running.node.environment().clock.clone();
     for group in running.groups() {
         while group.members().voters != NODES.into() {
@@ -159,7 +164,7 @@ async fn found(running: Running) {
             clock.sleep(ms(20)).await;
         }
     }
-    for mailbox in [KEPT, SORTED] {
+    for mailbox in [APPEND_ONLY_MAILBOX, DELETION_MAILBOX] {
         let request = Request::CreateMailbox { mailbox, quota: Quota::default() };
         while !matches!(running.stores.request(request.clone()).await, Ok(Response::Done)) {
             clock.sleep(ms(20)).await;
@@ -169,14 +174,14 @@ async fn found(running: Running) {
 
 impl Cluster {
     /// Starts a healthy cluster of three nodes.
-    pub(crate) fn founded(seed: u64) -> Result<Self, String> {
+    pub(crate) fn bootstrap(seed: u64) -> Result<Self, String> {
         let scratch = tempfile::tempdir().map_err(|error| error.to_string())?;
         let mut random = ChaCha12Rng::seed_from_u64(seed);
         let mut world = World::new(random.random(), scratch.path());
         let mut members = BTreeMap::new();
         for node in NODES {
             world.add(node);
-            members.insert(node, Member { due: Some(Duration::ZERO), ..Member::default() });
+            members.insert(node, Member { restart_at: Some(Duration::ZERO), ..Member::default() });
         }
         let counts = BTreeMap::new();
         let mut cluster = Self { world, random, counts, members, scratch };
@@ -187,18 +192,18 @@ impl Cluster {
                 begun = true;
                 let done = done.clone();
                 cluster.world.spawn(NodeId(1), async move {
-                    found(running).await;
+                    bootstrap_cluster(running).await;
                     done.store(true, Ordering::Relaxed);
                 });
             }
-            if cluster.world.now() > FOUNDED {
-                return Err(format!("not founded: {:?}", cluster.differs()));
+            if cluster.world.now() > BOOTSTRAP_TIMEOUT {
+                return Err(format!("not founded: {:?}", cluster.divergence()));
             }
         }
         Ok(cluster)
     }
 
-    pub(crate) fn any_node(&mut self) -> NodeId {
+    pub(crate) fn random_node(&mut self) -> NodeId {
         NODES[self.random.random_range(0..NODES.len())]
     }
 
@@ -211,13 +216,13 @@ impl Cluster {
     }
 
     /// Returns the incarnation number and the components of a node, if it is running.
-    pub(crate) fn running(&self, node: NodeId) -> Option<(u64, Running)> {
+    pub(crate) fn running(&self, node: NodeId) -> Option<(u64, RunningNode)> {
         let member = &self.members[&node];
-        member.started.lock().running.clone().map(|running| (member.life, running))
+        member.started.lock().running.clone().map(|running| (member.incarnation, running))
     }
 
-    pub(crate) fn life(&self, node: NodeId) -> u64 {
-        self.members[&node].life
+    pub(crate) fn incarnation(&self, node: NodeId) -> u64 {
+        self.members[&node].incarnation
     }
 
     /// Returns a node that considers itself the leader of the store.
@@ -231,13 +236,13 @@ impl Cluster {
     }
 
     /// Kills a node's process and schedules its restart after `downtime`.
-    pub(crate) fn crash(&mut self, node: NodeId, how: Crash, pause: Duration) {
-        let due = Some(self.world.now() + pause);
+    pub(crate) fn crash(&mut self, node: NodeId, how: CrashKind, downtime: Duration) {
+        let due = Some(self.world.now() + downtime);
         // The files are captured first because SQLite cleans up when it is dropped, which a killed
         // process could not do.
-        let files = Moment::of(&self.folder(node)).unwrap();
+        let files = FileSnapshot::capture(&self.folder(node)).unwrap();
         let Some(member) = self.members.get_mut(&node) else { return };
-        (member.due, member.life) = (due, member.life + 1);
+        (member.restart_at, member.incarnation) = (due, member.incarnation + 1);
         let old = std::mem::take(&mut member.started);
         self.world.crash(node, how);
         drop(old);
@@ -251,7 +256,7 @@ impl Cluster {
         self.world.spawn(node, async move {
             let _ = running.node.shutdown().await;
             drop(running);
-            *started.lock() = Started { running: None, failed: Some("stopped".into()) };
+            *started.lock() = StartResult { running: None, failed: Some("stopped".into()) };
         });
     }
 
@@ -259,19 +264,19 @@ impl Cluster {
     pub(crate) fn step(&mut self) {
         for node in self.world.step() {
             self.count("power cut at a disk operation");
-            let pause = ms(self.random.random_range(5..1500));
-            self.crash(node, Crash::Power, pause);
+            let downtime = ms(self.random.random_range(5..1500));
+            self.crash(node, CrashKind::Power, downtime);
         }
         let now = self.world.now();
         for node in NODES {
-            if self.members[&node].due.is_some_and(|due| due <= now) {
+            if self.members[&node].restart_at.is_some_and(|due| due <= now) {
                 self.boot(node);
             }
             if now.as_millis().is_multiple_of(100)
                 && self.members[&node].started.lock().failed.is_some()
             {
-                let pause = ms(self.random.random_range(50..1000));
-                self.crash(node, Crash::Process, pause);
+                let downtime = ms(self.random.random_range(50..1000));
+                self.crash(node, CrashKind::Process, downtime);
             }
         }
     }
@@ -279,7 +284,7 @@ impl Cluster {
     fn boot(&mut self, node: NodeId) {
         let Ok(boot) = self.world.boot(node) else { return };
         let Some(member) = self.members.get_mut(&node) else { return };
-        member.due = None;
+        member.restart_at = None;
         let started = member.started.clone();
         self.world.spawn(node, async move {
             let outcome = start(boot, node).await;
@@ -293,47 +298,51 @@ impl Cluster {
 
     /// Verifies the hashes of all bodies on a node, and then reads an INBOX, the meetings and the
     /// emails through that node. Also verifies the archive.
-    pub(crate) fn inbox(
+    pub(crate) fn read_final_state(
         &mut self,
         node: NodeId,
         mailbox: MailboxId,
-    ) -> Result<(Seen, Shown, Vec<super::emails::Shown>), String> {
+    ) -> Result<(ObservedInbox, ObservedMeetings, Vec<super::emails::ObservedEmail>), String> {
         let (_, running) = self.running(node).ok_or_else(|| format!("{node} does not run"))?;
-        let answer = Arc::new(Mutex::new(None));
-        let (there, end) = (answer.clone(), self.world.now() + FOUNDED);
+        let response = Arc::new(Mutex::new(None));
+        let (slot, end) = (response.clone(), self.world.now() + BOOTSTRAP_TIMEOUT);
         self.world.spawn(node, async move {
             let outcome = match running.store.scrub(None).await {
                 Ok(scrub) if scrub.damaged.is_empty() && scrub.missing.is_empty() => {
-                    let sorted = super::bin::everything(&running.stores).await;
-                    let mail = look(&running.stores, mailbox).await;
-                    let mail = mail.zip(sorted).map(|(mail, sorted)| Seen { sorted, ..mail });
-                    let meetings = meetings::look(&running.stores).await;
-                    let all = mail.zip(meetings).zip(super::emails::look(&running.stores).await);
-                    let archived = super::archive::judge(&running.stores).await;
+                    let all_messages =
+                        super::recoverable_items::all_messages(&running.stores).await;
+                    let mail = read_inbox(&running.stores, mailbox).await;
+                    let mail = mail
+                        .zip(all_messages)
+                        .map(|(mail, all_messages)| ObservedInbox { all_messages, ..mail });
+                    let meetings = meetings::read_meetings(&running.stores).await;
+                    let all =
+                        mail.zip(meetings).zip(super::emails::list_emails(&running.stores).await);
+                    let archived = super::archive::verify(&running.stores).await;
                     all.map(|((mail, meetings), emails)| (mail, meetings, emails))
                         .ok_or("it does not answer".to_owned())
                         .and_then(|all| archived.map(|()| all))
                 }
                 other => Err(format!("bodies: {other:?}")),
             };
-            *there.lock() = Some(outcome);
+            *slot.lock() = Some(outcome);
         });
         while self.world.now() < end {
             self.step();
-            if let Some(outcome) = answer.lock().take() {
-                return outcome.map_err(|why| format!("{node}: {why}"));
+            if let Some(outcome) = response.lock().take() {
+                return outcome.map_err(|reason| format!("{node}: {reason}"));
             }
         }
         Err(format!("{node} does not answer"))
     }
 
     /// Describes how the replicas differ or are incomplete. Returns `None` if they have converged.
-    pub(crate) fn differs(&self) -> Option<String> {
+    pub(crate) fn divergence(&self) -> Option<String> {
         let mut applied = BTreeSet::new();
         for node in NODES {
             let Some((_, running)) = self.running(node) else {
-                let why = self.members[&node].started.lock().failed.clone();
-                return Some(format!("{node} does not run: {why:?}"));
+                let reason = self.members[&node].started.lock().failed.clone();
+                return Some(format!("{node} does not run: {reason:?}"));
             };
             let status = running.groups().map(Group::status);
             if let Some(failed) = status.iter().find_map(|status| status.failed.clone()) {
@@ -348,12 +357,12 @@ impl Cluster {
             return Some(format!("positions differ: {applied:?}"));
         }
         DATABASES.into_iter().find_map(|file| {
-            let contents = NODES.map(|node| content(&self.folder(node).join(file)));
+            let contents = NODES.map(|node| dump_database(&self.folder(node).join(file)));
             let differs = |pair: &[Vec<String>]| pair.first() != pair.last();
             let line = contents.windows(2).find(|pair| differs(pair)).and_then(|pair| {
                 let [one, two] = pair else { return None };
-                let strange = one.iter().find(|row| !two.contains(row));
-                strange.or_else(|| two.iter().find(|row| !one.contains(row)))
+                let unmatched = one.iter().find(|row| !two.contains(row));
+                unmatched.or_else(|| two.iter().find(|row| !one.contains(row)))
             });
             line.map(|line| format!("{file}: not everywhere: {}", &line[..line.len().min(300)]))
         })
@@ -361,7 +370,7 @@ impl Cluster {
 }
 
 /// Returns every row of every table in a database.
-fn content(path: &Path) -> Vec<String> {
+fn dump_database(path: &Path) -> Vec<String> {
     let db = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
     let sql = "select name from sqlite_master where type = 'table' and name not like 'sqlite_%'";
     let mut statement = db.prepare(sql).unwrap();

@@ -6,66 +6,75 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    Among, BodyHash, Edit, Email, EmailId, EmailQuery, Filter, Flags, FolderUse, May, Message,
-    NewEmail, Request, Response, Start, Stores, ThreadId,
+    BodyHash, Email, EmailEdit, EmailFilter, EmailId, EmailQuery, EmailRights, Flags, FolderScope,
+    FolderUse, Message, NewEmail, QueryStart, Request, Response, Stores, ThreadId,
 };
 
-use super::cluster::KEPT;
+use super::cluster::APPEND_ONLY_MAILBOX;
 
 /// An email's id, thread and body hash, and whether it is in the Archive folder.
-pub(crate) type Shown = (EmailId, ThreadId, BodyHash, bool);
+pub(crate) type ObservedEmail = (EmailId, ThreadId, BodyHash, bool);
 
-fn text(number: u64) -> Bytes {
+fn draft_text(number: u64) -> Bytes {
     let lines = "a line of a draft\r\n".repeat(if number.is_multiple_of(3) { 1000 } else { 1 });
     format!("References: <first@x>\r\nSubject: draft\r\n\r\n{number} {lines}").into()
 }
 
 /// Uploads a message, creates a draft from it and moves the draft to Archive. If the result is
 /// `None`, some of the steps may have taken effect.
-pub(crate) async fn file(stores: &Stores, number: u64) -> Option<Vec<Shown>> {
-    let emails = stores.emails(KEPT, Among::All);
+pub(crate) async fn file(stores: &Stores, number: u64) -> Option<Vec<ObservedEmail>> {
+    let emails = stores.emails(APPEND_ONLY_MAILBOX, FolderScope::All);
     let folders = emails.folders().await.ok()?.value;
-    let of = |purpose| Some(folders.iter().find(|one| one.folder.purpose == purpose)?.folder.id);
-    let body = emails.upload(text(number)).await.ok()?;
-    let Response::Body(bytes) = stores.request(Request::Body { mailbox: KEPT, body }).await.ok()?
+    let folder_id =
+        |purpose| Some(folders.iter().find(|one| one.folder.purpose == purpose)?.folder.id);
+    let body = emails.upload(draft_text(number)).await.ok()?;
+    let Response::Body(bytes) =
+        stores.request(Request::Body { mailbox: APPEND_ONLY_MAILBOX, body }).await.ok()?
     else {
         panic!("an upload that was acknowledged is not there")
     };
     let (message, flags, received) = (Message(bytes), Flags::default(), Timestamp(number));
-    let new = NewEmail { folder: of(FolderUse::Drafts)?, message, flags, received };
-    let made = emails.create(new, None).await.ok()?.value;
-    let edit = Edit::Update { flags: Vec::new(), to: of(FolderUse::Archive) };
-    emails.edit(vec![(made.id, edit)], None, May::default()).await.ok()?;
-    Some(vec![(made.id, made.thread, made.body, true)])
+    let new = NewEmail { folder: folder_id(FolderUse::Drafts)?, message, flags, received };
+    let created = emails.create(new, None).await.ok()?.value;
+    let edit = EmailEdit::Update { flags: Vec::new(), to: folder_id(FolderUse::Archive) };
+    emails.edit(vec![(created.id, edit)], None, EmailRights::default()).await.ok()?;
+    Some(vec![(created.id, created.thread, created.body, true)])
 }
 
-pub(crate) async fn look(stores: &Stores) -> Option<Vec<Shown>> {
-    let emails = stores.emails(KEPT, Among::All);
+pub(crate) async fn list_emails(stores: &Stores) -> Option<Vec<ObservedEmail>> {
+    let emails = stores.emails(APPEND_ONLY_MAILBOX, FolderScope::All);
     let folders = emails.folders().await.ok()?.value;
     let archive = folders.iter().find(|one| one.folder.purpose == FolderUse::Archive)?.folder.id;
-    let (filter, sort, start) = (Filter::And(Vec::new()), Vec::new(), Start::Position(0));
-    let all =
-        EmailQuery { filter, sort, collapse: false, start, limit: EmailQuery::MAX, total: false };
-    let mut shown = Vec::new();
-    for some in emails.query(all).await.ok()?.value.ids.chunks(Email::MAX) {
-        let found = emails.get(some.iter().map(|(id, _)| *id).collect(), false).await.ok()?.value;
-        shown.extend(found.iter().map(|one| (one.id, one.thread, one.body, one.folder == archive)));
+    let (filter, sort, start) = (EmailFilter::And(Vec::new()), Vec::new(), QueryStart::Position(0));
+    let all = EmailQuery {
+        filter,
+        sort,
+        collapse: false,
+        start,
+        limit: EmailQuery::MAX_LIMIT,
+        total: false,
+    };
+    let mut observed = Vec::new();
+    for chunk in emails.query(all).await.ok()?.value.ids.chunks(Email::MAX_PER_REQUEST) {
+        let found = emails.get(chunk.iter().map(|(id, _)| *id).collect(), false).await.ok()?.value;
+        observed
+            .extend(found.iter().map(|one| (one.id, one.thread, one.body, one.folder == archive)));
     }
-    Some(shown)
+    Some(observed)
 }
 
 /// Records the emails that clients have observed.
 #[derive(Default)]
-pub(crate) struct Emails {
+pub(crate) struct EmailChecker {
     ids: BTreeMap<EmailId, (ThreadId, BodyHash)>,
     bodies: BTreeMap<BodyHash, EmailId>,
     filed: BTreeSet<EmailId>,
 }
 
-impl Emails {
+impl EmailChecker {
     /// Records the emails and checks that the id and the thread of a message never change.
-    pub(crate) fn saw(&mut self, shown: &[Shown]) -> Result<(), String> {
-        for (id, thread, body, is_filed) in shown.iter().copied() {
+    pub(crate) fn observe(&mut self, observed: &[ObservedEmail]) -> Result<(), String> {
+        for (id, thread, body, is_filed) in observed.iter().copied() {
             let same = *self.ids.entry(id).or_insert((thread, body)) == (thread, body);
             if !same || *self.bodies.entry(body).or_insert(id) != id {
                 return Err(format!("{id:?} was another email before, or its message was"));
@@ -77,14 +86,16 @@ impl Emails {
 
     /// Checks that the final state contains every email that was observed, and that filed emails
     /// are still filed.
-    pub(crate) fn judge(&mut self, shown: &[Shown]) -> Result<(), String> {
-        self.saw(shown)?;
-        let filed = shown.iter().filter(|one| one.3).count();
-        match (shown.len(), filed) == (self.ids.len(), self.filed.len()) {
+    pub(crate) fn verify(&mut self, observed: &[ObservedEmail]) -> Result<(), String> {
+        self.observe(observed)?;
+        let filed = observed.iter().filter(|one| one.3).count();
+        match (observed.len(), filed) == (self.ids.len(), self.filed.len()) {
             true => Ok(()),
-            false => {
-                Err(format!("{} emails, {filed} filed; there were {}", shown.len(), self.summary()))
-            }
+            false => Err(format!(
+                "{} emails, {filed} filed; there were {}",
+                observed.len(),
+                self.summary()
+            )),
         }
     }
 
@@ -94,18 +105,18 @@ impl Emails {
 }
 
 #[test]
-fn an_email_that_changes_its_id_or_goes_back_is_noticed() {
+fn checker_detects_changed_id_or_reverted_filing() {
     let email = |id, thread, body, is_filed| {
         (EmailId(id), ThreadId(thread), BodyHash([body; 32]), is_filed)
     };
-    let holds = |end: &[Shown]| {
-        let mut emails = Emails::default();
-        emails.saw(&[email(1, 1, 1, true)]).and_then(|()| emails.judge(end)).is_ok()
+    let passes = |end: &[ObservedEmail]| {
+        let mut emails = EmailChecker::default();
+        emails.observe(&[email(1, 1, 1, true)]).and_then(|()| emails.verify(end)).is_ok()
     };
-    assert!(holds(&[email(1, 1, 1, true), email(2, 1, 2, false)]) && !holds(&[]));
+    assert!(passes(&[email(1, 1, 1, true), email(2, 1, 2, false)]) && !passes(&[]));
     for wrong in
         [email(2, 1, 1, true), email(1, 2, 1, true), email(1, 1, 2, true), email(1, 1, 1, false)]
     {
-        assert!(!holds(&[wrong]), "{wrong:?}");
+        assert!(!passes(&[wrong]), "{wrong:?}");
     }
 }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use posthouse_cluster::{
     NodeId,
-    sim::{Crash, Link},
+    sim::{CrashKind, LinkConditions},
 };
 use rand::{Rng, seq::SliceRandom};
 
 use super::cluster::{Cluster, ms};
 
 /// The kinds of fault, by the names that appear in the report.
-const KINDS: [&str; 14] = [
+const FAULT_KINDS: [&str; 14] = [
     "process killed",
     "leader killed",
     "power cut",
@@ -29,135 +29,138 @@ const KINDS: [&str; 14] = [
 ];
 
 /// Schedules the faults of one run.
-pub(crate) struct Faults {
+pub(crate) struct FaultInjector {
     kinds: Vec<&'static str>,
-    longest: u64,
+    max_interval_ms: u64,
     next: Duration,
-    healing: Vec<(Duration, Heal)>,
+    repairs: Vec<(Duration, Repair)>,
 }
 
 /// An action that ends a fault.
 #[derive(Clone, Copy)]
-enum Heal {
-    Open(NodeId, NodeId),
+enum Repair {
+    OpenLink(NodeId, NodeId),
     Network,
     Node(NodeId),
 }
 
-fn usual() -> Link {
-    Link { delay: (ms(1), ms(4)), ..Link::default() }
+fn normal_link() -> LinkConditions {
+    LinkConditions { delay: (ms(1), ms(4)), ..LinkConditions::default() }
 }
 
-fn apply(cluster: &mut Cluster, heal: Heal) {
-    let wires = cluster.world.wires().clone();
+fn apply_repair(cluster: &mut Cluster, heal: Repair) {
+    let wires = cluster.world.fabric().clone();
     match heal {
-        Heal::Open(from, to) => wires.change(from, to, |link| link.open = true),
-        Heal::Network => {
-            wires.set_usual(usual());
+        Repair::OpenLink(from, to) => wires.change(from, to, |link| link.open = true),
+        Repair::Network => {
+            wires.set_default_link(normal_link());
             wires.heal();
         }
-        Heal::Node(node) => {
-            cluster.world.stop(node, false);
-            cluster.world.set_slow(node, Duration::ZERO);
+        Repair::Node(node) => {
+            cluster.world.set_suspended(node, false);
+            cluster.world.set_disk_delay(node, Duration::ZERO);
         }
     }
 }
 
-impl Faults {
+impl FaultInjector {
     /// Chooses the kinds of fault and their frequency at random.
     pub(crate) fn new(cluster: &mut Cluster) -> Self {
-        cluster.world.wires().set_usual(usual());
-        let mut kinds = KINDS.to_vec();
+        cluster.world.fabric().set_default_link(normal_link());
+        let mut kinds = FAULT_KINDS.to_vec();
         // Some runs use every kind of fault, and others concentrate on a few.
         if cluster.random.random_bool(0.6) {
             kinds.shuffle(&mut cluster.random);
             kinds.truncate(cluster.random.random_range(2..7));
         }
-        let longest = cluster.random.random_range(300..3000);
-        Self { kinds, longest, next: cluster.world.now() + ms(300), healing: Vec::new() }
+        let max_interval_ms = cluster.random.random_range(300..3000);
+        Self { kinds, max_interval_ms, next: cluster.world.now() + ms(300), repairs: Vec::new() }
     }
 
     /// Ends the faults that have expired and injects the next one if it is due. This runs once per
     /// simulated millisecond.
     pub(crate) fn step(&mut self, cluster: &mut Cluster) {
         let now = cluster.world.now();
-        let due: Vec<_> = self.healing.extract_if(.., |(at, _)| *at <= now).collect();
-        due.into_iter().for_each(|(_, heal)| apply(cluster, heal));
+        let due: Vec<_> = self.repairs.extract_if(.., |(at, _)| *at <= now).collect();
+        due.into_iter().for_each(|(_, heal)| apply_repair(cluster, heal));
         if now >= self.next {
-            self.next = now + ms(cluster.random.random_range(50..self.longest));
+            self.next = now + ms(cluster.random.random_range(50..self.max_interval_ms));
             let kind = self.kinds[cluster.random.random_range(0..self.kinds.len())];
-            self.strike(cluster, kind);
+            self.inject(cluster, kind);
             cluster.count(kind);
         }
     }
 
     /// Ends all faults.
-    pub(crate) fn end(&mut self, cluster: &mut Cluster) {
-        self.healing.clear();
-        apply(cluster, Heal::Network);
+    pub(crate) fn heal_all(&mut self, cluster: &mut Cluster) {
+        self.repairs.clear();
+        apply_repair(cluster, Repair::Network);
         for node in cluster.nodes() {
             if let Some(disk) = cluster.world.disk(node) {
                 disk.disarm();
             }
-            apply(cluster, Heal::Node(node));
+            apply_repair(cluster, Repair::Node(node));
         }
     }
 
-    fn strike(&mut self, cluster: &mut Cluster, kind: &str) {
+    fn inject(&mut self, cluster: &mut Cluster, kind: &str) {
         let node = match kind {
             "leader killed" | "leadership handed over" => cluster.leader(),
             _ => None,
         };
-        let node = node.unwrap_or_else(|| cluster.any_node());
-        let longest = [100, 800, 4000][cluster.random.random_range(0..3)];
-        let pause = ms(cluster.random.random_range(10..longest));
-        let end = cluster.world.now() + pause;
+        let node = node.unwrap_or_else(|| cluster.random_node());
+        let max_duration_ms = [100, 800, 4000][cluster.random.random_range(0..3)];
+        let duration = ms(cluster.random.random_range(10..max_duration_ms));
+        let end = cluster.world.now() + duration;
         let others = cluster.nodes().into_iter().filter(|other| *other != node);
-        let mut heal = |heal| self.healing.push((end, heal));
+        let mut heal = |heal| self.repairs.push((end, heal));
         match kind {
-            "process killed" | "leader killed" => cluster.crash(node, Crash::Process, pause),
-            "power cut" => cluster.crash(node, Crash::Power, pause),
+            "process killed" | "leader killed" => cluster.crash(node, CrashKind::Process, duration),
+            "power cut" => cluster.crash(node, CrashKind::Power, duration),
             "power cut of all nodes" => {
-                cluster.crash(node, Crash::Power, pause);
-                others.for_each(|other| cluster.crash(other, Crash::Power, pause / 2));
+                cluster.crash(node, CrashKind::Power, duration);
+                others.for_each(|other| cluster.crash(other, CrashKind::Power, duration / 2));
             }
             "restart in order" => cluster.restart(node),
             "pause" => {
-                cluster.world.stop(node, true);
-                heal(Heal::Node(node));
+                cluster.world.set_suspended(node, true);
+                heal(Repair::Node(node));
             }
             "partition" | "one-way partition" => {
                 for other in others {
                     let both = [(node, other), (other, node)];
                     for (from, to) in both.into_iter().take(if kind == "partition" { 2 } else { 1 })
                     {
-                        cluster.world.wires().change(from, to, |link| link.open = false);
-                        heal(Heal::Open(from, to));
+                        cluster.world.fabric().change(from, to, |link| link.open = false);
+                        heal(Repair::OpenLink(from, to));
                     }
                 }
             }
             "lossy network" | "slow network" => {
-                let mut share = || cluster.random.random_range(0.0..0.3);
+                let mut probability = || cluster.random.random_range(0.0..0.3);
                 let link = match kind {
-                    "lossy network" => {
-                        Link { loss: share(), twice: share(), late: share(), ..usual() }
-                    }
-                    _ => Link { delay: (ms(5), ms(75)), ..usual() },
+                    "lossy network" => LinkConditions {
+                        loss: probability(),
+                        duplication: probability(),
+                        late: probability(),
+                        ..normal_link()
+                    },
+                    _ => LinkConditions { delay: (ms(5), ms(75)), ..normal_link() },
                 };
-                cluster.world.wires().set_usual(link);
-                heal(Heal::Network);
+                cluster.world.fabric().set_default_link(link);
+                heal(Repair::Network);
             }
             "slow disk" => {
-                cluster.world.set_slow(node, ms(cluster.random.random_range(5..200)));
-                heal(Heal::Node(node));
+                cluster.world.set_disk_delay(node, ms(cluster.random.random_range(5..200)));
+                heal(Repair::Node(node));
             }
             "leadership handed over" | "checkpoint" => {
                 let Some((_, running)) = cluster.running(node) else { return };
-                let (to, hands_over) = (cluster.any_node(), kind != "checkpoint");
+                let (to, is_transfer) = (cluster.random_node(), kind != "checkpoint");
                 cluster.world.spawn(node, async move {
                     for group in [running.directory.group(), running.store.group()] {
-                        match hands_over {
-                            true => drop(group.transfer(to).await),
+                        match is_transfer {
+                            true => drop(group.transfer_leadership(to).await),
                             false => drop(group.checkpoint().await),
                         }
                     }

@@ -7,76 +7,76 @@ use std::{
 };
 
 use posthouse_cluster::{
-    env::{Disk, File, Open},
-    sim::Crash,
+    env::{Disk, File, OpenMode},
+    sim::CrashKind,
 };
 use rand::Rng;
 
 /// The subdirectory of the log directory that holds the copies of state machines.
-const COPIES: &str = "copies";
+const COPIES_DIR: &str = "copies";
 
 /// A disk that is simulated except for the database copies, which SQLite reads and writes directly.
-pub(crate) struct Split {
+pub(crate) struct SplitDisk {
     pub(crate) simulated: Arc<dyn Disk>,
     pub(crate) real: Arc<dyn Disk>,
 }
 
-impl Split {
-    fn of(&self, path: &Path) -> &dyn Disk {
-        match path.iter().any(|part| part == COPIES) {
+impl SplitDisk {
+    fn disk_for(&self, path: &Path) -> &dyn Disk {
+        match path.iter().any(|part| part == COPIES_DIR) {
             true => &*self.real,
             false => &*self.simulated,
         }
     }
 }
 
-impl Disk for Split {
-    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
-        self.of(path).open(path, how)
+impl Disk for SplitDisk {
+    fn open(&self, path: &Path, how: OpenMode) -> io::Result<Arc<dyn File>> {
+        self.disk_for(path).open(path, how)
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.of(path).create_dir_all(path)
+        self.disk_for(path).create_dir_all(path)
     }
 
     fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        self.of(folder).list(folder)
+        self.disk_for(folder).list(folder)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.of(from).rename(from, to)
+        self.disk_for(from).rename(from, to)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.of(path).remove(path)
+        self.disk_for(path).remove(path)
     }
 
     fn sync_dir(&self, folder: &Path) -> io::Result<()> {
-        self.of(folder).sync_dir(folder)
+        self.disk_for(folder).sync_dir(folder)
     }
 
     fn free_space(&self, path: &Path) -> io::Result<u64> {
-        self.of(path).free_space(path)
+        self.disk_for(path).free_space(path)
     }
 
     fn lock(&self, folder: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        self.of(folder).lock(folder)
+        self.disk_for(folder).lock(folder)
     }
 }
 
 /// The contents of all files under a directory at one instant.
-pub(crate) struct Moment {
+pub(crate) struct FileSnapshot {
     folder: PathBuf,
     files: Vec<(PathBuf, Vec<u8>)>,
 }
 
-impl Moment {
-    pub(crate) fn of(folder: &Path) -> io::Result<Self> {
-        let mut moment = Self { folder: folder.to_owned(), files: Vec::new() };
+impl FileSnapshot {
+    pub(crate) fn capture(folder: &Path) -> io::Result<Self> {
+        let mut snapshot = Self { folder: folder.to_owned(), files: Vec::new() };
         if folder.exists() {
-            moment.add(folder)?;
+            snapshot.add(folder)?;
         }
-        Ok(moment)
+        Ok(snapshot)
     }
 
     fn add(&mut self, folder: &Path) -> io::Result<()> {
@@ -95,12 +95,12 @@ impl Moment {
     /// Restores the files and discards all later changes. After a power cut, each write-ahead log
     /// is also truncated at random, because it holds the changes since the last checkpoint, which
     /// SQLite has not synced.
-    pub(crate) fn restore(self, how: Crash, random: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn restore(self, how: CrashKind, random: &mut impl Rng) -> io::Result<()> {
         if self.folder.exists() {
             fs::remove_dir_all(&self.folder)?;
         }
         for (path, mut bytes) in self.files {
-            if how == Crash::Power && path.to_string_lossy().ends_with("-wal") {
+            if how == CrashKind::Power && path.to_string_lossy().ends_with("-wal") {
                 bytes.truncate(random.random_range(0..=bytes.len()));
             }
             fs::create_dir_all(path.parent().unwrap_or(&self.folder))?;

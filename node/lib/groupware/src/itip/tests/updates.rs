@@ -22,12 +22,12 @@ fn next_day(text: &str) -> String {
 
 /// One user's stored copy of the meeting.
 #[derive(Clone)]
-struct Stored {
+struct StoredCopy {
     owner: &'static str,
     text: Option<String>,
 }
 
-impl Stored {
+impl StoredCopy {
     fn new(owner: &'static str) -> Self {
         Self { owner, text: None }
     }
@@ -39,10 +39,13 @@ impl Stored {
     /// Stores `new` as a client does, and returns the messages that are sent.
     fn put(&mut self, new: &str) -> Vec<String> {
         let old = self.text.as_deref().map(parse);
-        let previous = old.as_ref().map(|_| at("20260501T000000"));
-        let put = |owner: Owner<'_>| stored(old.as_ref(), &parse(new), Owner { previous, ..owner });
-        let Scheduled { instead, messages, .. } = with(self.owner, put).unwrap();
-        self.text = Some(instead.map_or(new.to_owned(), |text| String::from_utf8(text).unwrap()));
+        let previous_stamp = old.as_ref().map(|_| at("20260501T000000"));
+        let put = |owner: CalendarOwner<'_>| {
+            on_store(old.as_ref(), &parse(new), CalendarOwner { previous_stamp, ..owner })
+        };
+        let SchedulingResult { replacement, messages, .. } = as_user(self.owner, put).unwrap();
+        self.text =
+            Some(replacement.map_or(new.to_owned(), |text| String::from_utf8(text).unwrap()));
         messages.into_iter().map(|one| String::from_utf8(one.object).unwrap()).collect()
     }
 
@@ -56,33 +59,35 @@ impl Stored {
         let old = self.text.as_deref().map(parse);
         let sender = if self.owner == ANNA { BEN } else { ANNA };
         let received =
-            with(self.owner, |owner| receive(&parse(message), old.as_ref(), sender, owner));
-        let Received::Store { object, .. } = received else { return false };
+            as_user(self.owner, |owner| receive(&parse(message), old.as_ref(), sender, owner));
+        let ReceiveResult::Store { object, .. } = received else { return false };
         self.text = Some(String::from_utf8(object).unwrap());
         true
     }
 
     /// Returns the component that describes the instance on `day`, or `None` if no instance takes place on that day.
     fn on(&self, day: &str) -> Option<String> {
-        let (text, zones) = (self.text(), Zones::default().at("Europe/Berlin").unwrap());
-        let span = crate::filter::Span { from: at(day), to: at(day) + 20 * 3600 };
+        let (text, zones) =
+            (self.text(), TimeZones::default().with_default("Europe/Berlin").unwrap());
+        let span = crate::filter::TimeRange { from: at(day), to: at(day) + 20 * 3600 };
         let calendar = parse(&text);
-        let dates = crate::dates(&calendar, &zones, span);
+        let dates = crate::instances(&calendar, &zones, span);
         let date = dates.iter().find(|date| !date.is_cancelled())?;
-        Some(date.item.0.to_string().replace("\r\n ", ""))
+        Some(date.component.0.to_string().replace("\r\n ", ""))
     }
 }
 
 /// Returns Ben's copy of a weekly meeting that he has accepted, and the invitation.
-fn accepted() -> (Stored, String) {
-    let (mut ben, invitation) = (Stored::new(BEN), message("REQUEST", &[event(WEEKLY, &[BEN])]));
+fn accepted() -> (StoredCopy, String) {
+    let (mut ben, invitation) =
+        (StoredCopy::new(BEN), message("REQUEST", &[event(WEEKLY, &[BEN])]));
     assert!(ben.deliver(&invitation));
     ben.edit("NEEDS-ACTION;RSVP=TRUE", "ACCEPTED");
     (ben, invitation)
 }
 
 /// Adds an override for 18 May with these additional lines to Ben's copy.
-fn add_override(ben: &mut Stored, lines: &str, status: &str) -> Vec<String> {
+fn add_override(ben: &mut StoredCopy, lines: &str, status: &str) -> Vec<String> {
     let part = event(&format!("{THIRD}\r\n{REGULAR}"), &[BEN])
         .replace("NEEDS-ACTION;RSVP=TRUE", status)
         .replace("END:VEVENT", &format!("{lines}END:VEVENT"));
@@ -172,24 +177,24 @@ fn a_recurrence_id_is_resolved_against_the_stored_series() {
             let series = [all_day(&format!("{start}\r\nRRULE:FREQ=DAILY;COUNT=4"))];
             let id = format!("RECURRENCE-ID;TZID={zone}:20270612T000000\r\nSEQUENCE:1");
             let one = [next_day(&all_day(&format!("{id}\r\nDTSTART;VALUE=DATE:20270612")))];
-            let days = |copy: &Stored, text: &str| {
+            let days = |copy: &StoredCopy, text: &str| {
                 let has = |day| copy.on(day).is_some_and(|part| part.contains(text));
                 ["20270611", "20270612", "20270613"].map(has)
             };
-            let mut ben = Stored::new(BEN);
+            let mut ben = StoredCopy::new(BEN);
             ben.deliver(&message("REQUEST", &series));
             for title in ["One", "Two"] {
                 assert!(ben.deliver(&message("REQUEST", &one).replace("Team", title)));
                 assert_eq!(days(&ben, title), [false, true, false], "{start} {zone}");
             }
             assert_eq!(ben.text().matches("RECURRENCE-ID").count(), 1);
-            let mut unchanged = Stored::new(BEN);
+            let mut unchanged = StoredCopy::new(BEN);
             unchanged.deliver(&message("REQUEST", &series));
             for mut ben in [unchanged, ben] {
                 assert!(ben.deliver(&message("CANCEL", &one)));
                 assert_eq!(days(&ben, "UID"), [true, false, true], "{start} {zone}");
             }
-            let mut anna = Stored::new(ANNA);
+            let mut anna = StoredCopy::new(ANNA);
             anna.put(&object(&series));
             assert!(anna.deliver(&message("REPLY", &one).replace("NEEDS-ACTION", "DECLINED")));
             assert_eq!(days(&anna, "DECLINED"), [false, true, false], "{start} {zone}");
@@ -199,7 +204,7 @@ fn a_recurrence_id_is_resolved_against_the_stored_series() {
 
 #[test]
 fn changes_within_one_second_are_applied_in_order_however_they_arrive() {
-    let (mut anna, first) = (Stored::new(ANNA), object(&[event(WEEKLY, &[BEN])]));
+    let (mut anna, first) = (StoredCopy::new(ANNA), object(&[event(WEEKLY, &[BEN])]));
     // The client always sends its own text, without the properties that the server has added.
     let cancelled = first.replace("SUMMARY", "STATUS:CANCELLED\r\nSUMMARY");
     let versions = [
@@ -216,7 +221,7 @@ fn changes_within_one_second_are_applied_in_order_however_they_arrive() {
     assert!(sent.iter().map(stamp).is_sorted_by(|a, b| a < b), "{sent:#?}");
     assert!(sent.iter().all(|text| !text.contains("X-POSTHOUSE")));
     for order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0], [1, 0, 4, 3, 2], [2, 3, 1, 4, 0]] {
-        let mut ben = Stored::new(BEN);
+        let mut ben = StoredCopy::new(BEN);
         for index in order {
             ben.deliver(&sent[index]);
         }
@@ -227,7 +232,7 @@ fn changes_within_one_second_are_applied_in_order_however_they_arrive() {
 
 #[test]
 fn replies_within_one_second_are_applied_in_order_however_they_arrive() {
-    let (mut anna, mut ben) = (Stored::new(ANNA), Stored::new(BEN));
+    let (mut anna, mut ben) = (StoredCopy::new(ANNA), StoredCopy::new(BEN));
     ben.deliver(&anna.put(&object(&[event(WEEKLY, &[BEN])]))[0]);
     let mut sent = ben.edit("NEEDS-ACTION", "TENTATIVE");
     sent.extend(add_override(&mut ben, "", "DECLINED"));
@@ -240,8 +245,11 @@ fn replies_within_one_second_are_applied_in_order_however_they_arrive() {
         for index in order {
             anna.deliver(&sent[index]);
         }
-        let says = |day, text| anna.on(day).unwrap().contains(text);
-        assert!(!says("20260511", "TENTATIVE") && says("20260518", "DECLINED"), "{order:?}");
+        let contains = |day, text| anna.on(day).unwrap().contains(text);
+        assert!(
+            !contains("20260511", "TENTATIVE") && contains("20260518", "DECLINED"),
+            "{order:?}"
+        );
         assert!(sent.iter().all(|text| !anna.deliver(text)), "{order:?}");
     }
 }
@@ -250,7 +258,7 @@ fn replies_within_one_second_are_applied_in_order_however_they_arrive() {
 fn a_different_version_with_the_same_dtstamp_is_not_a_duplicate() {
     let (mut ben, first) = accepted();
     let second = first.replace("Team", "Tea");
-    let mut stored_by_client = Stored::new(BEN);
+    let mut stored_by_client = StoredCopy::new(BEN);
     stored_by_client.put(&object(&[event(WEEKLY, &[BEN])]));
     assert!(!stored_by_client.deliver(&first) && stored_by_client.deliver(&second));
 
@@ -261,7 +269,7 @@ fn a_different_version_with_the_same_dtstamp_is_not_a_duplicate() {
     assert!(!ben.deliver(&first.replace("Team", "Other")));
 
     // Exchange sends a series and its overrides as separate messages.
-    let mut ben = Stored::new(BEN);
+    let mut ben = StoredCopy::new(BEN);
     let moved = event(&format!("{THIRD}\r\n{}", REGULAR.replace("T09", "T11")), &[BEN]);
     assert!(ben.deliver(&message("REQUEST", &[moved])) && ben.deliver(&first));
     assert!(ben.on("20260518").unwrap().contains("T110000"));
@@ -276,7 +284,7 @@ fn the_dtstamp_of_the_attendees_client_does_not_hide_an_update() {
 
 #[test]
 fn a_stale_client_does_not_undo_the_second_reply_of_one_second() {
-    let (mut anna, series) = (Stored::new(ANNA), [event(WEEKLY, &[BEN])]);
+    let (mut anna, series) = (StoredCopy::new(ANNA), [event(WEEKLY, &[BEN])]);
     anna.put(&object(&series));
     let reply = |status| message("REPLY", &series).replace("NEEDS-ACTION", status);
     assert!(anna.deliver(&reply("TENTATIVE")));

@@ -1,9 +1,9 @@
 //! RTF bodies in messages that have the layout which readpst 0.6.76 writes.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_mime::{Part, Structure};
+use posthouse_mime::{BodyPart, MessageStructure};
 
-use crate::files::{hashed, pst};
+use crate::files::{content_hash, pst};
 
 const RTF: &str = r"{\rtf1\ansi Gr\'fc\'dfe\par Anna}";
 const TEXT: &str = "Content-Type: text/plain; charset=\"utf-8\"\n\n";
@@ -30,7 +30,7 @@ fn rtf_body(rtf: &str) -> String {
 }
 
 /// Returns the subtype and the decoded content of each leaf part.
-fn leaves(message: &[u8], part: &Part) -> Vec<String> {
+fn leaves(message: &[u8], part: &BodyPart) -> Vec<String> {
     match &part.message {
         Some(attached) => leaves(message, &attached.root),
         None if part.children.is_empty() => {
@@ -43,8 +43,8 @@ fn leaves(message: &[u8], part: &Part) -> Vec<String> {
 /// Imports `written` and checks that its key is the hash of `without_rtf`, the output of `readpst -b`.
 fn import(written: &str, without_rtf: &str) -> Vec<String> {
     let (key, _, message) = pst::message(written.as_bytes());
-    assert_eq!(key, hashed(&pst::message(without_rtf.as_bytes()).2), "{written}");
-    leaves(&message, &Structure::parse(&message).root)
+    assert_eq!(key, content_hash(&pst::message(without_rtf.as_bytes()).2), "{written}");
+    leaves(&message, &MessageStructure::parse(&message).root)
 }
 
 #[test]
@@ -64,9 +64,10 @@ fn an_rtf_only_body_is_converted_and_kept() {
 
 #[test]
 fn an_rtf_copy_of_another_body_is_dropped() {
-    let (text, letter) = (format!("{TEXT}Hello"), attachment("application/rtf", "letter.rtf", RTF));
-    let without_rtf = multipart(8, &[&text, &letter]);
-    let parts = import(&multipart(7, &[&text, &rtf_body(RTF), &letter]), &without_rtf);
+    let (text, document) =
+        (format!("{TEXT}Hello"), attachment("application/rtf", "letter.rtf", RTF));
+    let without_rtf = multipart(8, &[&text, &document]);
+    let parts = import(&multipart(7, &[&text, &rtf_body(RTF), &document]), &without_rtf);
     assert_eq!(parts, ["plain: Hello", &format!("rtf: {RTF}")]);
 }
 

@@ -3,19 +3,19 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{Json, extract::State};
-use posthouse_archive::{Retention, Rules, Scope};
+use posthouse_archive::{ArchivePolicy, ArchiveRetentionRule, DomainScope};
 use posthouse_directory::DomainId;
 use posthouse_store::Direction;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{accounts, address, keep};
-use crate::{Caller, Context, Input, Problem};
+use super::{accounts, address, apply_audited};
+use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of rules of each kind. Every incoming message is matched against all of them.
-const MOST: usize = 500;
-const LONGEST: u32 = 36_500;
+const MAX_RULES: usize = 500;
+const MAX_RETENTION_DAYS: u32 = 36_500;
 
 /// The rules for which mail is archived, and for how long.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -56,24 +56,24 @@ pub(crate) struct ArchiveRetention {
 
 /// Returns the name of a domain, or its id if the domain was removed, because its mail stays in the
 /// archive.
-pub(super) fn domain_name(context: &Context, id: Uuid) -> String {
+pub(super) fn domain_name(context: &HttpContext, id: Uuid) -> String {
     let name = accounts::domain_name(context, DomainId(id));
     if name.is_empty() { id.to_string() } else { name }
 }
 
-pub(super) fn domain_id(context: &Context, field: &str, name: &str) -> Result<Uuid, Problem> {
-    let id = context.directory.domain_named(name).map(|domain| domain.id.0);
+pub(super) fn domain_id(context: &HttpContext, field: &str, name: &str) -> Result<Uuid, Problem> {
+    let id = context.directory.domain_by_name(name).map(|domain| domain.id.0);
     id.or_else(|| name.parse().ok())
         .ok_or_else(|| Problem::invalid(field, "there is no such domain here"))
 }
 
-fn view(context: &Context, rules: Rules) -> ArchiveRules {
+fn view(context: &HttpContext, rules: ArchivePolicy) -> ArchiveRules {
     let name = |domain: Option<Uuid>| domain.map(|id| domain_name(context, id));
-    let scope = |Scope { domain, directions }| ArchiveScope {
+    let scope = |DomainScope { domain, directions }| ArchiveScope {
         domain: name(domain),
         directions: directions.into_iter().collect(),
     };
-    let retention = |Retention { domain, address, direction, days }| ArchiveRetention {
+    let retention = |ArchiveRetentionRule { domain, address, direction, days }| ArchiveRetention {
         domain: name(domain),
         address,
         direction,
@@ -86,26 +86,38 @@ fn view(context: &Context, rules: Rules) -> ArchiveRules {
 }
 
 impl ArchiveRules {
-    fn checked(self, context: &Context) -> Result<Rules, Problem> {
-        if self.scopes.len().max(self.retention.len()) > MOST {
-            return Err(Problem::invalid("retention", format!("there are at most {MOST} rules")));
+    fn validate(self, context: &HttpContext) -> Result<ArchivePolicy, Problem> {
+        if self.scopes.len().max(self.retention.len()) > MAX_RULES {
+            return Err(Problem::invalid(
+                "retention",
+                format!("there are at most {MAX_RULES} rules"),
+            ));
         }
         let id =
             |name: Option<String>| name.map(|name| domain_id(context, "domain", &name)).transpose();
-        let mut rules = Rules::default();
+        let mut rules = ArchivePolicy::default();
         for ArchiveScope { domain, directions } in self.scopes {
             let domain = id(domain)?;
             if rules.scopes.iter().any(|known| known.domain == domain) {
                 return Err(Problem::invalid("domain", "there is a rule for this domain already"));
             }
-            rules.scopes.push(Scope { domain, directions: directions.into_iter().collect() });
+            rules.scopes.push(DomainScope { domain, directions: directions.into_iter().collect() });
         }
-        for ArchiveRetention { domain, address: whose, direction, days } in self.retention {
-            if days.is_some_and(|days| !(1..=LONGEST).contains(&days)) {
-                return Err(Problem::invalid("days", format!("write 1 to {LONGEST} days")));
+        for ArchiveRetention { domain, address: entered_address, direction, days } in self.retention
+        {
+            if days.is_some_and(|days| !(1..=MAX_RETENTION_DAYS).contains(&days)) {
+                return Err(Problem::invalid(
+                    "days",
+                    format!("write 1 to {MAX_RETENTION_DAYS} days"),
+                ));
             }
-            let address = whose.as_deref().map(address).transpose()?;
-            rules.retention.push(Retention { domain: id(domain)?, address, direction, days });
+            let address = entered_address.as_deref().map(address).transpose()?;
+            rules.retention.push(ArchiveRetentionRule {
+                domain: id(domain)?,
+                address,
+                direction,
+                days,
+            });
         }
         Ok(rules)
     }
@@ -113,21 +125,23 @@ impl ArchiveRules {
 
 /// Returns the archive rules.
 #[utoipa::path(get, path = "/archive/rules", tag = "archive", responses((status = 200, body = ArchiveRules)))]
-pub(crate) async fn get_archive_rules(State(context): State<Arc<Context>>) -> Json<ArchiveRules> {
-    Json(view(&context, Rules::of(&context.directory)))
+pub(crate) async fn get_archive_rules(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<ArchiveRules> {
+    Json(view(&context, ArchivePolicy::load(&context.directory)))
 }
 
 /// Replaces all archive rules. Retention rules also apply to mail that is already archived.
 #[utoipa::path(put, path = "/archive/rules", tag = "archive", request_body = ArchiveRules,
     responses((status = 200, body = ArchiveRules)))]
 pub(crate) async fn put_archive_rules(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ArchiveRules>,
 ) -> Result<Json<ArchiveRules>, Problem> {
-    let rules = input.checked(&context)?;
+    let rules = input.validate(&context)?;
     let (change, shown) = (rules.set(), view(&context, rules));
     let text = format!("the rules of the archive are {}", serde_json::json!(shown));
-    keep(&context, caller, change, text).await?;
+    apply_audited(&context, caller, change, text).await?;
     Ok(Json(shown))
 }

@@ -9,21 +9,21 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use posthouse_archive::{ArchivedMessage, OpenedMessage, Question, Searcher};
+use posthouse_archive::{ArchiveSearcher, ArchivedMessage, OpenedMessage, SearchQuery};
 use posthouse_store::Direction;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::{archive, user_named};
+use super::{archive, find_user};
 use crate::{
-    Caller, Context, Problem,
-    problem::{At, Params},
+    Caller, HttpContext, Problem,
+    problem::{Params, PathParams},
 };
 
 /// The user whose right to search is used.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct InTheName {
+pub(crate) struct OnBehalfOf {
     /// A user who has the right to search. This is only for a node's command line, which has no
     /// such right of its own.
     by: Option<String>,
@@ -64,7 +64,8 @@ pub(crate) struct ArchivePage {
 
 /// A page of search results.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct ArchiveFound {
+#[schema(as = ArchiveFound)]
+pub(crate) struct ArchiveSearchResults {
     /// The messages, newest first.
     items: Vec<ArchivedMessage>,
     /// Where the next page begins.
@@ -73,7 +74,7 @@ pub(crate) struct ArchiveFound {
     damaged: u32,
 }
 
-impl From<ArchiveQuery> for Question {
+impl From<ArchiveQuery> for SearchQuery {
     fn from(query: ArchiveQuery) -> Self {
         let ArchiveQuery { since, before, sender, recipient, person, subject, words, direction } =
             query;
@@ -85,14 +86,14 @@ impl From<ArchiveQuery> for Question {
 
 /// Returns a searcher if the caller has the right to search the archive. App passwords never have
 /// that right, because they are stored on devices.
-pub(crate) fn searcher(
-    context: &Context,
+pub(crate) fn authorize_search(
+    context: &HttpContext,
     caller: &Caller,
     by: Option<&str>,
-) -> Result<Searcher, Problem> {
+) -> Result<ArchiveSearcher, Problem> {
     let account = match (&caller.account, by) {
-        (Some(account), _) => Some(account.id).filter(|_| !caller.reads_only),
-        (None, Some(name)) => Some(user_named(context, "by", name)?),
+        (Some(account), _) => Some(account.id).filter(|_| !caller.uses_app_password),
+        (None, Some(name)) => Some(find_user(context, "by", name)?),
         (None, None) => None,
     };
     account.and_then(|id| archive(context).searcher(caller.actor.clone(), id)).ok_or_else(|| {
@@ -102,7 +103,7 @@ pub(crate) fn searcher(
     })
 }
 
-fn download(kind: &str, name: &str, body: Body) -> Response {
+fn download_response(kind: &str, name: &str, body: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
@@ -112,63 +113,74 @@ fn download(kind: &str, name: &str, body: Body) -> Response {
 }
 
 /// Searches the archive. Every search is recorded in the audit log.
-#[utoipa::path(get, path = "/archive/messages", tag = "archive", params(ArchiveQuery, ArchivePage, InTheName),
-    responses((status = 200, body = ArchiveFound)))]
+#[utoipa::path(get, path = "/archive/messages", tag = "archive", params(ArchiveQuery, ArchivePage, OnBehalfOf),
+    responses((status = 200, body = ArchiveSearchResults)))]
 pub(crate) async fn search_archive(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(query): Params<ArchiveQuery>,
     Params(page): Params<ArchivePage>,
-    Params(name): Params<InTheName>,
-) -> Result<Json<ArchiveFound>, Problem> {
-    let searcher = searcher(&context, &caller, name.by.as_deref())?;
+    Params(name): Params<OnBehalfOf>,
+) -> Result<Json<ArchiveSearchResults>, Problem> {
+    let searcher = authorize_search(&context, &caller, name.by.as_deref())?;
     let found =
         searcher.search(&query.into(), page.from.as_deref(), page.limit.unwrap_or(50)).await?;
-    Ok(Json(ArchiveFound { items: found.messages, next: found.next, damaged: found.damaged }))
+    Ok(Json(ArchiveSearchResults {
+        items: found.messages,
+        next: found.next,
+        damaged: found.damaged,
+    }))
 }
 
 /// Returns the envelope and text of an archived message. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/archive/messages/{id}", tag = "archive", params(("id" = String, Path), InTheName),
+#[utoipa::path(get, path = "/archive/messages/{id}", tag = "archive", params(("id" = String, Path), OnBehalfOf),
     responses((status = 200, body = OpenedMessage)))]
 pub(crate) async fn open_archived(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<String>,
-    Params(name): Params<InTheName>,
+    PathParams(id): PathParams<String>,
+    Params(name): Params<OnBehalfOf>,
 ) -> Result<Json<OpenedMessage>, Problem> {
-    let (envelope, message) = searcher(&context, &caller, name.by.as_deref())?.read(&id).await?;
-    let opened = context.env.blocking(move || OpenedMessage::of(envelope, &message)).await;
+    let (envelope, message) =
+        authorize_search(&context, &caller, name.by.as_deref())?.read(&id).await?;
+    let opened = context.env.blocking(move || OpenedMessage::new(envelope, &message)).await;
     opened.map(Json).map_err(|error| Problem::internal(&error))
 }
 
 /// Downloads an archived message exactly as it was accepted. The access is recorded in the audit
 /// log.
-#[utoipa::path(get, path = "/archive/messages/{id}/file", tag = "archive", params(("id" = String, Path), InTheName),
+#[utoipa::path(get, path = "/archive/messages/{id}/file", tag = "archive", params(("id" = String, Path), OnBehalfOf),
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 pub(crate) async fn take_archived(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<String>,
-    Params(name): Params<InTheName>,
+    PathParams(id): PathParams<String>,
+    Params(name): Params<OnBehalfOf>,
 ) -> Result<Response, Problem> {
-    let (envelope, message) = searcher(&context, &caller, name.by.as_deref())?.read(&id).await?;
-    Ok(download("application/octet-stream", &format!("{}.eml", envelope.id), message.into()))
+    let (envelope, message) =
+        authorize_search(&context, &caller, name.by.as_deref())?.read(&id).await?;
+    Ok(download_response(
+        "application/octet-stream",
+        &format!("{}.eml", envelope.id),
+        message.into(),
+    ))
 }
 
 /// Exports all results of a search, with envelopes and hashes. The audit log records the query
 /// first and the fingerprint at the end.
-#[utoipa::path(get, path = "/archive/export", tag = "archive", params(ArchiveQuery, InTheName),
+#[utoipa::path(get, path = "/archive/export", tag = "archive", params(ArchiveQuery, OnBehalfOf),
     responses((status = 200, body = Vec<u8>, content_type = "application/zip")))]
 pub(crate) async fn export_archive(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(query): Params<ArchiveQuery>,
-    Params(name): Params<InTheName>,
+    Params(name): Params<OnBehalfOf>,
 ) -> Result<Response, Problem> {
-    let export = searcher(&context, &caller, name.by.as_deref())?.export(&query.into()).await?;
-    let pieces = futures_util::stream::unfold(export.pieces(), |mut pieces| async move {
-        let piece = pieces.recv().await?;
-        Some((piece.map_err(io::Error::other), pieces))
+    let export =
+        authorize_search(&context, &caller, name.by.as_deref())?.export(&query.into()).await?;
+    let chunks = futures_util::stream::unfold(export.stream(), |mut chunks| async move {
+        let chunk = chunks.recv().await?;
+        Some((chunk.map_err(io::Error::other), chunks))
     });
-    Ok(download("application/zip", "archive.zip", Body::from_stream(pieces)))
+    Ok(download_response("application/zip", "archive.zip", Body::from_stream(chunks)))
 }

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use posthouse_migration::entries::{Entry, Found, Unfit, Unread, contacts, objects};
+use posthouse_migration::entries::{
+    ObjectFileError, ObjectResult, ParsedObject, RejectedObject, parse_calendar, parse_contacts,
+};
 use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
 
 use super::CalendarKind;
@@ -13,13 +15,13 @@ pub(super) const MAX_ENTRIES: usize = 20_000;
 
 /// Parses a file for import into `folder`, which is slow for a large file. `tld` is a hint for
 /// detecting the charset.
-pub(super) fn entries(
+pub(super) fn parse_entries(
     folder: &ObjectFolder,
     file: &[u8],
     tld: &str,
-) -> Result<(Vec<Entry>, Vec<Unfit>), Problem> {
-    let text = posthouse_import::saved::text(file, tld).map_err(|error| {
-        let problem = Problem::invalid("file", error.why);
+) -> Result<(Vec<ParsedObject>, Vec<RejectedObject>), Problem> {
+    let text = posthouse_import::text_file::text(file, tld).map_err(|error| {
+        let problem = Problem::invalid("file", error.reason);
         match error.remedy {
             Some(remedy) => problem.remedy(remedy),
             None => problem,
@@ -27,55 +29,55 @@ pub(super) fn entries(
     })?;
     let file = text.as_bytes();
     let all = match folder.purpose {
-        FolderUse::Contacts => contacts(file, MAX_ENTRIES),
-        _ => objects(file, MAX_ENTRIES),
+        FolderUse::Contacts => parse_contacts(file, MAX_ENTRIES),
+        _ => parse_calendar(file, MAX_ENTRIES),
     };
-    let mut unfit = Vec::new();
+    let mut rejected = Vec::new();
     // Deduplicate by UID, because some exports list the same contact in several groups.
-    let mut places: HashMap<String, usize> = HashMap::new();
-    let mut entries: Vec<Entry> = Vec::new();
-    for one in all.map_err(unreadable)? {
-        let entry = match one.and_then(|entry| taken(folder, entry)) {
+    let mut index_by_uid: HashMap<String, usize> = HashMap::new();
+    let mut entries: Vec<ParsedObject> = Vec::new();
+    for one in all.map_err(parse_error)? {
+        let entry = match one.and_then(|entry| check_kind(folder, entry)) {
             Ok(entry) => entry,
-            Err(why) => {
-                unfit.push(why);
+            Err(reason) => {
+                rejected.push(reason);
                 continue;
             }
         };
-        match places.get(&entry.facts.ident).and_then(|place| entries.get(*place)) {
+        match index_by_uid.get(&entry.metadata.ident).and_then(|index| entries.get(*index)) {
             None => {
-                places.insert(entry.facts.ident.clone(), entries.len());
+                index_by_uid.insert(entry.metadata.ident.clone(), entries.len());
                 entries.push(entry);
             }
             Some(same) if same.hash == entry.hash => {}
             Some(_) => {
-                let why = "something else in the file has the same UID".to_owned();
-                unfit.push((entry.label, why));
+                let reason = "something else in the file has the same UID".to_owned();
+                rejected.push((entry.label, reason));
             }
         }
     }
-    Ok((entries, unfit))
+    Ok((entries, rejected))
 }
 
-fn unreadable(error: Unread) -> Problem {
+fn parse_error(error: ObjectFileError) -> Problem {
     let remedy = match error {
-        Unread::TooMany(..) => "Divide it into several files.",
-        Unread::Invalid(_) => {
+        ObjectFileError::TooMany(..) => "Divide it into several files.",
+        ObjectFileError::Invalid(_) => {
             "Calendars, lists of tasks and notebooks take files in iCalendar (.ics), address books those in vCard (.vcf)."
         }
     };
     Problem::invalid("file", error.to_string()).remedy(remedy)
 }
 
-fn taken(folder: &ObjectFolder, entry: Entry) -> Found {
-    if folder.takes(entry.facts.kind) {
+fn check_kind(folder: &ObjectFolder, entry: ParsedObject) -> ObjectResult {
+    if folder.accepts(entry.metadata.kind) {
         return Ok(entry);
     }
-    let (what, fitting) = match entry.facts.kind {
+    let (what, fitting) = match entry.metadata.kind {
         ObjectKind::Task => ("tasks", "a list of tasks"),
         ObjectKind::Note => ("notes", "a notebook"),
         _ => ("events", "a calendar"),
     };
-    let word = CalendarKind::of(folder.purpose).word();
+    let word = CalendarKind::from_purpose(folder.purpose).label();
     Err((entry.label, format!("this {word} keeps no {what}: import the file into {fitting}")))
 }

@@ -7,30 +7,36 @@ use axum::{
     http::{HeaderName, header},
     response::{IntoResponse, Response},
 };
-use posthouse_groupware::{Calendar, files};
+use posthouse_groupware::{Calendar, ics_file};
 use posthouse_migration::entries::ZONES;
-use posthouse_store::{FolderUse, Which};
+use posthouse_store::{FolderUse, ObjectSelector};
 use uuid::Uuid;
 
-use super::{home::Home, name_of};
-use crate::{Caller, Context, Problem, problem::At};
+use super::{display_name, mailbox_access::MailboxAccess};
+use crate::{Caller, HttpContext, Problem, problem::PathParams};
 
 /// The maximum total size of the exported objects. Ten years of a busy calendar take 11 MB.
-const MAX_EXPORT: u64 = 200 << 20;
+const MAX_EXPORT_BYTES: u64 = 200 << 20;
 
-async fn export(context: &Context, home: &Home, folder: u64) -> Result<Response, Problem> {
+async fn export(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    folder: u64,
+) -> Result<Response, Problem> {
     let folder = home.folder(context, folder).await?;
-    if folder.size > MAX_EXPORT {
+    if folder.size > MAX_EXPORT_BYTES {
         let text = format!("this has {} MB, which is too much for one file", folder.size >> 20);
         return Err(Problem::invalid("calendar", text)
             .remedy("Take it along with a program that knows CalDAV and CardDAV."));
     }
-    let name = name_of(&folder);
+    let name = display_name(&folder);
     // Write the audit entry first, so that no export goes unrecorded.
-    home.note(context, format!("exported {name}")).await?;
+    home.audit(context, format!("exported {name}")).await?;
     let mut texts = Vec::new();
-    home.objects(context, &folder, (Which::All, true), |object| texts.extend(object.content))
-        .await?;
+    home.objects(context, &folder, (ObjectSelector::All, true), |object| {
+        texts.extend(object.content)
+    })
+    .await?;
     if folder.purpose == FolderUse::Contacts {
         let mut file = Vec::new();
         for text in texts {
@@ -42,12 +48,12 @@ async fn export(context: &Context, home: &Home, folder: u64) -> Result<Response,
         return Ok((headers("text/vcard; charset=utf-8", "contacts.vcf"), file).into_response());
     }
     let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
-    let made = tokio::task::spawn_blocking(move || {
+    let task = tokio::task::spawn_blocking(move || {
         let calendars: Vec<Calendar<'_>> =
             texts.iter().filter_map(|text| Calendar::parse(text).ok()).collect();
-        files::joined(&calendars, &name, &ZONES, now)
+        ics_file::join(&calendars, &name, &ZONES, now)
     });
-    let file = made.await.map_err(|error| Problem::internal(&error.to_string()))?;
+    let file = task.await.map_err(|error| Problem::internal(&error.to_string()))?;
     Ok((headers("text/calendar; charset=utf-8", "calendar.ics"), file).into_response())
 }
 
@@ -61,11 +67,11 @@ fn headers(kind: &'static str, name: &str) -> [(HeaderName, String); 2] {
     params(("calendar" = u64, Path)),
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]
 pub(crate) async fn export_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
 ) -> Result<Response, Problem> {
-    export(&context, &Home::own(&context, &caller)?, calendar).await
+    export(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
 }
 
 /// Exports a user's calendar (`.ics`) or address book (`.vcf`) as a single file. The export is
@@ -74,9 +80,9 @@ pub(crate) async fn export_own_calendar(
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]
 pub(crate) async fn export_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
 ) -> Result<Response, Problem> {
-    export(&context, &Home::to_change(&context, &caller, id)?, calendar).await
+    export(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar).await
 }

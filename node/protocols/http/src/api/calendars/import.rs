@@ -5,32 +5,33 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use posthouse_directory::fresh_id;
-use posthouse_groupware::{Revision, files};
-use posthouse_migration::entries::{Entry, Unfit, revision};
+use posthouse_directory::new_id;
+use posthouse_groupware::{Revision, ics_file};
+use posthouse_migration::entries::{ParsedObject, RejectedObject, revision};
 use posthouse_store::{
-    BodyHash, FolderId, FolderUse, MailboxId, ObjectFolder, Only, Refusal, Request, Response,
-    Stores, Which,
+    BodyHash, FolderId, FolderUse, MailboxId, ObjectFolder, ObjectSelector, Precondition, Refusal,
+    Request, Response, Stores,
 };
 use serde::Serialize;
 use tokio::{sync::Semaphore, time::Instant};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{entries::entries, home::Home, name_of};
-use crate::{Caller, Context, Problem, problem::At};
+use super::{display_name, entries::parse_entries, mailbox_access::MailboxAccess};
+use crate::{Caller, HttpContext, Problem, problem::PathParams};
 
-pub(crate) const MAX_IMPORT: usize = 50 << 20;
-const _: () = assert!(MAX_IMPORT <= files::MAX_FILE, "a file that is taken must be read");
+pub(crate) const MAX_IMPORT_BYTES: usize = 50 << 20;
+const _: () =
+    assert!(MAX_IMPORT_BYTES <= ics_file::MAX_FILE_SIZE, "a file that is taken must be read");
 /// The maximum number of rejection reasons in a response.
 const MAX_REASONS: usize = 20;
 /// The number of objects that are stored concurrently, so that they share disk syncs.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_WRITES: usize = 64;
 /// Limits how many files are parsed concurrently. Parsing takes many times a file's size in memory.
-static READING: Semaphore = Semaphore::const_new(1);
+static PARSE_PERMITS: Semaphore = Semaphore::const_new(1);
 /// Entries that are not stored within this time are left for the next import. Browsers wait two
 /// minutes, and the upload takes part of that.
-const PATIENCE: Duration = Duration::from_secs(60);
+const IMPORT_TIME_BUDGET: Duration = Duration::from_secs(60);
 
 /// An entry that was not imported.
 #[derive(Serialize, ToSchema)]
@@ -59,7 +60,7 @@ pub(crate) struct CalendarImport {
 }
 
 impl CalendarImport {
-    fn refuse(&mut self, (what, why): Unfit) {
+    fn refuse(&mut self, (what, why): RejectedObject) {
         self.refused += 1;
         if self.reasons.len() < MAX_REASONS {
             self.reasons.push(NotImported { what, why });
@@ -68,55 +69,60 @@ impl CalendarImport {
 }
 
 /// A stored object with the same UID as an imported entry.
-struct There {
+struct ExistingObject {
     name: String,
-    only: Only,
+    only: Precondition,
     revised: Revision,
 }
 
-enum Became {
+enum EntryOutcome {
     New,
     Changed,
-    Refused(Unfit),
-    Left,
+    Refused(RejectedObject),
+    Deferred,
 }
 
 /// The folder into which entries are imported.
 #[derive(Clone)]
-struct Target {
+struct ImportTarget {
     stores: Stores,
     mailbox: MailboxId,
     folder: FolderId,
     /// The file extension of object names.
-    ending: &'static str,
-    until: Instant,
+    extension: &'static str,
+    deadline: Instant,
 }
 
-impl Target {
-    async fn store(self, (entry, there): (Entry, Option<There>)) -> Result<Became, Problem> {
-        if Instant::now() > self.until {
-            return Ok(Became::Left);
+impl ImportTarget {
+    async fn store(
+        self,
+        (entry, existing): (ParsedObject, Option<ExistingObject>),
+    ) -> Result<EntryOutcome, Problem> {
+        if Instant::now() > self.deadline {
+            return Ok(EntryOutcome::Deferred);
         }
         let label = entry.label.clone();
-        let is_new = there.is_none();
-        let (name, only) = match there {
-            Some(there) => (there.name, there.only),
-            None => (format!("{}.{}", fresh_id(), self.ending), Only::New),
+        let is_new = existing.is_none();
+        let (name, only) = match existing {
+            Some(existing) => (existing.name, existing.only),
+            None => (format!("{}.{}", new_id(), self.extension), Precondition::NotExists),
         };
-        let change = entry.put(self.folder, name, only);
+        let change = entry.into_change(self.folder, name, only);
         let request = Request::ChangeObjects { mailbox: self.mailbox, change };
         Ok(match self.stores.request(request).await? {
-            Response::Refused(refusal) => Became::Refused((label, reason(&refusal))),
-            _ if is_new => Became::New,
-            _ => Became::Changed,
+            Response::Refused(refusal) => {
+                EntryOutcome::Refused((label, describe_refusal(&refusal)))
+            }
+            _ if is_new => EntryOutcome::New,
+            _ => EntryOutcome::Changed,
         })
     }
 }
 
-fn reason(refusal: &Refusal) -> String {
+fn describe_refusal(refusal: &Refusal) -> String {
     match refusal {
         Refusal::OverQuota(_) => "the mailbox is full".to_owned(),
-        Refusal::Changed | Refusal::SameIdent(_) => {
+        Refusal::PreconditionFailed | Refusal::UidConflict(_) => {
             "a program has stored it at the same moment: import the file again".to_owned()
         }
         other => other.to_string(),
@@ -125,42 +131,44 @@ fn reason(refusal: &Refusal) -> String {
 
 /// Returns the entries that must be stored, and counts the others as unchanged.
 async fn plan(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     folder: &ObjectFolder,
-    (entries, found): (Vec<Entry>, &mut CalendarImport),
-) -> Result<Vec<(Entry, Option<There>)>, Problem> {
+    (entries, report): (Vec<ParsedObject>, &mut CalendarImport),
+) -> Result<Vec<(ParsedObject, Option<ExistingObject>)>, Problem> {
     let mut known: HashMap<String, (String, BodyHash)> = HashMap::new();
-    home.objects(context, folder, (Which::All, false), |object| {
+    home.objects(context, folder, (ObjectSelector::All, false), |object| {
         known.insert(object.row.facts.ident, (object.row.name, object.body));
     })
     .await?;
     let (mut steps, mut others) = (Vec::new(), Vec::new());
     for entry in entries {
-        match known.remove(&entry.facts.ident) {
+        match known.remove(&entry.metadata.ident) {
             None => steps.push((entry, None)),
-            Some((_, body)) if body == entry.hash => found.same += 1,
+            Some((_, body)) if body == entry.hash => report.same += 1,
             Some((name, _)) => others.push((entry, name)),
         }
     }
     while !others.is_empty() {
-        let rest = others.split_off(others.len().min(Which::MAX));
-        let portion = std::mem::replace(&mut others, rest);
-        let names = portion.iter().map(|(_, name)| name.clone()).collect();
-        let mut stored: HashMap<String, There> = HashMap::new();
-        home.objects(context, folder, (Which::Names(names), true), |object| {
-            let (only, revised) = (Only::Body(object.body), revision(&object));
+        let rest = others.split_off(others.len().min(ObjectSelector::MAX_KEYS));
+        let batch = std::mem::replace(&mut others, rest);
+        let names = batch.iter().map(|(_, name)| name.clone()).collect();
+        let mut stored: HashMap<String, ExistingObject> = HashMap::new();
+        home.objects(context, folder, (ObjectSelector::Names(names), true), |object| {
+            let (only, revised) = (Precondition::Body(object.body), revision(&object));
             let name = object.row.name;
-            stored.insert(name.clone(), There { name, only, revised });
+            stored.insert(name.clone(), ExistingObject { name, only, revised });
         })
         .await?;
-        for (entry, name) in portion {
+        for (entry, name) in batch {
             match stored.remove(&name) {
-                Some(there) if entry.revised.is_none_or(|revised| revised <= there.revised) => {
-                    found.same += 1;
+                Some(existing)
+                    if entry.revised.is_none_or(|revised| revised <= existing.revised) =>
+                {
+                    report.same += 1;
                 }
                 // An object that was deleted in the meantime is imported as new.
-                there => steps.push((entry, there)),
+                existing => steps.push((entry, existing)),
             }
         }
     }
@@ -168,43 +176,45 @@ async fn plan(
 }
 
 async fn import(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     folder: u64,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + IMPORT_TIME_BUDGET;
     let folder = home.folder(context, folder).await?;
-    let of = folder.clone();
+    let target_folder = folder.clone();
     let address = context.directory.address_of(&home.owner).unwrap_or_default();
     let tld = address.rsplit('.').next().unwrap_or_default().to_owned();
-    let turn = READING.acquire().await;
-    let read = tokio::task::spawn_blocking(move || entries(&of, &file, &tld)).await;
-    drop(turn);
-    let (entries, unfit) = read.map_err(|error| Problem::internal(&error.to_string()))??;
-    let mut found = CalendarImport::default();
-    unfit.into_iter().for_each(|why| found.refuse(why));
-    let steps = plan(context, home, &folder, (entries, &mut found)).await?;
-    let target = Target {
+    let permit = PARSE_PERMITS.acquire().await;
+    let read =
+        tokio::task::spawn_blocking(move || parse_entries(&target_folder, &file, &tld)).await;
+    drop(permit);
+    let (entries, rejected) = read.map_err(|error| Problem::internal(&error.to_string()))??;
+    let mut report = CalendarImport::default();
+    rejected.into_iter().for_each(|reason| report.refuse(reason));
+    let steps = plan(context, home, &folder, (entries, &mut report)).await?;
+    let target = ImportTarget {
         stores: context.stores.clone(),
         mailbox: home.mailbox(),
         folder: folder.id,
-        ending: if folder.purpose == FolderUse::Contacts { "vcf" } else { "ics" },
-        until,
+        extension: if folder.purpose == FolderUse::Contacts { "vcf" } else { "ics" },
+        deadline,
     };
-    let mut became =
-        stream::iter(steps).map(|step| target.clone().store(step)).buffer_unordered(AT_ONCE);
-    while let Some(one) = became.try_next().await? {
+    let mut outcomes = stream::iter(steps)
+        .map(|step| target.clone().store(step))
+        .buffer_unordered(MAX_CONCURRENT_WRITES);
+    while let Some(one) = outcomes.try_next().await? {
         match one {
-            Became::New => found.new += 1,
-            Became::Changed => found.changed += 1,
-            Became::Refused(why) => found.refuse(why),
-            Became::Left => found.left += 1,
+            EntryOutcome::New => report.new += 1,
+            EntryOutcome::Changed => report.changed += 1,
+            EntryOutcome::Refused(reason) => report.refuse(reason),
+            EntryOutcome::Deferred => report.left += 1,
         }
     }
-    let (count, name) = (found.new + found.changed, name_of(&folder));
-    home.note(context, format!("imported {count} entries into {name}")).await?;
-    Ok(Json(found))
+    let (count, name) = (report.new + report.changed, display_name(&folder));
+    home.audit(context, format!("imported {count} entries into {name}")).await?;
+    Ok(Json(report))
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
@@ -215,12 +225,12 @@ async fn import(
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = CalendarImport)))]
 pub(crate) async fn import_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    import(&context, &Home::own(&context, &caller)?, calendar, file).await
+    import(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, file).await
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
@@ -231,10 +241,10 @@ pub(crate) async fn import_own_calendar(
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = CalendarImport)))]
 pub(crate) async fn import_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    import(&context, &Home::to_change(&context, &caller, id)?, calendar, file).await
+    import(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar, file).await
 }

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{home::Home, name_of};
-use crate::{Caller, Context, Input, Problem, problem::At};
+use super::{display_name, mailbox_access::MailboxAccess};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The publication settings of a calendar.
 #[derive(Serialize, ToSchema)]
@@ -31,7 +31,12 @@ pub(crate) struct PublicationInput {
 }
 
 impl PublicationView {
-    fn of(context: &Context, home: &Home, folder: u64, publication: &Publication) -> Self {
+    fn new(
+        context: &HttpContext,
+        home: &MailboxAccess,
+        folder: u64,
+        publication: &Publication,
+    ) -> Self {
         let path = publication.path(home.owner.id, folder);
         let address = Some(format!("https://{}{path}", context.host));
         Self { address, busy_only: publication.busy_only }
@@ -39,16 +44,20 @@ impl PublicationView {
 
     /// Builds the view for a listing. The URL is hidden from administrators, who could otherwise
     /// read the calendar without an audit entry.
-    pub(super) fn listed(context: &Context, home: &Home, folder: u64) -> Option<Self> {
+    pub(super) fn for_listing(
+        context: &HttpContext,
+        home: &MailboxAccess,
+        folder: u64,
+    ) -> Option<Self> {
         let publication = context.directory.publication(home.owner.id, folder)?;
-        let view = Self::of(context, home, folder, &publication);
+        let view = Self::new(context, home, folder, &publication);
         Some(Self { address: view.address.filter(|_| home.administrator.is_none()), ..view })
     }
 }
 
 async fn publish(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     id: u64,
     PublicationInput { busy_only }: PublicationInput,
 ) -> Result<Json<PublicationView>, Problem> {
@@ -62,13 +71,17 @@ async fn publish(
     };
     let publication = Publication { secret, busy_only };
     let change = Publication::set(home.owner.id, id, Some(&publication));
-    home.decide(context, vec![change], format!("published {}", name_of(&folder))).await?;
-    Ok(Json(PublicationView::of(context, home, id, &publication)))
+    home.apply(context, vec![change], format!("published {}", display_name(&folder))).await?;
+    Ok(Json(PublicationView::new(context, home, id, &publication)))
 }
 
-async fn withdraw(context: &Context, home: &Home, id: u64) -> Result<StatusCode, Problem> {
-    let note = format!("no longer publishes {}", name_of(&home.folder(context, id).await?));
-    home.decide(context, vec![Publication::set(home.owner.id, id, None)], note).await?;
+async fn withdraw(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    id: u64,
+) -> Result<StatusCode, Problem> {
+    let note = format!("no longer publishes {}", display_name(&home.folder(context, id).await?));
+    home.apply(context, vec![Publication::set(home.owner.id, id, None)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -77,23 +90,23 @@ async fn withdraw(context: &Context, home: &Home, id: u64) -> Result<StatusCode,
     params(("calendar" = u64, Path)), request_body = PublicationInput,
     responses((status = 200, body = PublicationView)))]
 pub(crate) async fn publish_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
     Input(input): Input<PublicationInput>,
 ) -> Result<Json<PublicationView>, Problem> {
-    publish(&context, &Home::own(&context, &caller)?, calendar, input).await
+    publish(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, input).await
 }
 
 /// Permanently revokes the public URL of one of the caller's calendars.
 #[utoipa::path(delete, path = "/session/calendars/{calendar}/publication", tag = "session",
     params(("calendar" = u64, Path)), responses((status = 204, description = "Not published any more")))]
 pub(crate) async fn withdraw_own_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(calendar): At<u64>,
+    PathParams(calendar): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
-    withdraw(&context, &Home::own(&context, &caller)?, calendar).await
+    withdraw(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar).await
 }
 
 /// Publishes a user's calendar, or changes what is published. An existing URL is kept. The audit
@@ -102,12 +115,12 @@ pub(crate) async fn withdraw_own_calendar(
     params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = PublicationInput,
     responses((status = 200, body = PublicationView)))]
 pub(crate) async fn publish_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
     Input(input): Input<PublicationInput>,
 ) -> Result<Json<PublicationView>, Problem> {
-    publish(&context, &Home::to_change(&context, &caller, id)?, calendar, input).await
+    publish(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar, input).await
 }
 
 /// Permanently revokes the public URL of a user's calendar.
@@ -115,9 +128,9 @@ pub(crate) async fn publish_user_calendar(
     params(("id" = Uuid, Path), ("calendar" = u64, Path)),
     responses((status = 204, description = "Not published any more")))]
 pub(crate) async fn withdraw_user_calendar(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, calendar)): At<(Uuid, u64)>,
+    PathParams((id, calendar)): PathParams<(Uuid, u64)>,
 ) -> Result<StatusCode, Problem> {
-    withdraw(&context, &Home::to_change(&context, &caller, id)?, calendar).await
+    withdraw(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar).await
 }

@@ -7,7 +7,7 @@ pub(super) enum Column {
     Login,
     /// A login name, under a title from another server's export or another language. In a table
     /// that has login names under `Name`, this column holds something else.
-    ForeignLogin,
+    AlternateLogin,
     /// A login name, or the person's name if another column holds the login name.
     Name,
     Password,
@@ -20,15 +20,15 @@ pub(super) enum Column {
 }
 
 use Column::{
-    Addresses, Description, ForeignLogin, FullName, Groups, Login, Name, Password, Person,
+    Addresses, AlternateLogin, Description, FullName, Groups, Login, Name, Password, Person,
 };
 
 /// The recognised titles, in lower case and with only letters and digits.
-const KNOWN: &[(Column, &[&str])] = &[
+const KNOWN_TITLES: &[(Column, &[&str])] = &[
     (Name, &["name"]),
     (Login, &["login", "loginname", "username", "uid", "samaccountname"]),
     (
-        ForeignLogin,
+        AlternateLogin,
         &[
             "logonname",
             "userid",
@@ -255,7 +255,7 @@ const KNOWN: &[(Column, &[&str])] = &[
 ];
 
 /// Normalises a title for comparison.
-pub(super) fn plain(title: &str) -> String {
+pub(super) fn normalise_title(title: &str) -> String {
     let without = title.split(['[', '(']).next().unwrap_or_default();
     without.chars().filter(|c| c.is_alphanumeric()).collect::<String>().to_lowercase()
 }
@@ -263,16 +263,16 @@ pub(super) fn plain(title: &str) -> String {
 impl Column {
     /// Identifies a column. Case, spaces, punctuation and bracketed remarks such as `[Required]`
     /// are ignored.
-    pub(super) fn named(title: &str) -> Self {
-        let plain = plain(title);
-        let known = KNOWN.iter().find(|(_, titles)| titles.contains(&plain.as_str()));
+    pub(super) fn from_title(title: &str) -> Self {
+        let normalised = normalise_title(title);
+        let known = KNOWN_TITLES.iter().find(|(_, titles)| titles.contains(&normalised.as_str()));
         known.map_or(Self::Unknown, |(column, _)| *column)
     }
 
     /// Returns the API field that the column fills.
     pub(super) const fn field(self) -> &'static str {
         match self {
-            Self::Login | Self::ForeignLogin | Self::Name => "name",
+            Self::Login | Self::AlternateLogin | Self::Name => "name",
             Self::Password => "password",
             Self::FullName => "display_name",
             Self::Description => "description",

@@ -22,7 +22,7 @@ pub(super) struct Record {
 
 /// Converts line endings to line feeds and strips a leading `sep=;` line, which spreadsheets hide.
 /// Returns the text and the separator that the line declares.
-pub(super) fn plain(text: &str) -> (Cow<'_, str>, Option<char>) {
+pub(super) fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
     let text = text.trim_start_matches('\u{feff}');
     let mut text = match text.contains('\r') {
         true => Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")),
@@ -40,12 +40,16 @@ pub(super) fn plain(text: &str) -> (Cow<'_, str>, Option<char>) {
 
 /// Parses up to `max_records` records from the output of [`normalise`], skipping empty rows. The
 /// error message is meant for an administrator.
-pub(super) fn parse(text: &str, separator: char, most: usize) -> Result<Vec<Record>, String> {
+pub(super) fn parse(
+    text: &str,
+    separator: char,
+    max_records: usize,
+) -> Result<Vec<Record>, String> {
     if text.contains('\0') {
         return Err("this is no text file: save the table as CSV".into());
     }
     let (mut records, mut rest, mut line) = (Vec::new(), text, 0);
-    while !rest.is_empty() && records.len() < most {
+    while !rest.is_empty() && records.len() < max_records {
         line += 1;
         let (fields, after) =
             record(rest, separator).map_err(|problem| format!("line {line}: {problem}"))?;
@@ -82,7 +86,7 @@ fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
     let ends = [separator, '\n'];
     let start = text.trim_start_matches(|c: char| c.is_whitespace() && !ends.contains(&c));
     let Some(mut rest) = start.strip_prefix('"') else {
-        if let Some(found) = typographic(start, ends) {
+        if let Some(found) = typographically_quoted_field(start, ends) {
             return Ok(found);
         }
         let (field, after) = start.split_at(start.find(ends).unwrap_or(start.len()));
@@ -106,7 +110,7 @@ fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
 
 /// Parses a field that is entirely enclosed in typographic quotation marks, which office
 /// applications substitute.
-fn typographic(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
+fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.strip_prefix(['“', '„', '”'])?;
     let line = inner.split('\n').next().unwrap_or_default();
     line.match_indices(['”', '“']).find_map(|(at, mark)| {
@@ -131,12 +135,12 @@ mod tests {
     use super::*;
 
     fn fields(text: &str, separator: char) -> Vec<Vec<String>> {
-        let records = parse(&plain(text).0, separator, usize::MAX).unwrap();
+        let records = parse(&normalise(text).0, separator, usize::MAX).unwrap();
         records.into_iter().map(|record| record.fields).collect()
     }
 
     #[test]
-    fn tables_of_all_programs_are_read() {
+    fn common_csv_dialects_are_parsed() {
         for (separator, text) in [
             (';', "Name;FullName;Groups\nanna;Anna Berg;staff,sales\n"),
             (';', "\u{feff}Name;FullName;Groups\r\nanna;Anna Berg;staff,sales"),
@@ -154,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn quotation_marks_hold_separators_lines_and_themselves() {
+    fn quoted_fields_may_contain_separators_newlines_and_quotes() {
         let records = parse("a;b\n\"x;\"\"y\"\"\nz\";2\n\nq;r\n", ';', usize::MAX).unwrap();
         assert_eq!(records[1].fields, ["x;\"y\"\nz", "2"]);
         assert_eq!((records[1].line, records[2].line), (2, 4), "rows of a spreadsheet");
@@ -162,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn records_round_trip() {
         let all = [["Name", "Full;Name"], ["anna", "Anna \"Ann\" Berg,\nBerlin"], ["", "x"]];
         let text: String = all.iter().map(|fields| line(fields.iter().copied())).collect();
         assert_eq!(fields(&text, ';'), all);
     }
 
     #[test]
-    fn any_fields_of_any_program_are_read_as_they_were() {
+    fn random_tables_round_trip_in_every_dialect() {
         let mut random = StdRng::seed_from_u64(49);
         for _ in 0..2_000 {
             let separator = *SEPARATORS.choose(&mut random).unwrap();
@@ -199,20 +203,20 @@ mod tests {
             // Truncated or corrupted input must be parsed or rejected without a panic.
             let cut = text.floor_char_boundary(random.random_range(0..text.len()));
             let broken = text[..cut].replacen('"', "“", random.random_range(0..3));
-            let _ = parse(&plain(&broken).0, separator, usize::MAX);
+            let _ = parse(&normalise(&broken).0, separator, usize::MAX);
         }
     }
 
     #[test]
-    fn what_is_no_table_is_refused_with_the_reason() {
-        for (text, says) in [
+    fn invalid_csv_is_rejected_with_a_reason() {
+        for (text, expected) in [
             ("a;b\n\"x;2\n", "line 2: a quotation mark is not closed"),
             ("PK\0\0", "no text file"),
             (&";".repeat(MAX_FIELDS + 1), "more than 512 fields"),
             (&"a\n".repeat(MAX_RECORDS + 2), "split the file"),
         ] {
             let error = parse(text, ';', usize::MAX).unwrap_err();
-            assert!(error.contains(says), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
         assert_eq!(parse("", ';', usize::MAX).unwrap(), []);
     }

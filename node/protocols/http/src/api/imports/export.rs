@@ -3,21 +3,21 @@
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
-use posthouse_directory::{Account, AccountId, DomainId, Kind, Listing, Person};
+use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DomainId, Person};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::{
     csv,
-    table::{COLUMNS, Written, line},
+    table::{COLUMNS, ExportRow, line},
 };
-use crate::{Caller, Context, Problem, api::accounts, problem::Params};
+use crate::{Caller, HttpContext, Problem, api::accounts, problem::Params};
 
 /// The users to export.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Exported {
+pub(crate) struct UserExportParams {
     /// Exports only the users of this domain.
     domain: Option<Uuid>,
     /// Exports only the members of this group, including nested members.
@@ -35,26 +35,26 @@ pub(crate) struct UserTable {
 }
 
 /// Exports the users that are visible to the caller as a table.
-#[utoipa::path(get, path = "/users/export", tag = "users", params(Exported),
+#[utoipa::path(get, path = "/users/export", tag = "users", params(UserExportParams),
     responses((status = 200, body = UserTable)))]
 pub(crate) async fn export_users(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Params(wanted): Params<Exported>,
+    Params(params): Params<UserExportParams>,
 ) -> Result<Json<UserTable>, Problem> {
     let group =
-        wanted.group.map(|id| accounts::find(&context, &caller, "group", id)).transpose()?;
-    let domain = wanted.domain.map(DomainId);
-    if domain.is_some_and(|domain| !caller.sees(domain)) {
+        params.group.map(|id| accounts::find(&context, &caller, "group", id)).transpose()?;
+    let domain = params.domain.map(DomainId);
+    if domain.is_some_and(|domain| !caller.can_see(domain)) {
         return Err(Problem::not_found("domain").field("domain"));
     }
-    let made = tokio::task::spawn_blocking(move || table(&context, &caller, domain, group));
-    Ok(Json(made.await.map_err(|error| Problem::internal(&error.to_string()))?))
+    let task = tokio::task::spawn_blocking(move || table(&context, &caller, domain, group));
+    Ok(Json(task.await.map_err(|error| Problem::internal(&error.to_string()))?))
 }
 
 /// Builds the table, which is slow when there are many users.
 fn table(
-    context: &Context,
+    context: &HttpContext,
     caller: &Caller,
     domain: Option<DomainId>,
     group: Option<Arc<Account>>,
@@ -64,12 +64,12 @@ fn table(
     let (mut table, mut users) = (csv::line(COLUMNS), 0);
     for user in directory.users() {
         let is_member = |group: &Arc<Account>| directory.memberships(user.id).contains(&group.id);
-        if caller.sees(user.domain)
+        if caller.can_see(user.domain)
             && domain.is_none_or(|domain| domain == user.domain)
             && group.as_ref().is_none_or(is_member)
         {
             let none = Person::default();
-            table.push_str(&line(&Written {
+            table.push_str(&line(&ExportRow {
                 name: &user.name,
                 display_name: &user.display_name,
                 description: &user.description,
@@ -84,16 +84,17 @@ fn table(
 }
 
 /// Returns the names of each account's direct groups. Nested memberships follow from these.
-fn groups_by_member(context: &Context, caller: &Caller) -> HashMap<AccountId, Vec<String>> {
+fn groups_by_member(context: &HttpContext, caller: &Caller) -> HashMap<AccountId, Vec<String>> {
     let mut found: HashMap<AccountId, Vec<String>> = HashMap::new();
     let mut offset = 0;
     loop {
         let kind = Some("group");
-        let domain = caller.only_domain();
-        let page = Listing { domain, kind, offset, limit: usize::MAX, ..Listing::default() };
+        let domain = caller.domain_scope();
+        let page =
+            AccountFilter { domain, kind, offset, limit: usize::MAX, ..AccountFilter::default() };
         let (groups, total) = context.directory.list(&page);
         for group in &groups {
-            let Kind::Group(members) = &group.kind else { continue };
+            let AccountKind::Group(members) = &group.kind else { continue };
             for member in &members.members {
                 found.entry(*member).or_default().push(group.name.clone());
             }

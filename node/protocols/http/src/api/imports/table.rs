@@ -7,11 +7,12 @@ use serde_json::{Map, Value};
 use super::{columns::Column, csv};
 
 /// The number of rows that are searched for the header row. Headings and comments can precede it.
-pub(super) const HEAD: usize = 30;
+pub(super) const MAX_HEADER_SEARCH_ROWS: usize = 30;
 
 /// A user in the table. It does not implement `Debug`, because it holds a password.
+// This type holds a secret, so it must not implement `Debug`.
 #[derive(Default)]
-pub(super) struct User {
+pub(super) struct UserRow {
     pub(super) line: usize,
     /// The login name in lower case, with its domain if the table gives one.
     pub(super) name: String,
@@ -29,11 +30,11 @@ pub(super) struct User {
 
 /// A parsed import file.
 #[derive(Default)]
-pub(super) struct Table {
+pub(super) struct ImportTable {
     pub(super) unknown_columns: Vec<String>,
-    pub(super) users: Vec<User>,
+    pub(super) users: Vec<UserRow>,
     /// Groups and aliases, with their row numbers.
-    pub(super) lists: Vec<(usize, posthouse_import::people::List)>,
+    pub(super) lists: Vec<(usize, posthouse_import::accounts::ImportedList)>,
     /// Notes for the administrator.
     pub(super) notes: Vec<String>,
     /// The meaning and title of each column.
@@ -61,7 +62,7 @@ pub(super) const COLUMNS: [&str; 16] = [
 ];
 
 /// A user in an exported table.
-pub(super) struct Written<'a> {
+pub(super) struct ExportRow<'a> {
     pub(super) name: &'a str,
     pub(super) display_name: &'a str,
     pub(super) description: &'a str,
@@ -71,7 +72,7 @@ pub(super) struct Written<'a> {
 }
 
 /// Formats a row that matches [`COLUMNS`].
-pub(super) fn line(user: &Written<'_>) -> String {
+pub(super) fn line(user: &ExportRow<'_>) -> String {
     let person = user.person;
     csv::line([
         user.name,
@@ -93,14 +94,14 @@ pub(super) fn line(user: &Written<'_>) -> String {
     ])
 }
 
-impl Table {
+impl ImportTable {
     /// Parses a file. An error concerns the whole file and is meant for an administrator.
     pub(super) fn read(text: &str) -> Result<Self, String> {
-        if let Some(other) = super::others::read(text) {
+        if let Some(other) = super::other_formats::read(text) {
             return other;
         }
-        let (text, named) = csv::plain(text);
-        let (separator, head) = layout(&text, named);
+        let (text, named) = csv::normalise(text);
+        let (separator, head) = detect_layout(&text, named);
         let mut records = csv::parse(&text, separator, usize::MAX)?;
         if records.is_empty() {
             return Err("the file is empty".into());
@@ -114,16 +115,16 @@ impl Table {
         };
         let titles = records.drain(..=head).next_back().map(|record| record.fields);
         let titles = titles.unwrap_or_default().into_iter();
-        let mut columns: Vec<_> = titles.map(|title| (Column::named(&title), title)).collect();
+        let mut columns: Vec<_> = titles.map(|title| (Column::from_title(&title), title)).collect();
         let name = meaning_of_name(&columns);
-        let login = login(&columns, &records);
+        let login = find_login_column(&columns, &records);
         for (at, (column, _)) in columns.iter_mut().enumerate() {
             match column {
-                Column::Name | Column::Login | Column::ForeignLogin if login == Some(at) => {
+                Column::Name | Column::Login | Column::AlternateLogin if login == Some(at) => {
                     *column = Column::Name;
                 }
                 Column::Name => *column = name,
-                Column::Login | Column::ForeignLogin => *column = Column::Unknown,
+                Column::Login | Column::AlternateLogin => *column = Column::Unknown,
                 _ => {}
             }
         }
@@ -146,14 +147,16 @@ impl Table {
 }
 
 /// Returns the separator and the index of the header record that yield the most recognised columns.
-fn layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
+fn detect_layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
     let mut best = (0, named.unwrap_or(csv::SEPARATORS[0]), None);
     let all = csv::SEPARATORS.into_iter().filter(|one| named.is_none_or(|named| named == *one));
     for separator in all.chain(named) {
         // An unclosed quotation mark is reported later, when the whole file is parsed.
-        let records = csv::parse(text, separator, HEAD).or_else(|_| csv::parse(text, separator, 1));
+        let records = csv::parse(text, separator, MAX_HEADER_SEARCH_ROWS)
+            .or_else(|_| csv::parse(text, separator, 1));
         for (at, record) in records.unwrap_or_default().iter().enumerate() {
-            let columns: Vec<_> = record.fields.iter().map(|title| Column::named(title)).collect();
+            let columns: Vec<_> =
+                record.fields.iter().map(|title| Column::from_title(title)).collect();
             let is_login =
                 |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
             let known = columns.iter().filter(|column| **column != Column::Unknown).count();
@@ -176,7 +179,7 @@ fn meaning_of_name(columns: &[(Column, String)]) -> Column {
 /// Returns the column that holds the login names. Importing a table again must not create users
 /// under different names, so another server's title is preferred to `Name` only if `Name` cannot
 /// hold login names.
-fn login(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
+fn find_login_column(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
     let at = |wanted| columns.iter().position(|(column, _)| *column == wanted);
     let beside_first_names = meaning_of_name(columns) != Column::FullName;
     let is_login = |cell: &&str| {
@@ -195,12 +198,12 @@ fn login(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize>
         .iter()
         .rposition(|(column, _)| *column == Column::Login)
         .or_else(|| named.filter(has_logins))
-        .or_else(|| at(Column::ForeignLogin))
+        .or_else(|| at(Column::AlternateLogin))
         .or(named)
 }
 
-fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> User {
-    let mut user = User { line: record.line, ..User::default() };
+fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> UserRow {
+    let mut user = UserRow { line: record.line, ..UserRow::default() };
     if record.fields.iter().skip(columns.len()).any(|field| !field.is_empty()) {
         let (has, of) = (record.fields.len(), columns.len());
         user.problem = Some(format!("{has} fields for {of} columns: are the separators right?"));
@@ -230,7 +233,7 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
                     user.person.insert((*field).to_owned(), Value::String(text));
                 }
             }
-            Column::Login | Column::ForeignLogin | Column::Unknown => {}
+            Column::Login | Column::AlternateLogin | Column::Unknown => {}
         }
     }
     if user.name.is_empty() && by_address {
@@ -288,20 +291,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_heading_does_not_make_another_kind_of_file_of_a_table() {
+    fn heading_does_not_change_the_detected_format() {
         for heading in ["Staff: 2026", "<Company> staff"] {
             let text = format!("{heading}\nName\tFullName\n{}", "anna@x.test\tAnna\n".repeat(5));
-            let table = Table::read(&text).unwrap_or_else(|error| panic!("{error}"));
+            let table = ImportTable::read(&text).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!((table.users.len(), table.lists.len()), (5, 0), "{heading}");
         }
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn exported_rows_round_trip() {
         let (one, groups) = (["a".to_owned(), "b@x.test".to_owned()], ["staff".to_owned()]);
         let (fax, home_phone) = ("+49 30 2".into(), "+49 30 3".into());
         let person = Person { phone: "+49 30 1".into(), fax, home_phone, ..Person::default() };
-        let written = Written {
+        let row = ExportRow {
             name: "anna",
             display_name: "Anna; Berg",
             description: "x",
@@ -309,7 +312,7 @@ mod tests {
             groups: &groups,
             person: &person,
         };
-        let table = Table::read(&(csv::line(COLUMNS) + &line(&written)));
+        let table = ImportTable::read(&(csv::line(COLUMNS) + &line(&row)));
         let table = table.unwrap_or_else(|error| panic!("{error}"));
         assert!(table.unknown_columns.is_empty(), "{:?}", table.unknown_columns);
         let user = table.users.first().unwrap();
@@ -326,7 +329,7 @@ mod tests {
     fn formulas_are_exported_as_text_and_imported_unchanged() {
         for text in ["=1+1", "@SUM(1,-1)", "+49 30 1", "-x", "'=1", "'t Hooft", "x,=1+1"] {
             let person = Person { title: text.into(), ..Person::default() };
-            let exported = line(&Written {
+            let exported = line(&ExportRow {
                 name: "-anna",
                 display_name: text,
                 description: text,
@@ -337,20 +340,20 @@ mod tests {
             for cell in exported.split([';', ',']) {
                 assert!(!cell.trim_matches('"').starts_with(['=', '+', '-', '@']), "{exported}");
             }
-            let table = Table::read(&(csv::line(COLUMNS) + &exported));
+            let table = ImportTable::read(&(csv::line(COLUMNS) + &exported));
             let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
             assert_eq!([&user.name, &user.display_name, &user.description], ["-anna", text, text]);
             assert_eq!(user.person["title"], text);
             assert_eq!(user.groups, ["=staff", "+sales"]);
         }
-        let table = Table::read("Name;Password\nanna;'=secret\n");
+        let table = ImportTable::read("Name;Password\nanna;'=secret\n");
         let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
         assert_eq!(user.password.as_deref(), Some("'=secret"));
     }
 
     #[test]
-    fn columns_are_known_in_any_order_and_spelling() {
-        let table = Table::read(
+    fn columns_are_recognised_in_any_order_and_spelling() {
+        let table = ImportTable::read(
             "Groups;mail-address;NAME;Full Name;Shoe size;first name;Surname\n\
              staff,sales;anna.berg,a.b@x.test;Anna;;42;Anna;Berg\n",
         );
@@ -364,16 +367,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_file_or_a_line_is_said() {
-        for (text, says) in [
+    fn invalid_files_and_rows_are_reported() {
+        for (text, expected) in [
             ("", "the file is empty"),
             ("anna;Anna Berg\n", "the first line must name the columns"),
             ("Name Password\nanna x\n", "the first line must name the columns"),
         ] {
-            let error = Table::read(text).err().unwrap();
-            assert!(error.contains(says), "{error}");
+            let error = ImportTable::read(text).err().unwrap();
+            assert!(error.contains(expected), "{error}");
         }
-        let table = Table::read("Name;FullName\nanna;x;y\nben;x;;\n");
+        let table = ImportTable::read("Name;FullName\nanna;x;y\nben;x;;\n");
         let table = table.unwrap_or_else(|error| panic!("{error}"));
         let problem = table.users[0].problem.clone().unwrap();
         assert!(problem.contains("3 fields for 2 columns"), "{problem}");
@@ -392,7 +395,7 @@ mod tests {
             "sep=|\r\"Name\"|\"SamAccountName\"|\"EmailAddresses\"\r\
              Anna Berg|anna@x.test|{SMTP:anna@x.test, smtp:info@x.test}\r",
         ] {
-            let table = Table::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
             assert_eq!((table.users.len(), table.unknown_columns.len()), (1, 0), "{text}");
             let user = &table.users[0];
             assert_eq!((&*user.name, &*user.display_name), ("anna@x.test", "Anna Berg"), "{text}");
@@ -401,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_made_by_a_table_has_the_same_name_when_it_is_sent_again() {
+    fn login_column_is_stable_across_repeated_imports() {
         for (text, name, unknown) in [
             ("Name;FullName;UserPrincipalName\nanna;Anna Berg;anna.berg@x.test\n", "anna", 1),
             ("UserPrincipalName;Name\nanna.berg@x.test;Anna Berg\n", "anna.berg@x.test", 0),
@@ -411,17 +414,17 @@ mod tests {
             ("Name;Vorname;Benutzername\nBerg;Anna;aberg\n", "aberg", 0),
             ("Name;Vorname;Benutzername\nanna;Anna;aberg\n", "anna", 1),
         ] {
-            let table = Table::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
             assert_eq!(table.users[0].name, name, "{text}");
             assert_eq!(table.unknown_columns.len(), unknown, "{text}");
         }
     }
 
     #[test]
-    fn cells_of_several_lines_are_text_of_one_where_only_one_fits() {
+    fn multi_line_cells_are_joined_for_single_line_fields() {
         let text =
             "Name;FullName;PostalAddress\r\nanna;\"Anna\r\nBerg\";\"Street 1\r\nBerlin\"\r\n";
-        let table = Table::read(text).unwrap_or_else(|error| panic!("{error}"));
+        let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(table.users[0].display_name, "Anna Berg");
         assert_eq!(table.users[0].person["postal_address"], "Street 1\nBerlin");
     }

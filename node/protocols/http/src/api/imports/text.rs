@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use crate::{Caller, Context, Problem, api::users, problem::Params};
+use crate::{Caller, HttpContext, Problem, api::users, problem::Params};
 
 /// Hints for decoding a table.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Saved {
+pub(crate) struct DecodeParams {
     /// The charset by its web name, such as `windows-1252` or `macintosh`, or `ibm850`. It is
     /// detected if omitted.
     charset: Option<String>,
@@ -44,29 +44,29 @@ pub(crate) struct TableText {
 
 /// Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
 /// nothing.
-#[utoipa::path(post, path = "/users/import/text", tag = "users", params(Saved),
+#[utoipa::path(post, path = "/users/import/text", tag = "users", params(DecodeParams),
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 200, body = TableText)))]
 pub(crate) async fn table_text(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Params(saved): Params<Saved>,
+    Params(params): Params<DecodeParams>,
     file: Bytes,
 ) -> Result<Json<TableText>, Problem> {
-    let domain = users::domain_of(&context, &caller, saved.domain)?;
+    let domain = users::domain_of(&context, &caller, params.domain)?;
     let domain = context.directory.domains().into_iter().find(|one| one.id == domain);
     let name = domain.map(|domain| domain.name.clone()).unwrap_or_default();
     let tld = name.rsplit('.').next().unwrap_or_default();
-    let field = if saved.charset.is_some() { "charset" } else { "text" };
-    let found = charset::read(&file, saved.charset.as_deref(), tld)
+    let field = if params.charset.is_some() { "charset" } else { "text" };
+    let found = charset::decode(&file, params.charset.as_deref(), tld)
         .map_err(|problem| Problem::invalid(field, problem))?;
-    let reading = |one: &charset::Reading| TableReading {
+    let reading = |one: &charset::DecodedText| TableReading {
         charset: one.charset.clone(),
         sample: one.sample(),
     };
-    let doubt = match found.others.is_empty() {
+    let doubt = match found.alternatives.is_empty() {
         true => Vec::new(),
-        false => std::iter::once(&found).chain(&found.others).map(reading).collect(),
+        false => std::iter::once(&found).chain(&found.alternatives).map(reading).collect(),
     };
     Ok(Json(TableText { text: found.text, charset: found.charset, doubt }))
 }

@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{ColleagueView, ShareView, deputies::deputies, home::Home, shares};
-use crate::{Caller, Context, Input, Problem, api::accounts, problem::At, validate};
+use super::{
+    ColleagueView, ShareView, delegates::delegates, mailbox_access::MailboxAccess, shares,
+};
+use crate::{Caller, HttpContext, Input, Problem, api::accounts, problem::PathParams, validate};
 
 /// A mail folder.
 #[derive(Serialize, ToSchema)]
@@ -34,7 +36,8 @@ pub(crate) struct MailFolderList {
     /// The shares that cover all folders of every kind, which use the folder ID 0.
     all: Vec<ShareView>,
     /// The owner's delegates, or the members of a shared mailbox.
-    deputies: Vec<ColleagueView>,
+    #[serde(rename = "deputies")]
+    delegates: Vec<ColleagueView>,
 }
 
 /// The name of a public mail folder.
@@ -46,7 +49,7 @@ pub(crate) struct MailFolderName {
 }
 
 impl MailFolderName {
-    fn stored(&self) -> Result<String, Problem> {
+    fn stored_name(&self) -> Result<String, Problem> {
         let name = validate::line("name", &self.name)?;
         let levels: Vec<&str> =
             name.split('/').map(str::trim).filter(|one| !one.is_empty()).collect();
@@ -57,26 +60,33 @@ impl MailFolderName {
     }
 }
 
-fn view(context: &Context, home: &Home, folder: &Folder) -> MailFolderView {
+fn view(context: &HttpContext, home: &MailboxAccess, folder: &Folder) -> MailFolderView {
     MailFolderView {
         id: folder.id.0.to_string(),
-        name: home.shown(folder).to_owned(),
+        name: home.display_name(folder).to_owned(),
         messages: folder.exists,
         shares: shares(context, home.owner.id, folder.id.0),
     }
 }
 
-async fn list(context: &Context, home: &Home) -> Result<Json<MailFolderList>, Problem> {
+async fn list(
+    context: &HttpContext,
+    home: &MailboxAccess,
+) -> Result<Json<MailFolderList>, Problem> {
     let (folders, owner) = (home.mail_folders(context).await?, home.owner.id);
     Ok(Json(MailFolderList {
         items: folders.iter().map(|folder| view(context, home, folder)).collect(),
         all: shares(context, owner, Share::ALL),
-        deputies: deputies(context, owner),
+        delegates: delegates(context, owner),
     }))
 }
 
-fn public(context: &Context, caller: &Caller, id: Uuid) -> Result<Home, Problem> {
-    let home = Home::to_change(context, caller, id)?;
+fn open_public_folders(
+    context: &HttpContext,
+    caller: &Caller,
+    id: Uuid,
+) -> Result<MailboxAccess, Problem> {
+    let home = MailboxAccess::for_update(context, caller, id)?;
     match home.owner.is_public() {
         true => Ok(home),
         false => Err(Problem::forbidden("only public folders are made, renamed and removed here")),
@@ -85,48 +95,49 @@ fn public(context: &Context, caller: &Caller, id: Uuid) -> Result<Home, Problem>
 
 /// Creates or renames a folder. Any folders that this creates inherit the rights of their parent,
 /// as they do when a mail client creates them.
-async fn arrange(
-    context: &Context,
-    home: &Home,
+async fn create_or_rename(
+    context: &HttpContext,
+    home: &MailboxAccess,
     request: Request,
     note: String,
 ) -> Result<(), Problem> {
     let before = home.mail_folders(context).await?;
-    home.ask(context, request).await?;
+    home.send_request(context, request).await?;
     let after = home.mail_folders(context).await?;
     let is_old = |folder: &&Folder| before.iter().any(|old| old.id == folder.id);
     let mut changes = Vec::new();
     for new in after.iter().filter(|folder| !is_old(folder)) {
-        let is_above = |old: &&Folder| new.name.starts_with(&format!("{}/", old.name));
-        let parent = after.iter().filter(is_old).filter(is_above).max_by_key(|old| old.name.len());
-        changes.extend(context.directory.first_shares(
+        let is_ancestor = |old: &&Folder| new.name.starts_with(&format!("{}/", old.name));
+        let parent =
+            after.iter().filter(is_old).filter(is_ancestor).max_by_key(|old| old.name.len());
+        changes.extend(context.directory.initial_shares(
             &home.owner,
             parent.map(|one| one.id.0),
             new.id.0,
         ));
     }
-    home.decide(context, changes, note).await
+    home.apply(context, changes, note).await
 }
 
 /// Lists the caller's mail folders, their shares and the caller's delegates.
 #[utoipa::path(get, path = "/session/folders", tag = "session", responses((status = 200, body = MailFolderList)))]
 pub(crate) async fn own_folders(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<MailFolderList>, Problem> {
-    list(&context, &Home::own(&context, &caller)?).await
+    list(&context, &MailboxAccess::for_owner(&context, &caller)?).await
 }
 
 /// Lists a user's mail folders, their shares and the user's delegates. No messages are returned.
 #[utoipa::path(get, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
     responses((status = 200, body = MailFolderList)))]
 pub(crate) async fn user_folders(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MailFolderList>, Problem> {
     let owner = accounts::find(&context, &caller, "user", id)?;
-    list(&context, &Home::of(&context, &caller, owner)?).await
+    list(&context, &MailboxAccess::for_administrator(&context, &caller, owner)?).await
 }
 
 /// Creates a public mail folder. It inherits the rights of its parent, and a top-level folder is
@@ -134,15 +145,15 @@ pub(crate) async fn user_folders(
 #[utoipa::path(post, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
     request_body = MailFolderName, responses((status = 201, body = MailFolderList)))]
 pub(crate) async fn make_public_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
     Input(input): Input<MailFolderName>,
 ) -> Result<(StatusCode, Json<MailFolderList>), Problem> {
-    let (home, name) = (public(&context, &caller, id)?, input.stored()?);
+    let (home, name) = (open_public_folders(&context, &caller, id)?, input.stored_name()?);
     let note = format!("made the folder {name}");
     let request = Request::CreateFolder { mailbox: home.mailbox(), name, purpose: FolderUse::None };
-    arrange(&context, &home, request, note).await?;
+    create_or_rename(&context, &home, request, note).await?;
     Ok((StatusCode::CREATED, list(&context, &home).await?))
 }
 
@@ -151,17 +162,17 @@ pub(crate) async fn make_public_folder(
     params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = MailFolderName,
     responses((status = 200, body = MailFolderList)))]
 pub(crate) async fn rename_public_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, folder)): At<(Uuid, u64)>,
+    PathParams((id, folder)): PathParams<(Uuid, u64)>,
     Input(input): Input<MailFolderName>,
 ) -> Result<Json<MailFolderList>, Problem> {
-    let (home, to) = (public(&context, &caller, id)?, input.stored()?);
+    let (home, to) = (open_public_folders(&context, &caller, id)?, input.stored_name()?);
     let from = home.mail_folder(&context, folder).await?.name;
     if from != to {
         let note = format!("renamed the folder {from} to {to}");
         let request = Request::RenameFolder { mailbox: home.mailbox(), from, to };
-        arrange(&context, &home, request, note).await?;
+        create_or_rename(&context, &home, request, note).await?;
     }
     list(&context, &home).await
 }
@@ -170,11 +181,11 @@ pub(crate) async fn rename_public_folder(
 #[utoipa::path(delete, path = "/users/{id}/folders/{folder}", tag = "users",
     params(("id" = Uuid, Path), ("folder" = u64, Path)), responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_public_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, folder)): At<(Uuid, u64)>,
+    PathParams((id, folder)): PathParams<(Uuid, u64)>,
 ) -> Result<StatusCode, Problem> {
-    let home = public(&context, &caller, id)?;
+    let home = open_public_folders(&context, &caller, id)?;
     let name = home.mail_folder(&context, folder).await?.name;
     let note = format!("removed the folder {name}");
     match context.stores.request(Request::RemoveFolder { mailbox: home.mailbox(), name }).await? {
@@ -184,6 +195,6 @@ pub(crate) async fn remove_public_folder(
         Response::Refused(refusal) => return Err(refusal.into()),
         _ => {}
     }
-    home.decide(&context, context.directory.unshare(home.owner.id, folder), note).await?;
+    home.apply(&context, context.directory.unshare(home.owner.id, folder), note).await?;
     Ok(StatusCode::NO_CONTENT)
 }

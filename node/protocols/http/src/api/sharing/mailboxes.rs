@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_directory::{
-    Account, Deputy, DomainId, Kind, Listing, State as AccountState, User, Writers,
+    Account, AccountFilter, AccountKind, AccountState, Delegate, DomainId, SenderRestrictions, User,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -14,20 +14,20 @@ use uuid::Uuid;
 
 use super::{
     ColleagueView,
-    deputies::{deputies, find_deputy},
-    home::Home,
+    delegates::{delegates, find_delegate},
+    mailbox_access::MailboxAccess,
 };
 use crate::{
-    Caller, Context, Input, Problem,
+    Caller, HttpContext, Input, Problem,
     api::{
         accounts::{self, AccountInput, AccountView, Page},
         users,
     },
-    problem::{At, Params},
+    problem::{Params, PathParams},
 };
 
 /// The name of the account that holds the public folders.
-const PUBLIC_NAME: &str = "public-folders";
+const PUBLIC_ACCOUNT_NAME: &str = "public-folders";
 
 /// A shared mailbox. It is updated and removed through the user with the same ID.
 #[derive(Serialize, ToSchema)]
@@ -67,39 +67,40 @@ pub(crate) struct PublicFoldersView {
     mailbox: Option<Uuid>,
 }
 
-fn view(context: &Context, account: &Account) -> SharedMailboxView {
-    let of_directory = context.directory.from_source(account.id).delegates;
+fn view(context: &HttpContext, account: &Account) -> SharedMailboxView {
+    let of_directory = context.directory.source_attributes(account.id).delegates;
     SharedMailboxView {
-        account: AccountView::of(context, account),
-        members: deputies(context, account.id),
-        members_of_directory: ColleagueView::all(context, of_directory),
+        account: AccountView::new(context, account),
+        members: delegates(context, account.id),
+        members_of_directory: ColleagueView::from_ids(context, of_directory),
     }
 }
 
 /// Builds a new account that cannot log in. Nothing is stored yet.
-fn planned(
-    context: &Context,
+fn plan_account(
+    context: &HttpContext,
     caller: &Caller,
     input: &AccountInput,
     cause: &str,
-) -> Result<Home, Problem> {
+) -> Result<MailboxAccess, Problem> {
     let user = User { store: Some(users::new_store(context)), ..User::default() };
-    let mut account = accounts::build(context, caller, None, input, Kind::User(user))?;
+    let mut account = accounts::build(context, caller, None, input, AccountKind::User(user))?;
     account.state = AccountState::Disabled(cause.to_owned());
-    context.directory.check_new(&account)?;
-    Home::of(context, caller, Arc::new(account))
+    context.directory.validate_new_account(&account)?;
+    MailboxAccess::for_administrator(context, caller, Arc::new(account))
 }
 
 /// Lists shared mailboxes, including those from external directories.
 #[utoipa::path(get, path = "/shared-mailboxes", tag = "users", params(Page),
     responses((status = 200, body = SharedMailboxPage)))]
 pub(crate) async fn list_shared_mailboxes(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
 ) -> Json<SharedMailboxPage> {
-    let which = Listing { cause: Some(AccountState::SHARED), ..Listing::default() };
-    let (found, total) = accounts::list_some(&context, &caller, "user", &page, which);
+    let filter =
+        AccountFilter { disabled_reason: Some(AccountState::SHARED), ..AccountFilter::default() };
+    let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
     Json(SharedMailboxPage { items: found.iter().map(|one| view(&context, one)).collect(), total })
 }
 
@@ -107,27 +108,32 @@ pub(crate) async fn list_shared_mailboxes(
 #[utoipa::path(post, path = "/shared-mailboxes", tag = "users", request_body = SharedMailboxInput,
     responses((status = 201, body = SharedMailboxView)))]
 pub(crate) async fn create_shared_mailbox(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SharedMailboxInput>,
 ) -> Result<(StatusCode, Json<SharedMailboxView>), Problem> {
-    if input.members.len() > Deputy::MAX {
-        return Err(Problem::invalid("members", format!("at most {}: use a group", Deputy::MAX)));
+    if input.members.len() > Delegate::MAX {
+        return Err(Problem::invalid("members", format!("at most {}: use a group", Delegate::MAX)));
     }
-    let home = planned(&context, &caller, &input.account, AccountState::SHARED)?;
+    let home = plan_account(&context, &caller, &input.account, AccountState::SHARED)?;
     let mut members = Vec::new();
-    for who in &input.members {
-        let who = find_deputy(&context, &home, who).map_err(|problem| problem.field("members"))?;
-        members.push(Deputy { owner: home.owner.id, who }.set(true));
+    for delegate in &input.members {
+        let delegate =
+            find_delegate(&context, &home, delegate).map_err(|problem| problem.field("members"))?;
+        members.push(Delegate { owner: home.owner.id, delegate }.set(true));
     }
-    let made = users::put_new(&context, &caller, Account::clone(&home.owner), members).await?;
-    Ok((StatusCode::CREATED, Json(view(&context, &made))))
+    let created = users::put_new(&context, &caller, Account::clone(&home.owner), members).await?;
+    Ok((StatusCode::CREATED, Json(view(&context, &created))))
 }
 
-fn public_of(context: &Context, domain: DomainId) -> PublicFoldersView {
-    let (domain, cause) = (Some(domain), Some(AccountState::PUBLIC));
-    let (found, _) =
-        context.directory.list(&Listing { domain, cause, limit: 1, ..Listing::default() });
+fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFoldersView {
+    let (domain, disabled_reason) = (Some(domain), Some(AccountState::PUBLIC));
+    let (found, _) = context.directory.list(&AccountFilter {
+        domain,
+        disabled_reason,
+        limit: 1,
+        ..AccountFilter::default()
+    });
     PublicFoldersView { mailbox: found.first().map(|account| account.id.0) }
 }
 
@@ -135,11 +141,11 @@ fn public_of(context: &Context, domain: DomainId) -> PublicFoldersView {
 #[utoipa::path(get, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = PublicFoldersView)))]
 pub(crate) async fn get_public_folders(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<PublicFoldersView>, Problem> {
-    Ok(Json(public_of(&context, users::domain_of(&context, &caller, Some(id))?)))
+    Ok(Json(public_folders_view(&context, users::domain_of(&context, &caller, Some(id))?)))
 }
 
 /// Creates the mailbox for a domain's public folders, unless it exists. It accepts no mail and does
@@ -147,26 +153,30 @@ pub(crate) async fn get_public_folders(
 #[utoipa::path(post, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
     responses((status = 200, body = PublicFoldersView)))]
 pub(crate) async fn begin_public_folders(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(id): At<Uuid>,
+    PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<PublicFoldersView>, Problem> {
     let domain = users::domain_of(&context, &caller, Some(id))?;
-    if public_of(&context, domain).mailbox.is_none() {
+    if public_folders_view(&context, domain).mailbox.is_none() {
         let input = AccountInput {
             domain: Some(id),
-            name: PUBLIC_NAME.to_owned(),
+            name: PUBLIC_ACCOUNT_NAME.to_owned(),
             display_name: "Public folders".to_owned(),
             ..AccountInput::default()
         };
-        let home = planned(&context, &caller, &input, AccountState::PUBLIC)?;
+        let home = plan_account(&context, &caller, &input, AccountState::PUBLIC)?;
         let mut account = Account::clone(&home.owner);
-        if let Kind::User(user) = &mut account.kind {
+        if let AccountKind::User(user) = &mut account.kind {
             user.quota_bytes = Some(User::UNLIMITED);
         }
-        let nobody = Writers { inside: true, only: Some(Vec::new()), never: Vec::new() };
-        let closed = vec![Writers::set(account.id, Some(&nobody))];
+        let nobody = SenderRestrictions {
+            authenticated_only: true,
+            only: Some(Vec::new()),
+            never: Vec::new(),
+        };
+        let closed = vec![SenderRestrictions::set(account.id, Some(&nobody))];
         users::put_new(&context, &caller, account, closed).await?;
     }
-    Ok(Json(public_of(&context, domain)))
+    Ok(Json(public_folders_view(&context, domain)))
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Access, AccountId, Share};
+use posthouse_directory::{AccountId, Share, ShareAccess};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::home::Home;
-use crate::{Caller, Context, Input, Problem, problem::At};
+use super::mailbox_access::MailboxAccess;
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The level of access to another user's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -25,28 +25,28 @@ pub(crate) enum AccessLevel {
     Own,
 }
 
-impl From<Access> for AccessLevel {
-    fn from(access: Access) -> Self {
+impl From<ShareAccess> for AccessLevel {
+    fn from(access: ShareAccess) -> Self {
         match access {
-            Access::Busy => Self::Busy,
-            Access::Read => Self::Read,
-            Access::Write => Self::Write,
-            Access::Own => Self::Own,
+            ShareAccess::Busy => Self::Busy,
+            ShareAccess::Read => Self::Read,
+            ShareAccess::Write => Self::Write,
+            ShareAccess::Own => Self::Own,
         }
     }
 }
 
 impl AccessLevel {
-    fn access(self) -> Access {
+    fn access(self) -> ShareAccess {
         match self {
-            Self::Busy => Access::Busy,
-            Self::Read => Access::Read,
-            Self::Write => Access::Write,
-            Self::Own => Access::Own,
+            Self::Busy => ShareAccess::Busy,
+            Self::Read => ShareAccess::Read,
+            Self::Write => ShareAccess::Write,
+            Self::Own => ShareAccess::Own,
         }
     }
 
-    fn words(self) -> &'static str {
+    fn verb(self) -> &'static str {
         match self {
             Self::Busy => "sees the busy times of",
             Self::Read => "sees",
@@ -68,10 +68,10 @@ pub(crate) struct ColleagueView {
 }
 
 impl ColleagueView {
-    pub(crate) fn of(context: &Context, id: AccountId) -> Self {
+    pub(crate) fn new(context: &HttpContext, id: AccountId) -> Self {
         let mail = context.directory.sharee_name(id).unwrap_or_default();
         let name = match (context.directory.account(id), mail.strip_prefix('@')) {
-            (Some(account), _) => account.shown_name().to_owned(),
+            (Some(account), _) => account.display_name_or_login().to_owned(),
             (None, Some(domain)) => format!("Everybody in {domain}"),
             (None, None) if id == Share::EVERYBODY => "Everybody".to_owned(),
             (None, None) => String::new(),
@@ -80,8 +80,11 @@ impl ColleagueView {
     }
 
     /// Returns the views sorted by name, omitting removed accounts.
-    pub(super) fn all(context: &Context, ids: impl IntoIterator<Item = AccountId>) -> Vec<Self> {
-        let mut all: Vec<Self> = ids.into_iter().map(|id| Self::of(context, id)).collect();
+    pub(super) fn from_ids(
+        context: &HttpContext,
+        ids: impl IntoIterator<Item = AccountId>,
+    ) -> Vec<Self> {
+        let mut all: Vec<Self> = ids.into_iter().map(|id| Self::new(context, id)).collect();
         all.retain(|one| !one.name.is_empty());
         all.sort_by_cached_key(|one| one.name.to_lowercase());
         all
@@ -109,51 +112,51 @@ pub(crate) struct ShareInput {
 }
 
 /// Returns the shares of a folder.
-pub(crate) fn shares(context: &Context, owner: AccountId, folder: u64) -> Vec<ShareView> {
-    let shares = context.directory.share(owner, folder);
+pub(crate) fn shares(context: &HttpContext, owner: AccountId, folder: u64) -> Vec<ShareView> {
+    let shares = context.directory.folder_shares(owner, folder);
     let view = |who: ColleagueView| {
-        let share = shares.iter().find(|share| share.who.0 == who.id)?;
+        let share = shares.iter().find(|share| share.grantee.0 == who.id)?;
         Some(ShareView { who, access: share.access.into() })
     };
-    let all = ColleagueView::all(context, shares.iter().map(|share| share.who));
+    let all = ColleagueView::from_ids(context, shares.iter().map(|share| share.grantee));
     all.into_iter().filter_map(view).collect()
 }
 
 async fn share(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     folder: u64,
     input: ShareInput,
 ) -> Result<Json<Vec<ShareView>>, Problem> {
-    let (what, has_events) = home.any_folder(context, folder).await?;
+    let (what, has_events) = home.describe_folder(context, folder).await?;
     if input.access == AccessLevel::Busy && !has_events {
         return Err(Problem::invalid("access", "only a calendar says when somebody is busy"));
     }
-    let (owner, who) = (home.owner.id, home.sharee(context, &input.who)?);
-    let known = context.directory.share(owner, folder);
-    if known.len() >= Share::MAX && !known.iter().any(|share| share.who == who) {
+    let (owner, who) = (home.owner.id, home.resolve_sharee(context, &input.who)?);
+    let known = context.directory.folder_shares(owner, folder);
+    if known.len() >= Share::MAX && !known.iter().any(|share| share.grantee == who) {
         let text = format!("{} users and groups see it already, which is the most", Share::MAX);
         return Err(Problem::invalid("who", text).remedy("Share it with a group of them."));
     }
     let change = Share::set(owner, folder, who, Some(input.access.access()));
-    let note = format!("{} {} {what}", ColleagueView::of(context, who).name, input.access.words());
-    home.decide(context, vec![change], note).await?;
+    let note = format!("{} {} {what}", ColleagueView::new(context, who).name, input.access.verb());
+    home.apply(context, vec![change], note).await?;
     Ok(Json(shares(context, owner, folder)))
 }
 
 async fn unshare(
-    context: &Context,
-    home: &Home,
+    context: &HttpContext,
+    home: &MailboxAccess,
     folder: u64,
     who: Uuid,
 ) -> Result<StatusCode, Problem> {
-    let (what, _) = home.any_folder(context, folder).await?;
+    let (what, _) = home.describe_folder(context, folder).await?;
     let (owner, who) = (home.owner.id, AccountId(who));
-    if !context.directory.share(owner, folder).iter().any(|share| share.who == who) {
+    if !context.directory.folder_shares(owner, folder).iter().any(|share| share.grantee == who) {
         return Err(Problem::not_found("user or group that sees it"));
     }
-    let note = format!("{} no longer sees {what}", ColleagueView::of(context, who).name);
-    home.decide(context, vec![Share::set(owner, folder, who, None)], note).await?;
+    let note = format!("{} no longer sees {what}", ColleagueView::new(context, who).name);
+    home.apply(context, vec![Share::set(owner, folder, who, None)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -163,12 +166,12 @@ async fn unshare(
     params(("folder" = u64, Path)), request_body = ShareInput,
     responses((status = 200, body = [ShareView])))]
 pub(crate) async fn share_own_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At(folder): At<u64>,
+    PathParams(folder): PathParams<u64>,
     Input(input): Input<ShareInput>,
 ) -> Result<Json<Vec<ShareView>>, Problem> {
-    share(&context, &Home::own(&context, &caller)?, folder, input).await
+    share(&context, &MailboxAccess::for_owner(&context, &caller)?, folder, input).await
 }
 
 /// Revokes a share of one of the caller's folders.
@@ -176,11 +179,11 @@ pub(crate) async fn share_own_folder(
     params(("folder" = u64, Path), ("who" = Uuid, Path)),
     responses((status = 204, description = "Not shared any more")))]
 pub(crate) async fn unshare_own_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((folder, who)): At<(u64, Uuid)>,
+    PathParams((folder, who)): PathParams<(u64, Uuid)>,
 ) -> Result<StatusCode, Problem> {
-    unshare(&context, &Home::own(&context, &caller)?, folder, who).await
+    unshare(&context, &MailboxAccess::for_owner(&context, &caller)?, folder, who).await
 }
 
 /// Shares a user's mail folder, calendar or address book, or changes the access level of a share.
@@ -189,12 +192,12 @@ pub(crate) async fn unshare_own_folder(
     params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = ShareInput,
     responses((status = 200, body = [ShareView])))]
 pub(crate) async fn share_user_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, folder)): At<(Uuid, u64)>,
+    PathParams((id, folder)): PathParams<(Uuid, u64)>,
     Input(input): Input<ShareInput>,
 ) -> Result<Json<Vec<ShareView>>, Problem> {
-    share(&context, &Home::to_change(&context, &caller, id)?, folder, input).await
+    share(&context, &MailboxAccess::for_update(&context, &caller, id)?, folder, input).await
 }
 
 /// Revokes a share of a user's folder.
@@ -202,9 +205,9 @@ pub(crate) async fn share_user_folder(
     params(("id" = Uuid, Path), ("folder" = u64, Path), ("who" = Uuid, Path)),
     responses((status = 204, description = "Not shared any more")))]
 pub(crate) async fn unshare_user_folder(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((id, folder, who)): At<(Uuid, u64, Uuid)>,
+    PathParams((id, folder, who)): PathParams<(Uuid, u64, Uuid)>,
 ) -> Result<StatusCode, Problem> {
-    unshare(&context, &Home::to_change(&context, &caller, id)?, folder, who).await
+    unshare(&context, &MailboxAccess::for_update(&context, &caller, id)?, folder, who).await
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{Access, Account, AccountId, Share};
+use posthouse_directory::{Account, AccountId, Share, ShareAccess};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{ColleagueView, home::Home};
-use crate::{Caller, Context, Input, Problem, problem::At};
+use super::{ColleagueView, mailbox_access::MailboxAccess};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// A room or a piece of equipment that the caller may book.
 #[derive(Serialize, ToSchema)]
@@ -31,32 +31,36 @@ pub(crate) struct SubscriptionInput {
 }
 
 /// Returns whether the user can see the room in the address book and may book it.
-fn is_bookable(context: &Context, user: &Account, room: AccountId) -> bool {
-    let only = context.directory.sight(user.domain).only;
-    let is_seen = context.directory.entry(room).is_some_and(|entry| {
+fn is_bookable(context: &HttpContext, user: &Account, room: AccountId) -> bool {
+    let only = context.directory.sharee_scope(user.domain).only_domain;
+    let is_visible = context.directory.entry(room).is_some_and(|entry| {
         let room = entry.view();
-        room.is_shown() && only.is_none_or(|only| only == room.domain)
+        room.is_in_address_book() && only.is_none_or(|only| only == room.domain)
     });
-    is_seen && context.directory.may_book(user.id, room)
+    is_visible && context.directory.may_book(user.id, room)
 }
 
 /// Lists the rooms and equipment that the caller may book, and whose calendars the caller may
 /// therefore see.
 #[utoipa::path(get, path = "/session/rooms", tag = "session", responses((status = 200, body = [BookableView])))]
 pub(crate) async fn own_rooms(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<Vec<BookableView>>, Problem> {
-    let user = Home::own(&context, &caller)?.owner;
+    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
     let opened = context.directory.shared_with(user.id);
     let rooms = context.directory.rooms().into_iter();
     let rooms = rooms.filter(|room| is_bookable(&context, &user, *room));
     let view = |room: ColleagueView| {
         let opened = opened.iter().find(|one| one.owner.0 == room.id);
         let access = opened.and_then(|opened| opened.access(Share::ALL));
-        BookableView { room, subscribed: access.is_some(), managed: access == Some(Access::Own) }
+        BookableView {
+            room,
+            subscribed: access.is_some(),
+            managed: access == Some(ShareAccess::Own),
+        }
     };
-    Ok(Json(ColleagueView::all(&context, rooms).into_iter().map(view).collect()))
+    Ok(Json(ColleagueView::from_ids(&context, rooms).into_iter().map(view).collect()))
 }
 
 /// Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
@@ -65,27 +69,29 @@ pub(crate) async fn own_rooms(
     params(("owner" = Uuid, Path), ("folder" = u64, Path)), request_body = SubscriptionInput,
     responses((status = 204, description = "Set")))]
 pub(crate) async fn subscribe(
-    State(context): State<Arc<Context>>,
+    State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    At((owner, folder)): At<(Uuid, u64)>,
+    PathParams((owner, folder)): PathParams<(Uuid, u64)>,
     Input(SubscriptionInput { subscribed }): Input<SubscriptionInput>,
 ) -> Result<StatusCode, Problem> {
-    let (user, owner) = (Home::own(&context, &caller)?.owner, AccountId(owner));
+    let (user, owner) = (MailboxAccess::for_owner(&context, &caller)?.owner, AccountId(owner));
     let missing = || Problem::not_found("folder or room");
     // Store only deviations from the default, and only for folders that exist.
-    let is = match (folder, subscribed) {
+    let setting = match (folder, subscribed) {
         (Share::ALL, true) if is_bookable(&context, &user, owner) => Some(true),
         (Share::ALL, true) => return Err(missing()),
         (Share::ALL, false) | (_, true) => None,
         (_, false) => {
-            let opened = context.directory.opened(user.id, owner);
+            let opened = context.directory.mailbox_access(user.id, owner);
             opened.and_then(|opened| opened.access(folder)).ok_or_else(missing)?;
-            let theirs = context.directory.account(owner).ok_or_else(missing)?;
-            Home::of(&context, &caller, theirs)?.any_folder(&context, folder).await?;
+            let owner_account = context.directory.account(owner).ok_or_else(missing)?;
+            MailboxAccess::for_administrator(&context, &caller, owner_account)?
+                .describe_folder(&context, folder)
+                .await?;
             Some(false)
         }
     };
-    let change = Share::subscribe(user.id, owner, folder, is);
+    let change = Share::subscribe(user.id, owner, folder, setting);
     context.directory.change(caller.actor.clone(), change).await?;
     Ok(StatusCode::NO_CONTENT)
 }

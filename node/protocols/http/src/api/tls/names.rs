@@ -2,36 +2,36 @@
 
 use std::net::IpAddr;
 
-use posthouse_directory::{Directory, NodeInfo, hosts, key};
+use posthouse_directory::{Directory, NodeInfo, key, parse_hosts};
 
 /// Names to order a certificate for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OrderedNames {
+pub struct AcmeNames {
     /// The names that are requested from the CA.
     pub names: Vec<String>,
     /// The node names that no public CA certifies. Including one would make the whole order fail.
-    pub left_out: Vec<String>,
+    pub omitted: Vec<String>,
 }
 
-impl OrderedNames {
+impl AcmeNames {
     /// Returns the configured ACME names, or else the additional TLS names and the host names of
     /// all nodes.
-    pub fn of(directory: &Directory) -> Self {
-        let listed = |key| hosts(&directory.text(key)).unwrap_or_default();
+    pub fn from_settings(directory: &Directory) -> Self {
+        let listed = |key| parse_hosts(&directory.text(key)).unwrap_or_default();
         let chosen = listed(key::ACME_NAMES);
         if !chosen.is_empty() {
-            return Self { names: unique(chosen), left_out: Vec::new() };
+            return Self { names: unique(chosen), omitted: Vec::new() };
         }
         let mut names = listed(key::TLS_NAMES);
         let nodes = directory.nodes().into_iter().filter(NodeInfo::is_member);
         names.extend(nodes.map(|node| node.host));
         let names = unique(names);
-        let authority = directory.text(key::ACME_DIRECTORY);
-        if !directory.text(key::ACME_AUTHORITIES).trim().is_empty() || !is_at_public(&authority) {
-            return Self { names, left_out: Vec::new() };
+        let ca_url = directory.text(key::ACME_DIRECTORY);
+        if !directory.text(key::ACME_CAS).trim().is_empty() || !has_public_host(&ca_url) {
+            return Self { names, omitted: Vec::new() };
         }
-        let (names, left_out) = names.into_iter().partition(|name| is_public(name));
-        Self { names, left_out }
+        let (names, omitted) = names.into_iter().partition(|name| is_public(name));
+        Self { names, omitted }
     }
 }
 
@@ -46,7 +46,7 @@ fn unique(names: Vec<String>) -> Vec<String> {
 }
 
 /// Returns whether the host of a URL is a public name.
-fn is_at_public(url: &str) -> bool {
+fn has_public_host(url: &str) -> bool {
     let url = url.parse::<axum::http::Uri>().ok();
     url.and_then(|url| url.host().map(is_public)).unwrap_or_default()
 }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_stay_inside_are_known() {
+    fn internal_names_are_recognised() {
         for (name, public) in [
             ("mail.example.com", true),
             ("mail.local.example.com", true),
@@ -102,7 +102,7 @@ mod tests {
             ("https://[::1]/dir", false),
             ("nonsense", false),
         ] {
-            assert_eq!(is_at_public(url), public, "{url}");
+            assert_eq!(has_public_host(url), public, "{url}");
         }
     }
 }

@@ -12,32 +12,32 @@ use uuid::Uuid;
 #[derive(Default)]
 pub struct FakeCluster {
     /// The canned responses.
-    pub answers: Mutex<NoCluster>,
+    pub responses: Mutex<NoCluster>,
     /// The commands received, excluding dry runs.
     pub orders: Mutex<Vec<ClusterOrder>>,
 }
 
 impl FakeCluster {
-    fn now(&self) -> NoCluster {
-        self.answers.lock().unwrap().clone()
+    fn snapshot(&self) -> NoCluster {
+        self.responses.lock().unwrap().clone()
     }
 
     pub fn read_only(&self, reason: Option<&str>) {
-        self.answers.lock().unwrap().read_only = reason.map(str::to_owned);
+        self.responses.lock().unwrap().read_only = reason.map(str::to_owned);
     }
 
     pub fn plan(&self, plan: ClusterPlan) {
-        self.answers.lock().unwrap().plan = plan;
+        self.responses.lock().unwrap().plan = plan;
     }
 }
 
 impl ClusterControl for FakeCluster {
     fn writable(&self) -> Result<(), String> {
-        self.now().writable()
+        self.snapshot().writable()
     }
 
     fn status(&self) -> ClusterResult<ClusterStatus> {
-        self.now().status()
+        self.snapshot().status()
     }
 
     fn invite(
@@ -46,23 +46,23 @@ impl ClusterControl for FakeCluster {
         host: Option<String>,
         lifetime: Duration,
     ) -> ClusterResult<NewInvite> {
-        self.now().invite(actor, host, lifetime)
+        self.snapshot().invite(actor, host, lifetime)
     }
 
     fn invites(&self) -> ClusterResult<Vec<InviteView>> {
-        self.now().invites()
+        self.snapshot().invites()
     }
 
     fn revoke_invite(&self, actor: Actor, id: Uuid) -> ClusterResult<()> {
-        self.now().revoke_invite(actor, id)
+        self.snapshot().revoke_invite(actor, id)
     }
 
-    fn let_in(&self, actor: Actor, invite: Uuid, fingerprint: String) -> ClusterResult<()> {
-        self.now().let_in(actor, invite, fingerprint)
+    fn admit(&self, actor: Actor, invite: Uuid, fingerprint: String) -> ClusterResult<()> {
+        self.snapshot().admit(actor, invite, fingerprint)
     }
 
     fn moves(&self) -> ClusterResult<Vec<MoveView>> {
-        self.now().moves()
+        self.snapshot().moves()
     }
 
     fn order(
@@ -74,6 +74,6 @@ impl ClusterControl for FakeCluster {
         if !dry_run {
             self.orders.lock().unwrap().push(order.clone());
         }
-        self.now().order(actor, order, dry_run)
+        self.snapshot().order(actor, order, dry_run)
     }
 }

@@ -29,16 +29,16 @@ fn node(id: u64, site: &str) -> ClusterNode {
 }
 
 fn replica(node: u64) -> ClusterReplica {
-    let away = node == 3;
+    let is_down = node == 3;
     ClusterReplica {
         node,
         voter: true,
-        reachable: !away,
-        lag: Some(if away { 1280 } else { 0 }),
+        reachable: !is_down,
+        lag: Some(if is_down { 1280 } else { 0 }),
         last_change: None,
-        complete: !away,
-        missing_bodies: Some(if away { 17 } else { 0 }),
-        progress: away.then_some(62.5),
+        complete: !is_down,
+        missing_bodies: Some(if is_down { 17 } else { 0 }),
+        progress: is_down.then_some(62.5),
     }
 }
 
@@ -57,7 +57,7 @@ fn store(id: u64) -> ClusterStore {
 }
 
 /// Returns the canned responses of the fake cluster.
-pub fn answers() -> NoCluster {
+pub fn responses() -> NoCluster {
     let link = |from: u64, to: u64| ClusterLink {
         from,
         to,

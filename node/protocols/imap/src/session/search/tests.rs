@@ -2,40 +2,42 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_store::{Folder, FolderId, FolderUse, MailboxId, StoreError, Threading, UidSet};
+use posthouse_store::{
+    Folder, FolderId, FolderUse, MailboxId, StoreError, ThreadAlgorithm, UidSet,
+};
 
 use super::*;
 use crate::{
-    codec::{Command, SearchKey, Select, Tagged},
-    session::{Closed, Facts},
+    codec::{Command, SearchKey, SelectArgs, TaggedCommand},
+    session::{ClosedError, ServerInfo},
 };
 
 const MESSAGES: u32 = 100_000;
 /// The time that the store needs to read one message.
-const EACH: u64 = 5;
+const MILLIS_PER_MESSAGE: u64 = 5;
 
 /// A slow store with a simulated clock that advances only while the store works.
 #[derive(Default)]
-struct Slow {
+struct SlowStore {
     now: AtomicU64,
-    longest: AtomicU64,
+    longest_request: AtomicU64,
     /// The number of requests that return unfinished before the store has loaded the folder.
-    rounds: AtomicU64,
+    unfinished_requests: AtomicU64,
 }
 
-impl Slow {
+impl SlowStore {
     /// Returns whether the folder is loaded, and otherwise simulates one unfinished request.
     fn is_ready(&self) -> bool {
-        let left = self.rounds.load(Ordering::Relaxed);
-        if left > 0 {
-            self.rounds.store(left - 1, Ordering::Relaxed);
+        let remaining = self.unfinished_requests.load(Ordering::Relaxed);
+        if remaining > 0 {
+            self.unfinished_requests.store(remaining - 1, Ordering::Relaxed);
             self.now.fetch_add(20_000, Ordering::Relaxed);
         }
-        left == 0
+        remaining == 0
     }
 }
 
-impl Port for Slow {
+impl SessionBackend for SlowStore {
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
         let all = UidSet(vec![(1, MESSAGES)]);
         Ok(match request {
@@ -69,14 +71,14 @@ impl Port for Slow {
             Request::Thread { .. } => Response::Threads(vec![(1, 0), (2, 1)]),
             Request::Search { query: Query::And(parts), .. } => {
                 let Some(Query::Uids(uids)) = parts.first() else { panic!("{parts:?}") };
-                let uids = Ranges::from(uids.clone()).intersect(&all.into());
-                let took = uids.count() * EACH;
-                self.longest.fetch_max(took, Ordering::Relaxed);
-                self.now.fetch_add(took.min(20_000), Ordering::Relaxed);
-                if took > 20_000 {
+                let uids = RangeSet::from(uids.clone()).intersect(&all.into());
+                let elapsed = uids.count() * MILLIS_PER_MESSAGE;
+                self.longest_request.fetch_max(elapsed, Ordering::Relaxed);
+                self.now.fetch_add(elapsed.min(20_000), Ordering::Relaxed);
+                if elapsed > 20_000 {
                     return Ok(Response::Refused(Refusal::Limit("time of a search".into())));
                 }
-                let found = uids.iter().filter(|uid| uid % 30_000 == 0).collect::<Ranges>();
+                let found = uids.iter().filter(|uid| uid % 30_000 == 0).collect::<RangeSet>();
                 Response::Found { uids: found.into(), modseq: 5 }
             }
             // Other requests are irrelevant to these tests.
@@ -90,78 +92,83 @@ impl Port for Slow {
 }
 
 /// A client that disconnects after its connection has been polled a given number of times.
-struct Client {
-    got: Vec<u8>,
-    patience: u32,
+struct TestClient {
+    received: Vec<u8>,
+    polls_left: u32,
 }
 
-impl Wire for Client {
-    async fn send(&mut self, bytes: Bytes) -> Result<(), Closed> {
-        self.got.extend_from_slice(&bytes);
+impl ResponseStream for TestClient {
+    async fn send(&mut self, bytes: Bytes) -> Result<(), ClosedError> {
+        self.received.extend_from_slice(&bytes);
         Ok(())
     }
 
-    async fn is_gone(&mut self) -> bool {
-        self.patience = self.patience.saturating_sub(1);
-        self.patience == 0
+    async fn is_disconnected(&mut self) -> bool {
+        self.polls_left = self.polls_left.saturating_sub(1);
+        self.polls_left == 0
     }
 }
 
 fn search(key: SearchKey) -> Command {
-    Command::Search { uid: true, search: Search { options: None, key, uses_modseq: false } }
+    Command::Search { uid: true, search: SearchArgs { options: None, key, uses_modseq: false } }
 }
 
-async fn run(slow: Slow, command: Command, patience: u32) -> (Result<(), Closed>, String, Slow) {
-    let mut session = Session::new(slow, Facts::default());
-    session.capabilities().sorts = true;
-    session.signed_on(MailboxId(uuid::Uuid::from_u128(1)));
-    let mut out = Out::new(Client { got: Vec::new(), patience });
-    let select = Select { mailbox: "INBOX".into(), ..Select::default() };
-    let mut ended = Ok(());
+async fn run(
+    store: SlowStore,
+    command: Command,
+    polls_left: u32,
+) -> (Result<(), ClosedError>, String, SlowStore) {
+    let mut session = ImapSession::new(store, ServerInfo::default());
+    session.capabilities().supports_sort = true;
+    session.set_authenticated(MailboxId(uuid::Uuid::from_u128(1)));
+    let mut out = ResponseOutput::new(TestClient { received: Vec::new(), polls_left });
+    let select = SelectArgs { mailbox: "INBOX".into(), ..SelectArgs::default() };
+    let mut result = Ok(());
     for command in [Command::Select(select), command] {
-        let run = session.run(Tagged { tag: "a".into(), command }, &mut out).await;
-        ended = run.map(drop);
+        let run = session.run(TaggedCommand { tag: "a".into(), command }, &mut out).await;
+        result = run.map(drop);
     }
     out.flush().await.unwrap();
-    (ended, String::from_utf8(out.wire.got).unwrap(), session.port)
+    (result, String::from_utf8(out.stream.received).unwrap(), session.backend)
 }
 
 #[tokio::test]
-async fn a_search_goes_on_as_long_as_it_takes_and_says_so() {
-    let (ended, got, slow) =
-        run(Slow::default(), search(SearchKey::Body("x".into())), u32::MAX).await;
-    assert_eq!(ended, Ok(()));
-    assert!(got.contains("* SEARCH 30000 60000 90000\r\na OK"), "{got}");
-    let words = got.matches("* OK still searching, ").count() as u64;
+async fn long_search_completes_and_reports_progress() {
+    let (result, received, store) =
+        run(SlowStore::default(), search(SearchKey::Body("x".into())), u32::MAX).await;
+    assert_eq!(result, Ok(()));
+    assert!(received.contains("* SEARCH 30000 60000 90000\r\na OK"), "{received}");
+    let progress_count = received.matches("* OK still searching, ").count() as u64;
     // The search takes 500 seconds, with a progress response every 10 seconds.
-    assert!((30..=50).contains(&words), "{words}");
-    assert!(got.contains(", 50 % done") || got.contains(", 51 % done"), "{got}");
-    assert!(slow.longest.load(Ordering::Relaxed) <= 4_000, "others wait that long");
+    assert!((30..=50).contains(&progress_count), "{progress_count}");
+    assert!(received.contains(", 50 % done") || received.contains(", 51 % done"), "{received}");
+    assert!(store.longest_request.load(Ordering::Relaxed) <= 4_000, "others wait that long");
 }
 
 #[tokio::test]
-async fn a_search_ends_when_the_client_goes() {
-    let (ended, got, slow) = run(Slow::default(), search(SearchKey::Body("x".into())), 3).await;
-    assert_eq!(ended, Err(Closed));
-    assert!(!got.contains("SEARCH"), "{got}");
-    assert!(slow.now().0 < 10_000, "{:?}", slow.now());
+async fn search_stops_when_the_client_disconnects() {
+    let (result, received, store) =
+        run(SlowStore::default(), search(SearchKey::Body("x".into())), 3).await;
+    assert_eq!(result, Err(ClosedError));
+    assert!(!received.contains("SEARCH"), "{received}");
+    assert!(store.now().0 < 10_000, "{:?}", store.now());
 }
 
 #[tokio::test]
-async fn a_folder_is_asked_for_until_it_is_read_and_the_client_hears_of_it() {
+async fn unfinished_request_is_repeated_with_progress_responses() {
     let subject = || search(SearchKey::Header("subject".into(), "x".into()));
-    let all = Search { options: None, key: SearchKey::All, uses_modseq: false };
-    let thread = Command::Thread { uid: true, how: Threading::References, search: all };
-    for (command, answer) in
+    let all = SearchArgs { options: None, key: SearchKey::All, uses_modseq: false };
+    let thread = Command::Thread { uid: true, algorithm: ThreadAlgorithm::References, search: all };
+    for (command, expected) in
         [(subject(), "* SEARCH 30000 60000 90000\r\na OK"), (thread, "* THREAD (1 2)\r\na OK")]
     {
-        let slow = Slow { rounds: AtomicU64::new(4), ..Slow::default() };
-        let (ended, got, _) = run(slow, command, u32::MAX).await;
-        assert_eq!(ended, Ok(()));
-        assert_eq!(got.matches("* OK still reading the folder\r\n").count(), 4, "{got}");
-        assert!(got.contains(answer), "{got}");
+        let store = SlowStore { unfinished_requests: AtomicU64::new(4), ..SlowStore::default() };
+        let (result, received, _) = run(store, command, u32::MAX).await;
+        assert_eq!(result, Ok(()));
+        assert_eq!(received.matches("* OK still reading the folder\r\n").count(), 4, "{received}");
+        assert!(received.contains(expected), "{received}");
     }
-    let slow = Slow { rounds: AtomicU64::new(4), ..Slow::default() };
-    let (ended, _, slow) = run(slow, subject(), 2).await;
-    assert_eq!((ended, slow.rounds.into_inner()), (Err(Closed), 2));
+    let store = SlowStore { unfinished_requests: AtomicU64::new(4), ..SlowStore::default() };
+    let (result, _, store) = run(store, subject(), 2).await;
+    assert_eq!((result, store.unfinished_requests.into_inner()), (Err(ClosedError), 2));
 }

@@ -7,19 +7,19 @@ use mail_builder::{
     encoders::{Base64Encoder, QuotedPrintableEncoder},
     headers::{Header as _, content_type::ContentType},
 };
-use posthouse_mime::{Structure, date_time};
+use posthouse_mime::{MessageStructure, format_date};
 use serde_json::Value;
 
 use super::{
-    fields::Named,
-    write::{self, MAX_LINE},
+    header_writer::{self, MAX_LINE_LEN},
+    headers::HeaderProperty,
 };
 use crate::codec::{Object, SetError};
 
 /// The maximum nesting depth of parts.
 const MAX_DEPTH: usize = 16;
 /// The metadata and body properties. All other properties are header fields.
-const NO_FIELDS: [&str; 8] = [
+const NON_HEADER_PROPERTIES: [&str; 8] = [
     "mailboxIds",
     "keywords",
     "receivedAt",
@@ -32,12 +32,12 @@ const NO_FIELDS: [&str; 8] = [
 
 /// A validated message that needs only the content of its blobs to be written.
 pub(crate) struct Draft {
-    header: Fields,
-    root: Piece,
+    header: HeaderFields,
+    root: DraftPart,
 }
 
 /// Inputs for the Date and Message-ID fields and the MIME boundaries that the server generates.
-pub(crate) struct Stamp {
+pub(crate) struct HeaderDefaults {
     pub(crate) seconds: u64,
     pub(crate) random: u128,
     /// The domain of the generated Message-ID.
@@ -45,98 +45,120 @@ pub(crate) struct Stamp {
 }
 
 #[derive(Default)]
-struct Fields {
+struct HeaderFields {
     text: String,
     /// The names of the fields, in lower case.
     names: BTreeSet<String>,
 }
 
-struct Piece {
+struct DraftPart {
     kind: String,
     charset: Option<String>,
     name: Option<String>,
     disposition: Option<String>,
     cid: Option<String>,
-    fields: Fields,
-    content: Content,
+    fields: HeaderFields,
+    content: PartContent,
 }
 
-enum Content {
+enum PartContent {
     Text(String),
     Blob(String),
-    Parts(Vec<Piece>),
+    Parts(Vec<DraftPart>),
 }
 
-impl Fields {
-    fn add(&mut self, named: Named<'_>, value: &Value) -> Result<(), &'static str> {
-        if !self.names.insert(named.field.to_ascii_lowercase()) {
+impl HeaderFields {
+    fn add(
+        &mut self,
+        header_property: HeaderProperty<'_>,
+        value: &Value,
+    ) -> Result<(), &'static str> {
+        if !self.names.insert(header_property.field.to_ascii_lowercase()) {
             return Err("the field is given twice");
         }
-        self.text += &write::fields(named, value).ok_or("it cannot be written into a header")?;
+        self.text += &header_writer::format_fields(header_property, value)
+            .ok_or("it cannot be written into a header")?;
         Ok(())
     }
 }
 
 /// Parses the body parts of one message.
-struct Reader<'a> {
+struct PartParser<'a> {
     values: &'a Value,
     parts: usize,
     /// The number of text bytes that may still be used. The limit is needed because many parts can
     /// refer to the same body value.
-    room: usize,
+    remaining_text: usize,
 }
 
 impl Draft {
     /// Parses and validates an Email object. `max` is the maximum message size in bytes.
-    pub(crate) fn read(email: &Object, most: usize) -> Result<Self, SetError> {
+    pub(crate) fn parse(email: &Object, max: usize) -> Result<Self, SetError> {
         let given = |name: &str| email.get(name).filter(|value| !value.is_null());
-        let mut header = Fields::default();
-        for (name, value) in email
-            .iter()
-            .filter(|(name, value)| !NO_FIELDS.contains(&name.as_str()) && !value.is_null())
-        {
-            let named = Named::of_email(name)
-                .filter(|named| !named.field.to_ascii_lowercase().starts_with("content-"));
-            let named = named.ok_or_else(|| SetError::invalid(name, "it cannot be set"))?;
-            header.add(named, value).map_err(|why| SetError::invalid(name, why))?;
+        let mut header = HeaderFields::default();
+        for (name, value) in email.iter().filter(|(name, value)| {
+            !NON_HEADER_PROPERTIES.contains(&name.as_str()) && !value.is_null()
+        }) {
+            let header_property =
+                HeaderProperty::from_email_property(name).filter(|header_property| {
+                    !header_property.field.to_ascii_lowercase().starts_with("content-")
+                });
+            let header_property = header_property
+                .ok_or_else(|| SetError::invalid_property(name, "it cannot be set"))?;
+            header
+                .add(header_property, value)
+                .map_err(|reason| SetError::invalid_property(name, reason))?;
         }
-        let mut reader =
-            Reader { values: given("bodyValues").unwrap_or(&Value::Null), parts: 0, room: most };
+        let mut parser = PartParser {
+            values: given("bodyValues").unwrap_or(&Value::Null),
+            parts: 0,
+            remaining_text: max,
+        };
         let root = match given("bodyStructure") {
             Some(_)
                 if ["textBody", "htmlBody", "attachments"]
                     .iter()
                     .any(|name| given(name).is_some()) =>
             {
-                return Err(SetError::invalid("bodyStructure", "it says all about the parts"));
+                return Err(SetError::invalid_property(
+                    "bodyStructure",
+                    "it says all about the parts",
+                ));
             }
-            Some(part) => reader.piece(part, "bodyStructure", "text/plain", 0)?,
-            None => reader.usual(email)?,
+            Some(part) => parser.parse_part(part, "bodyStructure", "text/plain", 0)?,
+            None => parser.parse_body_lists(email)?,
         };
-        if let Some(twice) = root.fields.names.intersection(&header.names).next() {
-            return Err(SetError::invalid("bodyStructure", format!("{twice} is given twice")));
+        if let Some(duplicate) = root.fields.names.intersection(&header.names).next() {
+            return Err(SetError::invalid_property(
+                "bodyStructure",
+                format!("{duplicate} is given twice"),
+            ));
         }
         Ok(Self { header, root })
     }
 
     /// Returns the blob ids of the parts, once for each use.
-    pub(crate) fn blobs(&self) -> Vec<String> {
-        let (mut all, mut open) = (Vec::new(), vec![&self.root]);
-        while let Some(piece) = open.pop() {
-            match &piece.content {
-                Content::Blob(id) => all.push(id.clone()),
-                Content::Parts(parts) => open.extend(parts),
-                Content::Text(_) => {}
+    pub(crate) fn blob_ids(&self) -> Vec<String> {
+        let (mut all, mut stack) = (Vec::new(), vec![&self.root]);
+        while let Some(part) = stack.pop() {
+            match &part.content {
+                PartContent::Blob(id) => all.push(id.clone()),
+                PartContent::Parts(parts) => stack.extend(parts),
+                PartContent::Text(_) => {}
             }
         }
         all
     }
 
-    pub(crate) fn write(&self, blobs: &BTreeMap<String, Bytes>, stamp: &Stamp) -> Vec<u8> {
+    pub(crate) fn write(
+        &self,
+        blobs: &BTreeMap<String, Bytes>,
+        defaults: &HeaderDefaults,
+    ) -> Vec<u8> {
         let mut out = self.header.text.clone().into_bytes();
         for (name, value) in [
-            ("Date", date_time(stamp.seconds)),
-            ("Message-ID", format!("<{:032x}@{}>", stamp.random, stamp.domain)),
+            ("Date", format_date(defaults.seconds)),
+            ("Message-ID", format!("<{:032x}@{}>", defaults.random, defaults.domain)),
             ("MIME-Version", "1.0".to_owned()),
         ] {
             if [&self.header, &self.root.fields]
@@ -146,75 +168,85 @@ impl Draft {
                 out.extend(format!("{name}: {value}\r\n").bytes());
             }
         }
-        self.root.write(&mut out, blobs, &format!("=_{:016x}", stamp.random as u64), 0);
+        self.root.write(&mut out, blobs, &format!("=_{:016x}", defaults.random as u64), 0);
         out
     }
 }
 
-impl Reader<'_> {
+impl PartParser<'_> {
     /// Builds the conventional structure from `textBody`, `htmlBody` and `attachments`: plain text,
     /// an HTML alternative with its inline images, and the attachments.
-    fn usual(&mut self, email: &Object) -> Result<Piece, SetError> {
-        let mut list = |name: &str, usual: &str| match email.get(name).unwrap_or(&Value::Null) {
-            Value::Null => Ok(Vec::new()),
-            Value::Array(all) => {
-                all.iter().map(|part| self.piece(part, name, usual, MAX_DEPTH)).collect()
-            }
-            _ => Err(SetError::invalid(name, "it is a list")),
-        };
+    fn parse_body_lists(&mut self, email: &Object) -> Result<DraftPart, SetError> {
+        let mut list =
+            |name: &str, default_type: &str| match email.get(name).unwrap_or(&Value::Null) {
+                Value::Null => Ok(Vec::new()),
+                Value::Array(all) => all
+                    .iter()
+                    .map(|part| self.parse_part(part, name, default_type, MAX_DEPTH))
+                    .collect(),
+                _ => Err(SetError::invalid_property(name, "it is a list")),
+            };
         let (text, html) = (list("textBody", "text/plain")?, list("htmlBody", "text/html")?);
         let mut files = list("attachments", "application/octet-stream")?;
         for (name, parts, kind) in
             [("textBody", &text, "text/plain"), ("htmlBody", &html, "text/html")]
         {
             if parts.len() > 1 || parts.iter().any(|part| part.kind != kind) {
-                return Err(SetError::invalid(name, format!("it is one part of the type {kind}")));
+                return Err(SetError::invalid_property(
+                    name,
+                    format!("it is one part of the type {kind}"),
+                ));
             }
         }
-        let is_named = |file: &mut Piece| match (&file.cid, html.first().map(|html| &html.content))
-        {
-            (Some(cid), Some(Content::Text(html))) if html.contains(&format!("cid:{cid}")) => true,
-            (Some(_), Some(_)) => file.disposition.as_deref() == Some("inline"),
-            _ => false,
-        };
-        let mut pictures: Vec<_> = files.extract_if(.., is_named).collect();
-        for (parts, how) in [(&mut pictures, "inline"), (&mut files, "attachment")] {
+        let is_inline =
+            |file: &mut DraftPart| match (&file.cid, html.first().map(|html| &html.content)) {
+                (Some(cid), Some(PartContent::Text(html)))
+                    if html.contains(&format!("cid:{cid}")) =>
+                {
+                    true
+                }
+                (Some(_), Some(_)) => file.disposition.as_deref() == Some("inline"),
+                _ => false,
+            };
+        let mut images: Vec<_> = files.extract_if(.., is_inline).collect();
+        for (parts, disposition) in [(&mut images, "inline"), (&mut files, "attachment")] {
             for part in parts {
-                part.disposition.get_or_insert_with(|| how.to_owned());
+                part.disposition.get_or_insert_with(|| disposition.to_owned());
             }
         }
-        let html = Piece::joined("related", html.into_iter().chain(pictures));
-        let text = Piece::joined("alternative", text.into_iter().chain(html));
-        let text =
-            text.unwrap_or_else(|| Piece::new("text/plain".into(), Content::Text(String::new())));
+        let html = DraftPart::multipart("related", html.into_iter().chain(images));
+        let text = DraftPart::multipart("alternative", text.into_iter().chain(html));
+        let text = text.unwrap_or_else(|| {
+            DraftPart::new("text/plain".into(), PartContent::Text(String::new()))
+        });
         Ok(match files.is_empty() {
             true => text,
-            false => Piece::new(
+            false => DraftPart::new(
                 "multipart/mixed".into(),
-                Content::Parts([text].into_iter().chain(files).collect()),
+                PartContent::Parts([text].into_iter().chain(files).collect()),
             ),
         })
     }
 
-    fn piece(
+    fn parse_part(
         &mut self,
         part: &Value,
-        within: &str,
-        usual: &str,
+        property: &str,
+        default_type: &str,
         depth: usize,
-    ) -> Result<Piece, SetError> {
-        let invalid = |why: &str| SetError::invalid(within, why);
+    ) -> Result<DraftPart, SetError> {
+        let invalid = |reason: &str| SetError::invalid_property(property, reason);
         let part = part.as_object().ok_or_else(|| invalid("a part is an object"))?;
         self.parts += 1;
-        if self.parts >= Structure::MAX_PARTS / 2 {
+        if self.parts >= MessageStructure::MAX_PARTS / 2 {
             return Err(SetError::new("tooLarge", "too many parts"));
         }
-        let text = |name: &str, fits: fn(&str) -> bool| match part.get(name).unwrap_or(&Value::Null)
-        {
-            Value::Null => Ok(None),
-            Value::String(text) if fits(text) => Ok(Some(text.clone())),
-            _ => Err(invalid(&format!("{name} is not allowed so"))),
-        };
+        let text =
+            |name: &str, is_valid: fn(&str) -> bool| match part.get(name).unwrap_or(&Value::Null) {
+                Value::Null => Ok(None),
+                Value::String(text) if is_valid(text) => Ok(Some(text.clone())),
+                _ => Err(invalid(&format!("{name} is not allowed so"))),
+            };
         let is_type =
             |text: &str| text.split_once('/').is_some_and(|(a, b)| is_token(a) && is_token(b));
         let kind = text("type", is_type)?.map(|kind| kind.to_ascii_lowercase());
@@ -224,11 +256,12 @@ impl Reader<'_> {
             kind.as_ref().map_or(children.is_some(), |kind| kind.starts_with("multipart/"));
         let content = match (text("partId", |_| true)?, text("blobId", |_| true)?, children) {
             (None, None, Some(all)) if has_parts && depth < MAX_DEPTH && !all.is_empty() => {
-                let all = all.iter().map(|one| self.piece(one, within, "text/plain", depth + 1));
-                Content::Parts(all.collect::<Result<_, _>>()?)
+                let all =
+                    all.iter().map(|one| self.parse_part(one, property, "text/plain", depth + 1));
+                PartContent::Parts(all.collect::<Result<_, _>>()?)
             }
             (Some(id), None, None) if !has_parts && charset.is_none() => {
-                Content::Text(self.value(&id)?)
+                PartContent::Text(self.body_value(&id)?)
             }
             // A part that the client copied from another email still carries its `partId` from that
             // email.
@@ -236,7 +269,7 @@ impl Reader<'_> {
                 if !has_parts
                     && number.as_ref().is_none_or(|number| self.values[number].is_null()) =>
             {
-                Content::Blob(id)
+                PartContent::Blob(id)
             }
             _ => {
                 return Err(invalid(
@@ -244,27 +277,31 @@ impl Reader<'_> {
                 ));
             }
         };
-        let kind =
-            kind.unwrap_or_else(|| if has_parts { "multipart/mixed" } else { usual }.to_owned());
-        let mut piece = Piece { charset, ..Piece::new(kind, content) };
-        piece.name = text("name", |name| name.len() <= 1000)?.map(|name| write::one_line(&name));
-        piece.disposition = text("disposition", is_token)?.map(|how| how.to_ascii_lowercase());
-        piece.cid = text("cid", |cid| write::is_word(cid) && cid.len() < 900)?;
+        let kind = kind
+            .unwrap_or_else(|| if has_parts { "multipart/mixed" } else { default_type }.to_owned());
+        let mut parsed = DraftPart { charset, ..DraftPart::new(kind, content) };
+        parsed.name =
+            text("name", |name| name.len() <= 1000)?.map(|name| header_writer::single_line(&name));
+        parsed.disposition =
+            text("disposition", is_token)?.map(|disposition| disposition.to_ascii_lowercase());
+        parsed.cid = text("cid", |cid| header_writer::is_bracket_safe(cid) && cid.len() < 900)?;
         for (name, value) in part.iter().filter(|(_, value)| !value.is_null()) {
-            piece.add_field(name, value).map_err(|why| invalid(&format!("{name}: {why}")))?;
+            parsed
+                .add_field(name, value)
+                .map_err(|reason| invalid(&format!("{name}: {reason}")))?;
         }
-        Ok(piece)
+        Ok(parsed)
     }
 
-    fn value(&mut self, id: &str) -> Result<String, SetError> {
+    fn body_value(&mut self, id: &str) -> Result<String, SetError> {
         let value = &self.values[id];
-        let is_whole = value["isTruncated"] != true && value["isEncodingProblem"] != true;
-        let text = value["value"].as_str().filter(|_| is_whole);
+        let is_complete = value["isTruncated"] != true && value["isEncodingProblem"] != true;
+        let text = value["value"].as_str().filter(|_| is_complete);
         let text = text.ok_or_else(|| {
-            SetError::invalid("bodyValues", format!("{id} is missing or not whole"))
+            SetError::invalid_property("bodyValues", format!("{id} is missing or not whole"))
         })?;
-        self.room = self
-            .room
+        self.remaining_text = self
+            .remaining_text
             .checked_sub(text.len())
             .ok_or_else(|| SetError::new("tooLarge", "too much text"))?;
         Ok(text.to_owned())
@@ -276,30 +313,31 @@ fn is_token(text: &str) -> bool {
         && text.bytes().all(|c| c.is_ascii_alphanumeric() || b"!#$&^_.+-".contains(&c))
 }
 
-impl Piece {
-    fn new(kind: String, content: Content) -> Self {
+impl DraftPart {
+    fn new(kind: String, content: PartContent) -> Self {
         Self {
             kind,
             charset: None,
             name: None,
             disposition: None,
             cid: None,
-            fields: Fields::default(),
+            fields: HeaderFields::default(),
             content,
         }
     }
 
     /// Wraps several parts in a multipart. A single part is returned unchanged.
-    fn joined(subtype: &str, parts: impl Iterator<Item = Self>) -> Option<Self> {
+    fn multipart(subtype: &str, parts: impl Iterator<Item = Self>) -> Option<Self> {
         let mut parts: Vec<_> = parts.collect();
         match parts.len() {
             0 | 1 => parts.pop(),
-            _ => Some(Self::new(format!("multipart/{subtype}"), Content::Parts(parts))),
+            _ => Some(Self::new(format!("multipart/{subtype}"), PartContent::Parts(parts))),
         }
     }
 
     fn add_field(&mut self, property: &str, value: &Value) -> Result<(), &'static str> {
-        let raw = |field| Named { field, form: super::fields::Form::Raw, all: false };
+        let raw =
+            |field| HeaderProperty { field, form: super::headers::HeaderForm::Raw, all: false };
         match property {
             "partId" | "blobId" | "subParts" | "size" | "type" | "charset" | "name"
             | "disposition" => Ok(()),
@@ -315,46 +353,52 @@ impl Piece {
                 self.fields.add(raw("Content-Language"), &tags.into())
             }
             "location" => {
-                let place =
-                    value.as_str().filter(|place| write::is_word(place)).ok_or("it is no URI")?;
-                self.fields.add(raw("Content-Location"), &format!(" {place}").into())
+                let uri = value
+                    .as_str()
+                    .filter(|uri| header_writer::is_bracket_safe(uri))
+                    .ok_or("it is no URI")?;
+                self.fields.add(raw("Content-Location"), &format!(" {uri}").into())
             }
             _ => {
-                let named = Named::read(property).ok_or("it cannot be set")?;
-                match named.field.to_ascii_lowercase().as_str() {
+                let header_property = HeaderProperty::parse(property).ok_or("it cannot be set")?;
+                match header_property.field.to_ascii_lowercase().as_str() {
                     "content-type" | "content-transfer-encoding" => Err("the server writes it"),
                     "content-disposition" if self.disposition.is_some() => {
                         Err("the field is given twice")
                     }
-                    _ => self.fields.add(named, value),
+                    _ => self.fields.add(header_property, value),
                 }
             }
         }
     }
 
-    fn write(&self, out: &mut Vec<u8>, blobs: &BTreeMap<String, Bytes>, mark: &str, depth: usize) {
+    fn write(
+        &self,
+        out: &mut Vec<u8>,
+        blobs: &BTreeMap<String, Bytes>,
+        boundary_prefix: &str,
+        depth: usize,
+    ) {
         let mut kind = ContentType::new(self.kind.as_str());
-        let boundary = format!("{mark}_{depth:02}");
+        let boundary = format!("{boundary_prefix}_{depth:02}");
         let (encoding, body) = match &self.content {
-            Content::Parts(parts) => {
+            PartContent::Parts(parts) => {
                 kind = kind.attribute("boundary", boundary.as_str());
                 if let Some(first) = parts.first().filter(|_| self.kind == "multipart/related") {
                     kind = kind.attribute("type", first.kind.as_str());
                 }
                 (None, Vec::new())
             }
-            Content::Text(text) => {
+            PartContent::Text(text) => {
                 kind = kind.attribute("charset", "utf-8");
-                encoded_text(text)
+                encode_text(text)
             }
-            Content::Blob(id) => {
+            PartContent::Blob(id) => {
                 let bytes = blobs.get(id).map_or(&[][..], |bytes| bytes);
                 // An attached message is not encoded (RFC 2046 §5.2.1), unless it contains NUL
                 // bytes or overlong lines.
-                match self.kind.starts_with("message/") && can_travel(bytes) {
-                    true => {
-                        (Some(if bytes.is_ascii() { "7bit" } else { "8bit" }), with_crlf(bytes))
-                    }
+                match self.kind.starts_with("message/") && is_transport_safe(bytes) {
+                    true => (Some(if bytes.is_ascii() { "7bit" } else { "8bit" }), to_crlf(bytes)),
                     false => (
                         Some("base64"),
                         Base64Encoder::new().wrap_lines().encode(bytes).unwrap_or_default(),
@@ -367,16 +411,17 @@ impl Piece {
         }
         out.extend(b"Content-Type: ");
         kind.write_header(out, 14);
-        if let Some(how) = self
+        if let Some(disposition) = self
             .disposition
             .as_deref()
             .filter(|_| !self.fields.names.contains("content-disposition"))
         {
-            let mut how = ContentType::new(how);
-            how.attributes
+            let mut disposition = ContentType::new(disposition);
+            disposition
+                .attributes
                 .extend(self.name.as_deref().map(|name| ("filename".into(), name.into())));
             out.extend(b"Content-Disposition: ");
-            how.write_header(out, 21);
+            disposition.write_header(out, 21);
         }
         out.extend(self.fields.text.bytes());
         if let Some(encoding) = encoding {
@@ -384,10 +429,10 @@ impl Piece {
         }
         out.extend(b"\r\n");
         out.extend(body);
-        if let Content::Parts(parts) = &self.content {
+        if let PartContent::Parts(parts) = &self.content {
             for part in parts {
                 out.extend(format!("--{boundary}\r\n").bytes());
-                part.write(out, blobs, mark, depth + 1);
+                part.write(out, blobs, boundary_prefix, depth + 1);
                 out.extend(b"\r\n");
             }
             out.extend(format!("--{boundary}--\r\n").bytes());
@@ -395,21 +440,21 @@ impl Piece {
     }
 }
 
-fn encoded_text(text: &str) -> (Option<&'static str>, Vec<u8>) {
-    let bytes = with_crlf(text.replace('\0', "").as_bytes());
-    if bytes.is_ascii() && can_travel(&bytes) {
+fn encode_text(text: &str) -> (Option<&'static str>, Vec<u8>) {
+    let bytes = to_crlf(text.replace('\0', "").as_bytes());
+    if bytes.is_ascii() && is_transport_safe(&bytes) {
         return (Some("7bit"), bytes);
     }
     let encoded = QuotedPrintableEncoder::new().preserve_line_breaks().encode(&bytes);
     (Some("quoted-printable"), encoded.unwrap_or_default())
 }
 
-fn can_travel(bytes: &[u8]) -> bool {
-    !bytes.contains(&0) && bytes.split(|byte| *byte == b'\n').all(|line| line.len() <= MAX_LINE)
+fn is_transport_safe(bytes: &[u8]) -> bool {
+    !bytes.contains(&0) && bytes.split(|byte| *byte == b'\n').all(|line| line.len() <= MAX_LINE_LEN)
 }
 
 /// Converts all line endings to CRLF.
-pub(crate) fn with_crlf(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn to_crlf(bytes: &[u8]) -> Vec<u8> {
     let (mut out, mut last) = (Vec::with_capacity(bytes.len()), 0);
     for &byte in bytes {
         match byte {

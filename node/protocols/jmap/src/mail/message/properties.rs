@@ -5,28 +5,28 @@ use std::{
     collections::BTreeSet,
 };
 
-use posthouse_filter::noted::{Rating, Trust};
+use posthouse_filter::verdict_header::{SenderTrust, StoredVerdict};
 use posthouse_groupware::Calendar;
-use posthouse_mime::{Header, MailEnvelope, Part};
+use posthouse_mime::{BodyPart, Header, MailEnvelope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Leaf, Letter, content_id,
-    fields::{self, Named},
-    letter::Lists,
+    LeafPart, ParsedMessage, content_id,
+    headers::{self, HeaderProperty},
     media_type,
+    parsed::PartLists,
 };
 use crate::{
-    codec::{MethodError, Object, arguments, limits},
-    mail::view::{self, Place, Survey},
+    codec::{MethodError, Object, limits, parse_arguments},
+    mail::view::{self, ImageReferences, MessageLocation},
 };
 
 /// The metadata properties, which the store maintains.
-pub(crate) const STORED: [&str; 7] =
+pub(crate) const METADATA_PROPERTIES: [&str; 7] =
     ["id", "blobId", "threadId", "mailboxIds", "keywords", "size", "receivedAt"];
 /// The properties that the store caches for message lists.
-const LISTED: [&str; 10] = [
+const SUMMARY_PROPERTIES: [&str; 10] = [
     "messageId",
     "inReplyTo",
     "from",
@@ -39,9 +39,9 @@ const LISTED: [&str; 10] = [
     "preview",
 ];
 /// The remaining properties that are returned by default.
-const USUAL: [&str; 7] =
+const OTHER_DEFAULT_PROPERTIES: [&str; 7] =
     ["references", "sender", "replyTo", "bodyValues", "textBody", "htmlBody", "attachments"];
-const OTHERS: [&str; 8] = [
+const OPTIONAL_PROPERTIES: [&str; 8] = [
     "headers",
     "bodyStructure",
     "trust",
@@ -51,7 +51,7 @@ const OTHERS: [&str; 8] = [
     "files",
     "quotedHtml",
 ];
-const OF_PARTS: [&str; 10] = [
+const DEFAULT_BODY_PROPERTIES: [&str; 10] = [
     "partId",
     "blobId",
     "size",
@@ -64,12 +64,12 @@ const OF_PARTS: [&str; 10] = [
     "location",
 ];
 /// The maximum size in bytes of a calendar part that is parsed for an invitation.
-const MAX_INVITATION: usize = 1 << 20;
+const MAX_INVITATION_SIZE: usize = 1 << 20;
 
 /// The arguments of `Email/get` and `Email/parse` that select properties and body values.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct Wishes {
+pub(crate) struct EmailGetOptions {
     properties: Option<Vec<String>>,
     body_properties: Option<Vec<String>>,
     fetch_text_body_values: Option<bool>,
@@ -79,121 +79,135 @@ pub(crate) struct Wishes {
     max_body_value_bytes: Option<usize>,
 }
 
-impl Wishes {
+impl EmailGetOptions {
     /// Parses and validates the arguments. If `with_metadata` is set, the default properties
     /// include [`METADATA_PROPERTIES`].
-    pub(crate) fn read(all: &Object, stored: bool) -> Result<Self, MethodError> {
-        let mut wishes: Self = arguments(all)?;
+    pub(crate) fn parse(arguments: &Object, with_metadata: bool) -> Result<Self, MethodError> {
+        let mut options: Self = parse_arguments(arguments)?;
         let owned = |name: &&str| (*name).to_owned();
-        let usual = STORED.iter().filter(|_| stored).chain(&LISTED).chain(&USUAL);
-        let properties = wishes.properties.get_or_insert_with(|| usual.map(owned).collect());
-        let of_parts =
-            wishes.body_properties.get_or_insert_with(|| OF_PARTS.iter().map(owned).collect());
-        if properties.len().max(of_parts.len()) > limits::PROPERTIES {
+        let defaults = METADATA_PROPERTIES
+            .iter()
+            .filter(|_| with_metadata)
+            .chain(&SUMMARY_PROPERTIES)
+            .chain(&OTHER_DEFAULT_PROPERTIES);
+        let properties = options.properties.get_or_insert_with(|| defaults.map(owned).collect());
+        let body_properties = options
+            .body_properties
+            .get_or_insert_with(|| DEFAULT_BODY_PROPERTIES.iter().map(owned).collect());
+        if properties.len().max(body_properties.len()) > limits::MAX_PROPERTIES {
             return Err(MethodError::new("requestTooLarge", "too many properties"));
         }
-        let lists: [&[&str]; 4] = [&STORED, &LISTED, &USUAL, &OTHERS];
+        let lists: [&[&str]; 4] = [
+            &METADATA_PROPERTIES,
+            &SUMMARY_PROPERTIES,
+            &OTHER_DEFAULT_PROPERTIES,
+            &OPTIONAL_PROPERTIES,
+        ];
         let unknown = properties
             .iter()
             .filter(|name| !lists.iter().any(|list| list.contains(&name.as_str())));
-        let is_of_parts =
-            |name: &str| OF_PARTS.contains(&name) || matches!(name, "headers" | "subParts");
-        let mut unknown = unknown.chain(of_parts.iter().filter(|name| !is_of_parts(name)));
-        if let Some(other) = unknown.find(|name| Named::read(name).is_none()) {
-            return Err(MethodError::invalid(format!("there is no property {other}")));
+        let is_body_property = |name: &str| {
+            DEFAULT_BODY_PROPERTIES.contains(&name) || matches!(name, "headers" | "subParts")
+        };
+        let mut unknown =
+            unknown.chain(body_properties.iter().filter(|name| !is_body_property(name)));
+        if let Some(other) = unknown.find(|name| HeaderProperty::parse(name).is_none()) {
+            return Err(MethodError::invalid_arguments(format!("there is no property {other}")));
         }
-        for list in [properties, of_parts] {
+        for list in [properties, body_properties] {
             list.sort();
             list.dedup();
         }
-        Ok(wishes)
+        Ok(options)
     }
 
-    pub(crate) fn only(property: &str) -> Self {
-        let of_parts = OF_PARTS.map(str::to_owned).into();
+    pub(crate) fn for_property(property: &str) -> Self {
+        let body_properties = DEFAULT_BODY_PROPERTIES.map(str::to_owned).into();
         Self {
             properties: Some(vec![property.to_owned()]),
-            body_properties: Some(of_parts),
+            body_properties: Some(body_properties),
             ..Self::default()
         }
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn property_names(&self) -> impl Iterator<Item = &str> {
         self.properties.iter().flatten().map(String::as_str)
     }
 
     pub(crate) fn needs_structure(&self) -> bool {
-        self.names().any(|name| !STORED.contains(&name))
+        self.property_names().any(|name| !METADATA_PROPERTIES.contains(&name))
     }
 
     pub(crate) fn needs_bytes(&self) -> bool {
-        self.names().any(|name| !STORED.contains(&name) && !LISTED.contains(&name))
+        self.property_names()
+            .any(|name| !METADATA_PROPERTIES.contains(&name) && !SUMMARY_PROPERTIES.contains(&name))
     }
 }
 
 /// Returns a property that is available from the stored envelope.
-pub(crate) fn of_envelope(envelope: &MailEnvelope, property: &str) -> Option<Value> {
-    let people = |list: &[_]| if list.is_empty() { Value::Null } else { fields::flat(list) };
-    let ids = |text: &Option<String>| text.as_deref().map_or(Value::Null, fields::message_ids);
+pub(crate) fn envelope_property(envelope: &MailEnvelope, property: &str) -> Option<Value> {
+    let addresses =
+        |list: &[_]| if list.is_empty() { Value::Null } else { headers::address_list(list) };
+    let ids = |text: &Option<String>| text.as_deref().map_or(Value::Null, headers::message_ids);
     Some(match property {
         "messageId" => ids(&envelope.message_id),
         "inReplyTo" => ids(&envelope.in_reply_to),
-        "from" => people(&envelope.from),
-        "to" => people(&envelope.to),
-        "cc" => people(&envelope.cc),
-        "bcc" => people(&envelope.bcc),
-        "subject" => json!(envelope.subject.as_deref().map(fields::text)),
-        "sentAt" => json!(envelope.date.as_deref().and_then(fields::date)),
+        "from" => addresses(&envelope.from),
+        "to" => addresses(&envelope.to),
+        "cc" => addresses(&envelope.cc),
+        "bcc" => addresses(&envelope.bcc),
+        "subject" => json!(envelope.subject.as_deref().map(headers::decode_text)),
+        "sentAt" => json!(envelope.date.as_deref().and_then(headers::parse_date)),
         _ => return None,
     })
 }
 
 /// The approximate number of bytes that may still be added to a response. The limit is needed
 /// because a few properties can request the same data many times.
-pub(crate) struct Room(Cell<Option<usize>>);
+pub(crate) struct ResponseBudget(Cell<Option<usize>>);
 
-impl Default for Room {
+impl Default for ResponseBudget {
     fn default() -> Self {
-        Self(Cell::new(Some(limits::ANSWERS)))
+        Self(Cell::new(Some(limits::MAX_RESPONSE_SIZE)))
     }
 }
 
-impl Room {
-    pub(crate) fn take(&self, bytes: usize) -> Result<(), MethodError> {
+impl ResponseBudget {
+    pub(crate) fn consume(&self, bytes: usize) -> Result<(), MethodError> {
         self.0.set(self.0.get().and_then(|left| left.checked_sub(bytes)));
         let error = || MethodError::new("requestTooLarge", "the answer is too large: ask for less");
         self.0.get().map(drop).ok_or_else(error)
     }
 }
 
-type Told = Result<Value, MethodError>;
+type PropertyResult = Result<Value, MethodError>;
 
 /// Computes the requested properties of one message.
-pub(crate) struct Teller<'a> {
-    letter: &'a Letter,
-    place: &'a Place,
-    wishes: &'a Wishes,
-    room: &'a Room,
-    lists: Lists<'a>,
+pub(crate) struct EmailPropertyBuilder<'a> {
+    message: &'a ParsedMessage,
+    location: &'a MessageLocation,
+    options: &'a EmailGetOptions,
+    budget: &'a ResponseBudget,
+    lists: PartLists<'a>,
     sizes: Vec<OnceCell<usize>>,
-    survey: OnceCell<Survey>,
+    image_references: OnceCell<ImageReferences>,
 }
 
-impl<'a> Teller<'a> {
+impl<'a> EmailPropertyBuilder<'a> {
     pub(crate) fn new(
-        letter: &'a Letter,
-        place: &'a Place,
-        wishes: &'a Wishes,
-        room: &'a Room,
+        message: &'a ParsedMessage,
+        location: &'a MessageLocation,
+        options: &'a EmailGetOptions,
+        budget: &'a ResponseBudget,
     ) -> Self {
-        let lists = letter.lists();
+        let lists = message.part_lists();
         let sizes = vec![OnceCell::new(); lists.all.len()];
-        Self { letter, place, wishes, room, lists, sizes, survey: OnceCell::new() }
+        Self { message, location, options, budget, lists, sizes, image_references: OnceCell::new() }
     }
 
     /// Adds the requested properties that `record` does not have yet.
-    pub(crate) fn complete(&self, record: &mut Object) -> Result<(), MethodError> {
-        for name in self.wishes.names() {
+    pub(crate) fn add_properties(&self, record: &mut Object) -> Result<(), MethodError> {
+        for name in self.options.property_names() {
             if !record.contains_key(name) {
                 record.insert(name.to_owned(), self.property(name)?);
             }
@@ -201,115 +215,125 @@ impl<'a> Teller<'a> {
         Ok(())
     }
 
-    fn property(&self, name: &str) -> Told {
-        let (root, lists) = (&self.letter.structure.root, &self.lists);
-        let header = self.letter.header(root);
-        if let Some(value) = of_envelope(&self.letter.structure.envelope, name) {
+    fn property(&self, name: &str) -> PropertyResult {
+        let (root, lists) = (&self.message.structure.root, &self.lists);
+        let header = self.message.header(root);
+        if let Some(value) = envelope_property(&self.message.structure.envelope, name) {
             return Ok(value);
         }
         Ok(match name {
-            "blobId" => json!(self.place.blob),
-            "size" => json!(self.letter.bytes.len()),
-            "bodyStructure" => self.tree(root, &mut 0)?,
-            "bodyValues" => self.values()?,
-            "textBody" => self.list(&lists.text)?,
-            "htmlBody" => self.list(&lists.html)?,
-            "attachments" => self.list(&lists.attachments)?,
-            "files" => self.list(&self.files())?,
+            "blobId" => json!(self.location.blob),
+            "size" => json!(self.message.bytes.len()),
+            "bodyStructure" => self.body_structure(root, &mut 0)?,
+            "bodyValues" => self.body_values()?,
+            "textBody" => self.body_parts(&lists.text)?,
+            "htmlBody" => self.body_parts(&lists.html)?,
+            "attachments" => self.body_parts(&lists.attachments)?,
+            "files" => self.body_parts(&self.files())?,
             "hasAttachment" => json!(!self.files().is_empty()),
-            "preview" => json!(view::words(self.letter).chars().take(256).collect::<String>()),
-            "trust" => trust(&header),
-            "rating" => Rating::of(&header).map_or(Value::Null, |found| rating(&found)),
+            "preview" => {
+                json!(view::single_line_text(self.message).chars().take(256).collect::<String>())
+            }
+            "trust" => sender_trust(&header),
+            "rating" => {
+                StoredVerdict::from_header(&header).map_or(Value::Null, |found| spam_score(&found))
+            }
             "invitation" => self.invitation().unwrap_or_default(),
-            "remotePictures" if self.survey().remote.is_empty() => json!("none"),
-            "remotePictures" if self.place.allows_remote => json!("blocked"),
+            "remotePictures" if self.image_references().remote.is_empty() => json!("none"),
+            "remotePictures" if self.location.allows_remote_images => json!("blocked"),
             "remotePictures" => json!("forbidden"),
             "quotedHtml" => {
-                let html = view::quoted(self.letter, self.place);
-                self.room.take(html.len())?;
+                let html = view::quoted_html(self.message, self.location);
+                self.budget.consume(html.len())?;
                 html.into()
             }
-            _ => self.of_header(&header, name, Named::of_email(name))?,
+            _ => self.header_property(&header, name, HeaderProperty::from_email_property(name))?,
         })
     }
 
-    fn of_header(&self, header: &Header<'_>, name: &str, named: Option<Named<'_>>) -> Told {
-        self.room.take(header.bytes().len() / if named.is_some() { 4 } else { 1 })?;
-        let one = |field| json!({ "value": fields::raw(&field), "name": field.name });
-        Ok(match named {
-            Some(named) => named.value(header),
+    fn header_property(
+        &self,
+        header: &Header<'_>,
+        name: &str,
+        parsed: Option<HeaderProperty<'_>>,
+    ) -> PropertyResult {
+        self.budget.consume(header.bytes().len() / if parsed.is_some() { 4 } else { 1 })?;
+        let one = |field| json!({ "value": headers::raw_value(&field), "name": field.name });
+        Ok(match parsed {
+            Some(parsed) => parsed.value(header),
             None if name == "headers" => header.fields().take(10_000).map(one).collect(),
             None => Value::Null,
         })
     }
 
-    fn survey(&self) -> &Survey {
-        self.survey.get_or_init(|| view::survey(self.letter))
+    fn image_references(&self) -> &ImageReferences {
+        self.image_references.get_or_init(|| view::find_image_references(self.message))
     }
 
     /// Returns the parts that users regard as attachments. These include photos between paragraphs,
     /// which users expect to be able to save.
-    fn files(&self) -> Vec<Leaf<'a>> {
-        let between = self.lists.html.iter().filter(|leaf| leaf.part.kind != "text");
+    fn files(&self) -> Vec<LeafPart<'a>> {
+        let inline_media = self.lists.html.iter().filter(|leaf| leaf.part.kind != "text");
         let numbers: BTreeSet<_> =
-            self.lists.attachments.iter().chain(between).map(|leaf| leaf.number).collect();
+            self.lists.attachments.iter().chain(inline_media).map(|leaf| leaf.number).collect();
         // Invitations often contain the event twice: as an alternative body part and as an attached
         // file.
-        let is_ics = |leaf: &Leaf<'_>| leaf.part.file_name().is_some() && is_calendar(leaf);
+        let is_ics = |leaf: &LeafPart<'_>| leaf.part.file_name().is_some() && is_calendar(leaf);
         let has_ics = self.lists.all.iter().any(is_ics);
-        let is_file = |leaf: &Leaf<'_>| {
-            let is_twice = has_ics && is_calendar(leaf) && !is_ics(leaf);
-            !is_twice
+        let is_file = |leaf: &LeafPart<'_>| {
+            let is_duplicate = has_ics && is_calendar(leaf) && !is_ics(leaf);
+            !is_duplicate
                 && numbers.contains(&leaf.number)
-                && !self.survey().named.contains(&leaf.number)
+                && !self.image_references().parts.contains(&leaf.number)
         };
         self.lists.all.iter().copied().filter(is_file).collect()
     }
 
     fn invitation(&self) -> Option<Value> {
         let leaf = self.lists.all.iter().find(|leaf| is_calendar(leaf))?;
-        let text = Some(self.letter.text(leaf.part)).filter(|text| text.len() <= MAX_INVITATION)?;
+        let text =
+            Some(self.message.text(leaf.part)).filter(|text| text.len() <= MAX_INVITATION_SIZE)?;
         let calendar = Calendar::parse(text.as_bytes()).ok()?;
-        let method = calendar.whole().text("METHOD").map(|method| method.into_owned());
+        let method = calendar.root().text("METHOD").map(|method| method.into_owned());
         let method =
             method.or_else(|| leaf.part.param("method")).map(|method| method.to_uppercase());
         Some(
-            json!({ "uid": calendar.uid()?, "method": method, "blobId": self.place.blob_of(leaf.number) }),
+            json!({ "uid": calendar.uid()?, "method": method, "blobId": self.location.part_blob_id(leaf.number) }),
         )
     }
 
-    fn list(&self, leaves: &[Leaf<'_>]) -> Told {
+    fn body_parts(&self, leaves: &[LeafPart<'_>]) -> PropertyResult {
         leaves
             .iter()
-            .map(|leaf| self.part(leaf.part, Some(leaf.number)).map(Value::Object))
+            .map(|leaf| self.body_part(leaf.part, Some(leaf.number)).map(Value::Object))
             .collect()
     }
 
     /// Returns the `bodyStructure` of a part. `count` is the number of leaf parts that precede it.
-    fn tree(&self, part: &Part, count: &mut usize) -> Told {
+    fn body_structure(&self, part: &BodyPart, count: &mut usize) -> PropertyResult {
         if part.children.is_empty() {
             *count += 1;
-            return self.part(part, Some(*count)).map(Value::Object);
+            return self.body_part(part, Some(*count)).map(Value::Object);
         }
-        let mut told = self.part(part, None)?;
-        let children = part.children.iter().map(|child| self.tree(child, count));
-        told.insert("subParts".to_owned(), children.collect::<Told>()?);
-        Ok(told.into())
+        let mut object = self.body_part(part, None)?;
+        let children = part.children.iter().map(|child| self.body_structure(child, count));
+        object.insert("subParts".to_owned(), children.collect::<PropertyResult>()?);
+        Ok(object.into())
     }
 
-    fn part(&self, part: &Part, number: Option<usize>) -> Result<Object, MethodError> {
-        let mut told = Object::new();
-        for name in self.wishes.body_properties.iter().flatten() {
-            self.room.take(64 + name.len())?;
+    fn body_part(&self, part: &BodyPart, number: Option<usize>) -> Result<Object, MethodError> {
+        let mut object = Object::new();
+        for name in self.options.body_properties.iter().flatten() {
+            self.budget.consume(64 + name.len())?;
             let size =
-                |size: &OnceCell<usize>| *size.get_or_init(|| self.letter.content(part).len());
+                |size: &OnceCell<usize>| *size.get_or_init(|| self.message.content(part).len());
             let value = match name.as_str() {
                 "partId" => json!(number.map(|number| number.to_string())),
-                "blobId" => json!(number.map(|number| self.place.blob_of(number))),
+                "blobId" => json!(number.map(|number| self.location.part_blob_id(number))),
                 "size" => {
                     json!(number.and_then(|number| self.sizes.get(number - 1)).map_or(0, size))
                 }
-                "name" => json!(part.file_name().map(|name| fields::text(&name))),
+                "name" => json!(part.file_name().map(|name| headers::decode_text(&name))),
                 "type" => json!(media_type(part)),
                 "charset" => {
                     json!(
@@ -317,89 +341,97 @@ impl<'a> Teller<'a> {
                             .or_else(|| (part.kind == "text").then(|| "us-ascii".into()))
                     )
                 }
-                "disposition" => json!(part.disposition.as_ref().map(|(how, _)| how)),
+                "disposition" => {
+                    json!(part.disposition.as_ref().map(|(disposition, _)| disposition))
+                }
                 "cid" => json!(content_id(part)),
                 "language" => json!(Some(&part.language).filter(|all| !all.is_empty())),
                 "location" => json!(part.location),
                 "subParts" => Value::Null,
-                _ => self.of_header(&self.letter.header(part), name, Named::read(name))?,
+                _ => self.header_property(
+                    &self.message.header(part),
+                    name,
+                    HeaderProperty::parse(name),
+                )?,
             };
-            told.insert(name.clone(), value);
+            object.insert(name.clone(), value);
         }
-        Ok(told)
+        Ok(object)
     }
 
-    fn values(&self) -> Told {
-        let (wishes, lists) = (self.wishes, &self.lists);
-        let asked = [
-            (wishes.fetch_text_body_values, &lists.text),
-            (wishes.fetch_html_body_values, &lists.html),
-            (wishes.fetch_all_body_values, &lists.all),
+    fn body_values(&self) -> PropertyResult {
+        let (options, lists) = (self.options, &self.lists);
+        let requested = [
+            (options.fetch_text_body_values, &lists.text),
+            (options.fetch_html_body_values, &lists.html),
+            (options.fetch_all_body_values, &lists.all),
         ];
         let leaves =
-            asked.into_iter().filter(|(is, _)| *is == Some(true)).flat_map(|(_, list)| list);
+            requested.into_iter().filter(|(is, _)| *is == Some(true)).flat_map(|(_, list)| list);
         let mut values = Object::new();
-        for Leaf { number, part } in leaves.filter(|leaf| leaf.part.kind == "text") {
+        for LeafPart { number, part } in leaves.filter(|leaf| leaf.part.kind == "text") {
             if values.contains_key(&number.to_string()) {
                 continue;
             }
-            let text = self.letter.text(part);
-            let most = wishes.max_body_value_bytes.filter(|most| *most > 0).unwrap_or(usize::MAX);
-            let mut value = &text[..text.floor_char_boundary(most)];
-            let is_cut = value.len() < text.len();
+            let text = self.message.text(part);
+            let max = options.max_body_value_bytes.filter(|max| *max > 0).unwrap_or(usize::MAX);
+            let mut value = &text[..text.floor_char_boundary(max)];
+            let is_truncated = value.len() < text.len();
             // HTML is not truncated inside a tag.
-            if let Some(open) = value.rfind(['<', '>']).filter(|_| is_cut && part.subtype == "html")
+            if let Some(open) =
+                value.rfind(['<', '>']).filter(|_| is_truncated && part.subtype == "html")
             {
                 value = if value[open..].starts_with('<') { &value[..open] } else { value };
             }
-            self.room.take(value.len())?;
-            let told = json!({ "value": value, "isEncodingProblem": self.is_garbled(part, &text), "isTruncated": is_cut });
-            values.insert(number.to_string(), told);
+            self.budget.consume(value.len())?;
+            let object = json!({ "value": value, "isEncodingProblem": self.has_encoding_problem(part, &text), "isTruncated": is_truncated });
+            values.insert(number.to_string(), object);
         }
         Ok(values.into())
     }
 
     /// Returns whether the charset or transfer encoding is unknown or invalid, so that the decoded
     /// text is a guess.
-    fn is_garbled(&self, part: &Part, text: &str) -> bool {
+    fn has_encoding_problem(&self, part: &BodyPart, text: &str) -> bool {
         let known = ["7bit", "8bit", "binary", "base64", "quoted-printable"];
         let charset =
             part.param("charset").unwrap_or_else(|| "us-ascii".into()).to_ascii_lowercase();
-        let fits = match charset.as_str() {
+        let is_decodable = match charset.as_str() {
             "us-ascii" | "utf-8" | "utf8" => {
-                text.is_ascii() || std::str::from_utf8(&self.letter.content(part)).is_ok()
+                text.is_ascii() || std::str::from_utf8(&self.message.content(part)).is_ok()
             }
             other => {
                 mail_parser::decoders::charsets::map::charset_decoder(other.as_bytes()).is_some()
             }
         };
-        !fits || !known.contains(&part.encoding.as_str())
+        !is_decodable || !known.contains(&part.encoding.as_str())
     }
 }
 
-fn is_calendar(leaf: &Leaf<'_>) -> bool {
+fn is_calendar(leaf: &LeafPart<'_>) -> bool {
     matches!(&*media_type(leaf.part), "text/calendar" | "application/ics")
 }
 
-fn trust(header: &Header<'_>) -> Value {
-    let (sender, domain) = match Trust::of(header) {
-        Trust::Proven(domain) => ("proven", Some(domain)),
-        Trust::Failed => ("failed", None),
-        Trust::Unproven => ("unproven", None),
-        Trust::Unchecked => ("unchecked", None),
+fn sender_trust(header: &Header<'_>) -> Value {
+    let (sender, domain) = match SenderTrust::from_header(header) {
+        SenderTrust::Authenticated(domain) => ("proven", Some(domain)),
+        SenderTrust::Failed => ("failed", None),
+        SenderTrust::Unauthenticated => ("unproven", None),
+        SenderTrust::Unchecked => ("unchecked", None),
     };
-    let is_named = Rating::of(header).is_some_and(|rating| rating.holds("named-like-colleague"));
-    json!({ "sender": sender, "domain": domain, "isNamedLikeColleague": is_named })
+    let is_impersonation = StoredVerdict::from_header(header)
+        .is_some_and(|verdict| verdict.has_hit("named-like-colleague"));
+    json!({ "sender": sender, "domain": domain, "isNamedLikeColleague": is_impersonation })
 }
 
-fn rating(rating: &Rating) -> Value {
+fn spam_score(verdict: &StoredVerdict) -> Value {
     let points = |tenths: i32| f64::from(tenths) / 10.0;
-    let reasons = rating.reasons.iter();
+    let reasons = verdict.reasons.iter();
     let reasons: Value = reasons
         .map(|one| json!({ "name": one.name, "points": points(one.points), "text": one.text }))
         .collect();
     json!({
-        "isJunk": rating.is_junk, "points": points(rating.points), "reasons": reasons,
-        "by": rating.by.cause(), "name": rating.name(), "text": rating.sentence(),
+        "isJunk": verdict.is_junk, "points": points(verdict.points), "reasons": reasons,
+        "by": verdict.decided_by.cause(), "name": verdict.name(), "text": verdict.explanation(),
     })
 }

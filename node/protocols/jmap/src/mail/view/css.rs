@@ -5,7 +5,7 @@
 //! could hide a function name.
 
 /// The CSS functions that load no resources. The empty name stands for a plain parenthesis.
-const FUNCTIONS: [&str; 44] = [
+const ALLOWED_FUNCTIONS: [&str; 44] = [
     "",
     "and",
     "or",
@@ -54,53 +54,53 @@ const FUNCTIONS: [&str; 44] = [
 
 /// Transformations that are applied in addition to sanitising.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Manner {
+pub(super) struct CssOptions {
     /// Whether rules for the dark colour scheme apply.
     pub(super) is_dark: bool,
-    pub(super) without_colours: bool,
+    pub(super) strip_colours: bool,
     /// Whether positioning properties are removed, so that all elements stay in the normal flow.
-    pub(super) in_place: bool,
+    pub(super) strip_positioning: bool,
 }
 
 /// Sanitises a style sheet or a style attribute. `resolve_image` returns the replacement for a URL,
 /// which must consist of characters that need no quoting.
-pub(super) fn cleaned(
+pub(super) fn sanitise(
     css: &str,
-    manner: Manner,
-    picture: &mut dyn FnMut(&str) -> Option<String>,
+    options: CssOptions,
+    resolve_image: &mut dyn FnMut(&str) -> Option<String>,
 ) -> String {
-    let plain = without_rules(&unescaped(css));
+    let plain = strip_external_rules(&normalise(css));
     let (mut out, mut rest) = (String::with_capacity(plain.len()), plain.as_str());
-    while let Some((before, behind)) = rest.split_once('(') {
+    while let Some((before, after)) = rest.split_once('(') {
         out += before;
-        rest = behind;
+        rest = after;
         let name =
             out.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "-_".contains(c)).len();
         if out[name..].eq_ignore_ascii_case("url") {
-            let (address, behind) = rest.split_once(')').unwrap_or((rest, ""));
+            let (url, after) = rest.split_once(')').unwrap_or((rest, ""));
             out.truncate(name);
-            out += &picture(address.trim().trim_matches(['"', '\'']))
-                .map_or_else(|| "none ".into(), |own| format!("url({own})"));
-            rest = behind;
-        } else if FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(&out[name..])) {
+            out += &resolve_image(url.trim().trim_matches(['"', '\'']))
+                .map_or_else(|| "none ".into(), |resolved| format!("url({resolved})"));
+            rest = after;
+        } else if ALLOWED_FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(&out[name..])) {
             out.push('(');
         } else {
             out += " (";
         }
     }
     out += rest;
-    out.split_inclusive([';', '{', '}']).map(|piece| declared(piece, manner)).collect()
+    out.split_inclusive([';', '{', '}']).map(|piece| filter_declaration(piece, options)).collect()
 }
 
 /// Removes comments, `<`, and escapes of characters that could be part of a function name.
-fn unescaped(css: &str) -> String {
+fn normalise(css: &str) -> String {
     let css = css.replace("<!--", " ").replace("-->", " ");
     let (mut out, mut rest) = (String::with_capacity(css.len()), css.as_str());
     while let Some(c) = rest.chars().next() {
         rest = &rest[c.len_utf8()..];
         match c {
             '/' if rest.starts_with('*') => {
-                rest = rest[1..].split_once("*/").map_or("", |(_, behind)| behind);
+                rest = rest[1..].split_once("*/").map_or("", |(_, after)| after);
                 out.push(' ');
             }
             '\\' if rest.starts_with([':', '/', '.', '%', '[', ']', '#', '!', ',']) => {
@@ -125,24 +125,26 @@ fn unescaped(css: &str) -> String {
 
 /// Removes `@import` and `@font-face` rules. The Content Security Policy would block them, and the
 /// browser would report the violation.
-fn without_rules(css: &str) -> String {
+fn strip_external_rules(css: &str) -> String {
     let lower = css.to_ascii_lowercase();
     let (mut out, mut at) = (String::with_capacity(css.len()), 0);
     while let Some(found) = lower[at..].find('@') {
         out += &css[at..at + found];
         at += found;
         let rest = &lower[at..];
-        let behind = |from: usize, end: char| {
+        let index_after = |from: usize, end: char| {
             rest[from..].find(end).map_or(rest.len(), |end| from + end + 1)
         };
         let length = match () {
-            () if rest.starts_with("@font-face") => behind(0, '}'),
+            () if rest.starts_with("@font-face") => index_after(0, '}'),
             () if rest.starts_with("@import") => {
                 // Font URLs contain semicolons.
                 let open = rest.find([';', '(', '"', '\'']).unwrap_or(0);
                 match rest.as_bytes()[open] {
-                    b'(' => behind(behind(open, ')'), ';'),
-                    quote @ (b'"' | b'\'') => behind(behind(open + 1, char::from(quote)), ';'),
+                    b'(' => index_after(index_after(open, ')'), ';'),
+                    quote @ (b'"' | b'\'') => {
+                        index_after(index_after(open + 1, char::from(quote)), ';')
+                    }
                     b';' => open + 1,
                     _ => rest.len(),
                 }
@@ -161,30 +163,31 @@ fn without_rules(css: &str) -> String {
 }
 
 /// Filters one declaration or rule prelude, including its terminating character.
-fn declared(piece: &str, manner: Manner) -> String {
+fn filter_declaration(piece: &str, options: CssOptions) -> String {
     let lower = piece.to_ascii_lowercase();
     let (name, value) = lower.split_once(':').unwrap_or_default();
-    let is_placing = manner.in_place
+    let is_positioning = options.strip_positioning
         && matches!(name.trim(), "position" | "z-index" | "transform" | "translate");
     // A declaration value can also contain braces.
-    if piece.ends_with('{') && !is_placing {
+    if piece.ends_with('{') && !is_positioning {
         if !lower.contains("prefers-color-scheme") {
             return piece.to_owned();
         }
         // The web UI's colour scheme applies, not the operating system's.
-        let holds = |is_dark| if is_dark == manner.is_dark { "min-width:0" } else { "max-width:0" };
+        let media_query =
+            |is_dark| if is_dark == options.is_dark { "min-width:0" } else { "max-width:0" };
         let tight = lower.replace(": ", ":");
         return tight
-            .replace("prefers-color-scheme:dark", holds(true))
-            .replace("prefers-color-scheme:light", holds(false));
+            .replace("prefers-color-scheme:dark", media_query(true))
+            .replace("prefers-color-scheme:light", media_query(false));
     }
     let is_dropped = match name.trim() {
         // The frame takes the height of its content, so heights relative to the viewport are
         // removed.
         "height" | "min-height" => value.contains("vh"),
         "color-scheme" => true,
-        _ if is_placing => true,
-        name => manner.without_colours && (name == "color" || name.starts_with("background")),
+        _ if is_positioning => true,
+        name => options.strip_colours && (name == "color" || name.starts_with("background")),
     };
     match is_dropped {
         true if piece.ends_with([';', '}']) => piece[piece.len() - 1..].to_owned(),

@@ -4,24 +4,23 @@
 use std::{borrow::Cow, collections::HashSet, sync::LazyLock};
 
 use ammonia::Builder;
-use posthouse_mime::{MailAddress, Part};
+use posthouse_mime::{BodyPart, MailAddress};
 
 use super::{
-    css::Manner,
-    links,
-    pictures::{Pictures, Place, Survey},
-    plain,
-    tags::escaped,
-    tidy::{self, Options, Seen, Tidy},
+    css::CssOptions,
+    images::{ImageReferences, ImageResolver, MessageLocation},
+    links, plain,
+    rewrite::{self, HtmlFeatures, HtmlRewriter, RewriteOptions},
+    tokenizer::escape_html,
 };
-use crate::mail::message::{Letter, fields};
+use crate::mail::message::{ParsedMessage, headers};
 
 /// The number of bytes of text that are displayed initially. `FULL_TEXT_LIMIT` applies when the
 /// user requests the full message.
-const FIRST: usize = 500_000;
-pub(super) const WHOLE: usize = 5_000_000;
+const INITIAL_TEXT_LIMIT: usize = 500_000;
+pub(super) const FULL_TEXT_LIMIT: usize = 5_000_000;
 
-static FOR_VIEW: LazyLock<Builder<'static>> = LazyLock::new(|| {
+static VIEW_SANITISER: LazyLock<Builder<'static>> = LazyLock::new(|| {
     let mut builder = sanitiser();
     builder.add_tags(["style", "details", "summary"]).add_generic_attributes([
         "class",
@@ -33,27 +32,31 @@ static FOR_VIEW: LazyLock<Builder<'static>> = LazyLock::new(|| {
     builder
 });
 
-static FOR_EDITOR: LazyLock<Builder<'static>> = LazyLock::new(|| {
+static EDITOR_SANITISER: LazyLock<Builder<'static>> = LazyLock::new(|| {
     let mut builder = sanitiser();
     builder.add_tag_attributes("img", ["data-cid", "data-src"]);
     builder
 });
 
 fn sanitiser() -> Builder<'static> {
-    let tags = tidy::INLINE.into_iter().chain(tidy::BLOCKS).chain(tidy::TABLES).chain(tidy::EMPTY);
+    let tags = rewrite::INLINE_TAGS
+        .into_iter()
+        .chain(rewrite::BLOCK_TAGS)
+        .chain(rewrite::TABLE_TAGS)
+        .chain(rewrite::VOID_TAGS);
     let mut builder = Builder::empty();
     builder
         .tags(tags.collect())
         .clean_content_tags(HashSet::from(["script"]))
         .generic_attributes(
-            tidy::ATTRIBUTES.into_iter().chain(["style", "bgcolor", "color"]).collect(),
+            rewrite::ALLOWED_ATTRIBUTES.into_iter().chain(["style", "bgcolor", "color"]).collect(),
         )
         .tag_attributes([("a", ["href"].into()), ("img", ["src"].into())].into())
-        .url_schemes(links::SCHEMES.into_iter().chain(["data"]).collect())
+        .url_schemes(links::ALLOWED_SCHEMES.into_iter().chain(["data"]).collect())
         .link_rel(None)
         .attribute_filter(|_, name, value| {
             let is_allowed = match name {
-                "href" => links::target(value).is_some(),
+                "href" => links::parse_target(value).is_some(),
                 "src" | "background" => {
                     value.starts_with("/jmap/") || value.starts_with("data:image/")
                 }
@@ -66,125 +69,141 @@ fn sanitiser() -> Builder<'static> {
 
 /// Options for rendering a document.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Look {
-    pub(crate) remote: bool,
+pub(crate) struct ViewOptions {
+    pub(crate) remote_images: bool,
     /// The dark mode: 0 is off, 1 applies if the message is compatible with it, and 2 applies
     /// always.
     pub(crate) dark: u8,
-    pub(crate) whole: bool,
+    pub(crate) untruncated: bool,
     pub(crate) print: bool,
     pub(crate) is_german: bool,
 }
 
 /// An HTML document to which messages are appended.
-pub(crate) struct Document {
-    look: Look,
+pub(crate) struct ViewDocument {
+    view_options: ViewOptions,
     /// Whether the document has several messages. Their style sheets would interfere with each
     /// other and are omitted.
     is_thread: bool,
     title: String,
     body: String,
-    seen: Seen,
+    features: HtmlFeatures,
     has_html: bool,
 }
 
-impl Document {
-    pub(crate) fn new(look: Look, is_thread: bool) -> Self {
-        let look = Look { dark: if look.print { 0 } else { look.dark }, ..look };
+impl ViewDocument {
+    pub(crate) fn new(view_options: ViewOptions, is_thread: bool) -> Self {
+        let view_options = ViewOptions {
+            dark: if view_options.print { 0 } else { view_options.dark },
+            ..view_options
+        };
         Self {
-            look,
+            view_options,
             is_thread,
             title: String::new(),
             body: String::new(),
-            seen: Seen::default(),
+            features: HtmlFeatures::default(),
             has_html: false,
         }
     }
 
-    fn word(&self, english: &'static str, german: &'static str) -> &'static str {
-        if self.look.is_german { german } else { english }
+    fn translate(&self, english: &'static str, german: &'static str) -> &'static str {
+        if self.view_options.is_german { german } else { english }
     }
 
-    pub(crate) fn add(&mut self, letter: &Letter, place: &Place) {
-        let (look, envelope) = (self.look, &letter.structure.envelope);
-        let subject = fields::text(envelope.subject.as_deref().unwrap_or_default());
+    pub(crate) fn add(&mut self, message: &ParsedMessage, location: &MessageLocation) {
+        let (view_options, envelope) = (self.view_options, &message.structure.envelope);
+        let subject = headers::decode_text(envelope.subject.as_deref().unwrap_or_default());
         // Forwarded content is not collapsed as quoted text.
-        let is_passed_on =
+        let is_forward =
             ["fw:", "fwd:", "wg:"].iter().any(|start| subject.to_lowercase().starts_with(start));
-        let options = Options {
-            manner: Manner {
-                is_dark: look.dark > 0,
-                without_colours: look.dark > 1,
-                in_place: look.print,
+        let options = RewriteOptions {
+            css_options: CssOptions {
+                is_dark: view_options.dark > 0,
+                strip_colours: view_options.dark > 1,
+                strip_positioning: view_options.print,
             },
-            sheets: !self.is_thread,
+            style_sheets: !self.is_thread,
             for_editor: false,
-            fold: (!look.print && !is_passed_on)
-                .then(|| self.word("Quoted text", "Zitierter Text")),
+            collapse_label: (!view_options.print && !is_forward)
+                .then(|| self.translate("Quoted text", "Zitierter Text")),
         };
-        let room = match look.whole || look.print {
-            true => WHOLE.saturating_sub(self.body.len()).max(FIRST / 10),
-            false => FIRST,
+        let limit = match view_options.untruncated || view_options.print {
+            true => FULL_TEXT_LIMIT.saturating_sub(self.body.len()).max(INITIAL_TEXT_LIMIT / 10),
+            false => INITIAL_TEXT_LIMIT,
         };
-        let mut tidy = Tidy::new(options, Pictures::new(letter, place, look.remote), room);
-        let text = FOR_VIEW.clean(&text(letter, &mut tidy)).to_string();
-        if look.print {
-            self.body += &self.head(letter, &subject);
+        let mut rewriter = HtmlRewriter::new(
+            options,
+            ImageResolver::new(message, location, view_options.remote_images),
+            limit,
+        );
+        let text = VIEW_SANITISER.clean(&rewrite_body(message, &mut rewriter)).to_string();
+        if view_options.print {
+            self.body += &self.print_header(message, &subject);
         }
         self.body.extend(["<div class=\"posthouse-text\">", &text, "</div>"]);
-        self.has_html |= letter.lists().html.iter().any(|leaf| leaf.part.subtype == "html");
-        self.seen = Seen { is_cut: self.seen.is_cut || tidy.seen.is_cut, ..tidy.seen };
+        self.has_html |= message.part_lists().html.iter().any(|leaf| leaf.part.subtype == "html");
+        self.features = HtmlFeatures {
+            is_truncated: self.features.is_truncated || rewriter.features.is_truncated,
+            ..rewriter.features
+        };
         if self.title.is_empty() {
             self.title = subject;
         }
     }
 
-    fn head(&self, letter: &Letter, subject: &str) -> String {
-        let envelope = &letter.structure.envelope;
-        let people = |list: &[MailAddress]| {
+    fn print_header(&self, message: &ParsedMessage, subject: &str) -> String {
+        let envelope = &message.structure.envelope;
+        let addresses = |list: &[MailAddress]| {
             let one = |(name, email): (Option<String>, String)| {
                 name.map_or(email.clone(), |name| format!("{name} <{email}>"))
             };
-            list.iter().filter_map(fields::person).map(one).collect::<Vec<_>>().join(", ")
+            list.iter().filter_map(headers::name_and_email).map(one).collect::<Vec<_>>().join(", ")
         };
-        let date = envelope.date.as_deref().and_then(fields::date).unwrap_or_default();
-        let files: Vec<_> =
-            letter.lists().attachments.iter().filter_map(|leaf| leaf.part.file_name()).collect();
-        let mut head =
-            format!("<header class=\"posthouse-head\"><h1 dir=\"auto\">{}</h1>", escaped(subject));
+        let date = envelope.date.as_deref().and_then(headers::parse_date).unwrap_or_default();
+        let files: Vec<_> = message
+            .part_lists()
+            .attachments
+            .iter()
+            .filter_map(|leaf| leaf.part.file_name())
+            .collect();
+        let mut header = format!(
+            "<header class=\"posthouse-head\"><h1 dir=\"auto\">{}</h1>",
+            escape_html(subject)
+        );
         for (name, value) in [
-            (self.word("From", "Von"), people(&envelope.from)),
-            (self.word("To", "An"), people(&envelope.to)),
-            (self.word("Cc", "Kopie"), people(&envelope.cc)),
+            (self.translate("From", "Von"), addresses(&envelope.from)),
+            (self.translate("To", "An"), addresses(&envelope.to)),
+            (self.translate("Cc", "Kopie"), addresses(&envelope.cc)),
             (
-                self.word("Date", "Datum"),
+                self.translate("Date", "Datum"),
                 date.replace('T', " ").replace('Z', " UTC").replace('+', " +"),
             ),
-            (self.word("Attachments", "Anhänge"), files.join(", ")),
+            (self.translate("Attachments", "Anhänge"), files.join(", ")),
         ] {
             if !value.is_empty() {
-                head += &format!("<p><b>{name}:</b> <bdi>{}</bdi></p>", escaped(&value));
+                header += &format!("<p><b>{name}:</b> <bdi>{}</bdi></p>", escape_html(&value));
             }
         }
-        head + "</header>"
+        header + "</header>"
     }
 
     pub(crate) fn finish(self) -> String {
-        let (seen, dark) = (self.seen, self.look.dark);
-        let is_dark = dark > 1 || dark == 1 && (!seen.has_colours || seen.has_dark_styles);
+        let (features, dark) = (self.features, self.view_options.dark);
+        let is_dark = dark > 1 || dark == 1 && (!features.has_colours || features.has_dark_styles);
         let kind = match () {
             () if !self.has_html => "plain",
-            () if seen.is_fluid => "fluid",
+            () if features.is_responsive => "fluid",
             () => "fixed",
         };
         format!(
             "<!doctype html><html lang=\"{}\" data-kind=\"{kind}\" data-sheet=\"{}\"{}><head><meta charset=\"utf-8\">\
              <meta name=\"viewport\" content=\"width=device-width\"><title>{}</title><style>{}</style></head><body>{}</body></html>",
-            self.word("en", "de"),
+            self.translate("en", "de"),
             if is_dark { "dark" } else { "light" },
-            if seen.is_cut { " data-cut" } else { "" },
-            escaped(if self.title.is_empty() {
-                self.word("Message", "Nachricht")
+            if features.is_truncated { " data-cut" } else { "" },
+            escape_html(if self.title.is_empty() {
+                self.translate("Message", "Nachricht")
             } else {
                 &self.title
             }),
@@ -195,60 +214,65 @@ impl Document {
 }
 
 /// Returns the rewritten HTML of all displayed parts. The result has not been sanitised yet.
-fn text(letter: &Letter, tidy: &mut Tidy<'_, '_>) -> String {
+fn rewrite_body(message: &ParsedMessage, rewriter: &mut HtmlRewriter<'_, '_>) -> String {
     let mut out = String::new();
-    for leaf in letter.lists().html {
+    for leaf in message.part_lists().html {
         let part = leaf.part;
         if part.kind == "text" {
-            let text = letter.text(part);
-            let text = tidy.fitting(&text);
+            let text = message.text(part);
+            let text = rewriter.truncate(&text);
             out += &if part.subtype == "html" {
-                tidy.part(text)
+                rewriter.rewrite_part(text)
             } else {
-                tidy.part(&plain::html(text, flowed(part)))
+                rewriter.rewrite_part(&plain::to_html(text, flowed_delsp(part)))
             };
-        } else if let Some(address) = tidy
-            .pictures
-            .address_of(leaf)
-            .filter(|_| !tidy.pictures.survey.named.contains(&leaf.number) && !tidy.is_for_editor())
-        {
-            let name = escaped(&part.file_name().unwrap_or_default());
-            out += &format!("<div><img src=\"{address}\" alt=\"{name}\"></div>");
+        } else if let Some(url) = rewriter.images.part_url(leaf).filter(|_| {
+            !rewriter.images.references.parts.contains(&leaf.number) && !rewriter.is_for_editor()
+        }) {
+            let name = escape_html(&part.file_name().unwrap_or_default());
+            out += &format!("<div><img src=\"{url}\" alt=\"{name}\"></div>");
         }
     }
     out
 }
 
-fn flowed(part: &Part) -> Option<bool> {
-    let says = |name: &str, value: &str| {
-        part.param(name).is_some_and(|said| said.eq_ignore_ascii_case(value))
+fn flowed_delsp(part: &BodyPart) -> Option<bool> {
+    let has_param = |name: &str, value: &str| {
+        part.param(name).is_some_and(|actual| actual.eq_ignore_ascii_case(value))
     };
-    says("format", "flowed").then(|| says("delsp", "yes"))
+    has_param("format", "flowed").then(|| has_param("delsp", "yes"))
 }
 
-pub(crate) fn survey(letter: &Letter) -> Survey {
-    let (place, options) = (Place::default(), Options { sheets: true, ..Options::default() });
-    let mut tidy = Tidy::new(options, Pictures::new(letter, &place, false), WHOLE);
-    for leaf in letter.lists().html.iter().filter(|leaf| leaf.part.subtype == "html") {
-        tidy.part(&letter.text(leaf.part));
+pub(crate) fn find_image_references(message: &ParsedMessage) -> ImageReferences {
+    let (location, options) = (
+        MessageLocation::default(),
+        RewriteOptions { style_sheets: true, ..RewriteOptions::default() },
+    );
+    let mut rewriter =
+        HtmlRewriter::new(options, ImageResolver::new(message, &location, false), FULL_TEXT_LIMIT);
+    for leaf in message.part_lists().html.iter().filter(|leaf| leaf.part.subtype == "html") {
+        rewriter.rewrite_part(&message.text(leaf.part));
     }
-    tidy.pictures.survey
+    rewriter.images.references
 }
 
 /// Returns sanitised HTML for quoting in the editor, which is part of the web UI's own document.
-pub(crate) fn quoted(letter: &Letter, place: &Place) -> String {
-    let manner = Manner { in_place: true, ..Manner::default() };
-    let options = Options { manner, for_editor: true, ..Options::default() };
-    let mut tidy = Tidy::new(options, Pictures::new(letter, place, false), WHOLE);
-    FOR_EDITOR.clean(&text(letter, &mut tidy)).to_string()
+pub(crate) fn quoted_html(message: &ParsedMessage, location: &MessageLocation) -> String {
+    let css_options = CssOptions { strip_positioning: true, ..CssOptions::default() };
+    let options = RewriteOptions { css_options, for_editor: true, ..RewriteOptions::default() };
+    let mut rewriter =
+        HtmlRewriter::new(options, ImageResolver::new(message, location, false), FULL_TEXT_LIMIT);
+    EDITOR_SANITISER.clean(&rewrite_body(message, &mut rewriter)).to_string()
 }
 
 /// Returns the body as plain text with all white space collapsed to single spaces.
-pub(crate) fn words(letter: &Letter) -> String {
+pub(crate) fn single_line_text(message: &ParsedMessage) -> String {
     let mut out = String::new();
-    for leaf in letter.lists().text.iter().filter(|leaf| leaf.part.kind == "text") {
-        let text = letter.text(leaf.part);
-        let mut text = text[..text.floor_char_boundary(FIRST.saturating_sub(out.len()))].to_owned();
+    for leaf in message.part_lists().text.iter().filter(|leaf| leaf.part.kind == "text") {
+        let text = message.text(leaf.part);
+        let mut text = text
+            [..text.floor_char_boundary(INITIAL_TEXT_LIMIT.saturating_sub(out.len()))]
+            .to_owned();
         if leaf.part.subtype == "html" {
             text = mail_parser::decoders::html::html_to_text(&text);
         }

@@ -1,33 +1,33 @@
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    css::{self, Manner},
-    tags::{Token, Tokens},
+    css::{self, CssOptions},
+    tokenizer::{HtmlToken, HtmlTokenizer},
     *,
 };
 
-fn letter(kind: &str, text: &str) -> Letter {
-    Letter::read(format!("Subject: Re: x\r\nContent-Type: {kind}\r\n\r\n{text}").into())
+fn message(kind: &str, text: &str) -> ParsedMessage {
+    ParsedMessage::parse(format!("Subject: Re: x\r\nContent-Type: {kind}\r\n\r\n{text}").into())
 }
 
-fn place() -> Place {
-    Place { account: "a1".into(), blob: "m1".into(), allows_remote: true }
+fn location() -> MessageLocation {
+    MessageLocation { account: "a1".into(), blob: "m1".into(), allows_remote_images: true }
 }
 
-fn shown(kind: &str, text: &str, look: Look) -> String {
-    let mut document = Document::new(look, false);
-    document.add(&letter(kind, text), &place());
+fn render(kind: &str, text: &str, options: ViewOptions) -> String {
+    let mut document = ViewDocument::new(options, false);
+    document.add(&message(kind, text), &location());
     document.finish()
 }
 
 fn body(kind: &str, text: &str) -> String {
-    shown(kind, text, Look::default()).split_once("<body>").unwrap().1.to_owned()
+    render(kind, text, ViewOptions::default()).split_once("<body>").unwrap().1.to_owned()
 }
 
 /// Asserts that the HTML runs no scripts and loads no resources.
 fn assert_harmless(html: &str, source: &str) {
     let lower = html.to_ascii_lowercase();
-    let is_quiet = |css: &str| {
+    let loads_nothing = |css: &str| {
         ["url(", "image-set(", "@import", "expression(", "\\7"]
             .iter()
             .all(|word| !css.to_lowercase().contains(word))
@@ -48,20 +48,20 @@ fn assert_harmless(html: &str, source: &str) {
     ] {
         assert!(!lower.contains(tag), "{source}\n{html}");
     }
-    for token in Tokens::new(html, &lower) {
+    for token in HtmlTokenizer::new(html, &lower) {
         match token {
-            Token::Style(sheet) => assert!(is_quiet(sheet), "{source}\n{html}"),
-            Token::Start(_, attributes) => {
+            HtmlToken::Style(sheet) => assert!(loads_nothing(sheet), "{source}\n{html}"),
+            HtmlToken::Start(_, attributes) => {
                 for (name, value) in attributes {
-                    let is_fine = match name {
-                        "href" => links::target(&value).is_some(),
-                        "style" => is_quiet(&value),
+                    let is_safe = match name {
+                        "href" => links::parse_target(&value).is_some(),
+                        "style" => loads_nothing(&value),
                         _ => {
                             !name.starts_with("on")
                                 && !["src", "srcset", "background", "name", "ping"].contains(&name)
                         }
                     };
-                    assert!(is_fine, "{name} in {source}\n{html}");
+                    assert!(is_safe, "{name} in {source}\n{html}");
                 }
             }
             _ => {}
@@ -103,18 +103,18 @@ const HOSTILE: [&str; 30] = [
 ];
 
 #[test]
-fn hostile_html_runs_nothing_and_asks_for_nothing() {
+fn hostile_html_runs_no_scripts_and_loads_no_resources() {
     for source in HOSTILE {
         assert_harmless(&body("text/html", source), source);
         assert_harmless(&body("text/plain", source), source);
-        assert_harmless(&quoted(&letter("text/html", source), &place()), source);
+        assert_harmless(&quoted_html(&message("text/html", source), &location()), source);
     }
 }
 
 #[test]
 fn mutated_html_stays_harmless() {
     let mut random = StdRng::seed_from_u64(31);
-    let signs = [
+    let fragments = [
         "<", ">", "\"", "'", "&", "\\", "(", ")", "/*", "é", "=", "</", "@", ";", "<td>", "<p>",
         "</div>", "<b>", "\0",
     ];
@@ -126,17 +126,17 @@ fn mutated_html_stays_harmless() {
             let skipped = piece.len().min(at + random.random_range(..4_usize));
             source.extend([
                 &piece[..at],
-                signs[random.random_range(..signs.len())],
+                fragments[random.random_range(..fragments.len())],
                 &piece[skipped..],
             ]);
         }
         assert_harmless(&body("text/html", &source), &source);
-        crate::fuzz_message(&letter("text/html", &source).bytes);
+        crate::fuzz_message(&message("text/html", &source).bytes);
     }
 }
 
 #[test]
-fn html_that_is_made_to_cost_much_is_shown_within_bounds() {
+fn pathological_html_renders_within_limits() {
     let bold = |count: usize| (0..count).map(|n| format!("<b title={n}>")).collect::<String>();
     for source in [
         "<div>".repeat(30_000),
@@ -151,15 +151,19 @@ fn html_that_is_made_to_cost_much_is_shown_within_bounds() {
         assert!(!html.contains(&"<div>".repeat(210)));
     }
     let long = format!("<p>{}</p><p>the end</p>", "word ".repeat(101_000));
-    let (first, whole) = (Look::default(), Look { whole: true, ..Look::default() });
-    for (look, is_cut) in [(first, true), (whole, false)] {
-        let html = shown("text/html", &long, look);
-        assert_eq!((html.contains(" data-cut>"), html.contains("the end")), (is_cut, !is_cut));
+    let (first, whole) =
+        (ViewOptions::default(), ViewOptions { untruncated: true, ..ViewOptions::default() });
+    for (options, is_truncated) in [(first, true), (whole, false)] {
+        let html = render("text/html", &long, options);
+        assert_eq!(
+            (html.contains(" data-cut>"), html.contains("the end")),
+            (is_truncated, !is_truncated)
+        );
     }
 }
 
 #[test]
-fn a_newsletter_keeps_its_looks() {
+fn newsletter_keeps_its_layout_and_styles() {
     let html = body(
         "text/html",
         "<html><head><title>no text</title><style><!-- .sm\\:wide > td{color:rgb(1,2,3)} @media (max-width:600px){#a{width:100%}} --></style></head>\
@@ -179,7 +183,7 @@ fn a_newsletter_keeps_its_looks() {
 }
 
 #[test]
-fn links_that_say_something_else_are_marked() {
+fn misleading_links_are_marked() {
     for (href, text, host) in [
         ("https://evil.example/x", "https://www.<b>bank</b>.example/", Some("evil.example")),
         ("https://bank.example@evil.example/", "bank.example", Some("evil.example")),
@@ -200,7 +204,7 @@ fn links_that_say_something_else_are_marked() {
 }
 
 #[test]
-fn history_is_folded_unless_it_is_all_or_is_answered() {
+fn quoted_text_collapses_unless_alone_or_interleaved() {
     let cite = |text: &str| format!("<blockquote type=cite>{text}</blockquote>");
     for (kind, text, folded) in [
         ("text/plain", "Yes.\r\n\r\n> old\r\n>> older".to_owned(), true),
@@ -223,12 +227,15 @@ fn history_is_folded_unless_it_is_all_or_is_answered() {
             "{html}"
         );
         assert_eq!(within.is_some(), folded);
-        assert!(!shown(kind, &text, Look { print: true, ..Look::default() }).contains("<details"));
+        assert!(
+            !render(kind, &text, ViewOptions { print: true, ..ViewOptions::default() })
+                .contains("<details")
+        );
     }
 }
 
 #[test]
-fn plain_text_has_links_and_directions() {
+fn plain_text_gets_links_and_text_direction() {
     let html = body(
         "text/plain; format=flowed",
         "See (https://a.example/x?a&b), one \r\nline.\r\n\r\nanna@example.test <b>",
@@ -244,7 +251,7 @@ fn plain_text_has_links_and_directions() {
 }
 
 #[test]
-fn only_what_has_no_colours_or_dark_ones_of_its_own_turns_dark() {
+fn dark_mode_needs_no_colours_or_own_dark_styles() {
     let own = "<style>@media (prefers-color-scheme: dark){p{color:#eee}}</style><p>x";
     for (kind, text, dark, sheet) in [
         ("text/plain", "x", 0, "light"),
@@ -254,14 +261,14 @@ fn only_what_has_no_colours_or_dark_ones_of_its_own_turns_dark() {
         ("text/html", "<p style='color:#111'>x", 2, "dark"),
         ("text/html", own, 1, "dark"),
     ] {
-        let html = shown(kind, text, Look { dark, ..Look::default() });
+        let html = render(kind, text, ViewOptions { dark, ..ViewOptions::default() });
         assert!(html.contains(&format!("data-sheet=\"{sheet}\"><head>")), "{text} {dark}");
         assert!(dark < 2 || !html.contains("#111"));
     }
     let rule = |is_dark| {
-        css::cleaned(
+        css::sanitise(
             "@media (prefers-color-scheme: dark){}",
-            Manner { is_dark, ..Manner::default() },
+            CssOptions { is_dark, ..CssOptions::default() },
             &mut |_| None,
         )
     };
@@ -269,15 +276,18 @@ fn only_what_has_no_colours_or_dark_ones_of_its_own_turns_dark() {
 }
 
 #[test]
-fn what_is_quoted_stays_in_its_place() {
+fn quoted_html_has_no_positioning() {
     let source = "<style>body{color:red}</style><p class=a id=b style='position:fixed;color:blue'>x<img src=https://t.example/a>";
     assert_eq!(
-        quoted(&letter("text/html", source), &place()),
+        quoted_html(&message("text/html", source), &location()),
         "<div><p style=\";color:blue\">x<img data-src=\"https://t.example/a\"></p></div>"
     );
-    let hidden = quoted(&letter("text/html", "<p style='position/\\**/:fixed'>x"), &place());
-    assert!(!hidden.contains("/*"), "{hidden}");
     let hidden =
-        quoted(&letter("text/html", "<p style='--a:fixed;position:var(--a,{})'>x"), &place());
+        quoted_html(&message("text/html", "<p style='position/\\**/:fixed'>x"), &location());
+    assert!(!hidden.contains("/*"), "{hidden}");
+    let hidden = quoted_html(
+        &message("text/html", "<p style='--a:fixed;position:var(--a,{})'>x"),
+        &location(),
+    );
     assert!(!hidden.contains("position"), "{hidden}");
 }

@@ -3,34 +3,37 @@
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request};
 use serde_json::json;
 
-use super::{all, desk, event, put, sent, stored, text, upload, with};
-use crate::support::Site;
+use super::{
+    event, merge, property_values, put_object, spooled_messages, stored_content, text,
+    typed_client, upload,
+};
+use crate::support::TestServer;
 
 #[tokio::test]
-async fn a_weekly_meeting_keeps_its_hour_over_the_change_of_the_clocks() {
-    let site = Site::new().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = anna.of("Calendar").first().await;
+async fn weekly_event_keeps_local_time_across_dst_change() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = anna.for_type("Calendar").first_id().await;
     let rule = json!({ "frequency": "weekly", "until": "2090-04-03T09:00:00" });
-    let id = anna.make(event(&calendar, json!({ "recurrenceRule": rule }))).await;
-    let dates = anna.dates("2090-03-14", "2090-05-01").await;
+    let id = anna.create(event(&calendar, json!({ "recurrenceRule": rule }))).await;
+    let occurrences = anna.occurrences("2090-03-14", "2090-05-01").await;
     assert_eq!(
-        all(&dates, "utcStart"),
+        property_values(&occurrences, "utcStart"),
         ["2090-03-20T08:00:00Z", "2090-03-27T07:00:00Z", "2090-04-03T07:00:00Z"]
     );
-    assert_eq!(all(&dates, "baseEventId"), [&*id; 3]);
-    let kept = stored(&site, (&site.anna, &calendar), &id).await;
+    assert_eq!(property_values(&occurrences, "baseEventId"), [&*id; 3]);
+    let content = stored_content(&server, (&server.anna, &calendar), &id).await;
     for line in
         ["BEGIN:VTIMEZONE", "DTSTART;TZID=Europe/Berlin:20900313T090000", "UNTIL=20900403T070000Z"]
     {
-        assert!(kept.contains(line), "{kept}");
+        assert!(content.contains(line), "{content}");
     }
 
-    let ids = all(&dates, "id");
+    let ids = property_values(&occurrences, "id");
     assert_eq!(ids[0], format!("{id}_20900320T090000"));
     anna.destroy(&ids[0]).await;
-    anna.change(&ids[1], json!({ "utcStart": "2090-03-28T12:00:00Z" })).await;
-    anna.change(&ids[2], json!({ "title": "Last" })).await;
+    anna.update(&ids[1], json!({ "utcStart": "2090-03-28T12:00:00Z" })).await;
+    anna.update(&ids[2], json!({ "title": "Last" })).await;
     assert!(
         anna.get(&ids[0]).await.is_null()
             && anna.get(&format!("{id}_20900321T090000")).await.is_null()
@@ -41,25 +44,25 @@ async fn a_weekly_meeting_keeps_its_hour_over_the_change_of_the_clocks() {
         "2090-04-03T09:00:00": { "title": "Last" },
     });
     assert_eq!(anna.get(&id).await["recurrenceOverrides"], overrides);
-    assert_eq!(anna.find(json!({ "text": "LAST" })).await, json!([id]));
+    assert_eq!(anna.query_ids(json!({ "text": "LAST" })).await, json!([id]));
 
     // Occurrences inherit every property that they do not override.
-    anna.change(&id, json!({ "title": "Review", "start": "2090-03-13T08:00:00" })).await;
-    let dates = anna.dates("2090-03-01", "2090-05-01").await;
-    assert_eq!(all(&dates, "title"), ["Review", "Review", "Last"]);
+    anna.update(&id, json!({ "title": "Review", "start": "2090-03-13T08:00:00" })).await;
+    let occurrences = anna.occurrences("2090-03-01", "2090-05-01").await;
+    assert_eq!(property_values(&occurrences, "title"), ["Review", "Review", "Last"]);
     assert_eq!(
-        all(&dates, "start"),
+        property_values(&occurrences, "start"),
         ["2090-03-13T08:00:00", "2090-03-28T14:00:00", "2090-04-03T08:00:00"]
     );
-    anna.change(&id, json!({ "recurrenceOverrides": { "2090-03-15T18:00:00": {} } })).await;
-    assert_eq!(anna.dates("2090-03-01", "2090-05-01").await.len(), 5);
+    anna.update(&id, json!({ "recurrenceOverrides": { "2090-03-15T18:00:00": {} } })).await;
+    assert_eq!(anna.occurrences("2090-03-01", "2090-05-01").await.len(), 5);
 
     let endless =
         json!({ "filter": { "after": "2090-01-01T00:00:00" }, "expandRecurrences": true });
     assert_eq!(anna.call("query", endless).await["type"], "invalidArguments");
 }
 
-const OF_PHONE: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:phone\r\nBEGIN:VTIMEZONE\r\nTZID:W. Europe Standard Time\r\n\
+const PHONE_EVENT: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:phone\r\nBEGIN:VTIMEZONE\r\nTZID:W. Europe Standard Time\r\n\
     END:VTIMEZONE\r\nBEGIN:VEVENT\r\nUID:phone\r\nSUMMARY;LANGUAGE=de:Tee\r\nDTSTART;TZID=W. Europe Standard Time:20900313T090000\r\n\
     DTEND;TZID=W. Europe Standard Time:20900313T100000\r\nRRULE:FREQ=DAILY;COUNT=3;X-MORE=1\r\nX-TRAVEL;X-BY=bus:folded in an\r\n  odd place\r\n\
     ORGANIZER:MAILTO:Anna@example.test\r\nATTENDEE;X-SEAT=3;CN=\"Far, Fred\";PARTSTAT=ACCEPTED:MAILTO:fred@far.test\r\n\
@@ -67,12 +70,12 @@ const OF_PHONE: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:phone\r\nBEGIN:
     END:VEVENT\r\nEND:VCALENDAR\r\n";
 
 #[tokio::test]
-async fn a_change_keeps_all_else_that_a_phone_has_written() {
-    let site = Site::with_fixed_clock().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = anna.of("Calendar").first().await;
-    let place = (&site.anna, &*calendar);
-    let id = put(&site, place, "a.ics", OF_PHONE).await;
+async fn event_update_preserves_other_icalendar_properties() {
+    let server = TestServer::with_fixed_clock().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = anna.for_type("Calendar").first_id().await;
+    let location = (&server.anna, &*calendar);
+    let id = put_object(&server, location, "a.ics", PHONE_EVENT).await;
     let mut record = anna.get(&id).await;
     assert_eq!(
         (&record["timeZone"], &record["duration"]),
@@ -81,50 +84,53 @@ async fn a_change_keeps_all_else_that_a_phone_has_written() {
     // The whole record is sent back, as simple clients do.
     record["title"] = json!("Kaffee");
     record["alerts"]["1"]["trigger"]["offset"] = json!("-PT10M");
-    let mut people = record["participants"].as_object_mut().unwrap().values_mut();
-    people.find(|one| one["name"] == "Far, Fred").unwrap()["name"] = json!("Fred");
-    anna.change(&id, record).await;
-    let expected =
-        OF_PHONE.replace("Tee", "Kaffee").replace("PT5M", "PT10M").replace("\"Far, Fred\"", "Fred");
+    let mut participants = record["participants"].as_object_mut().unwrap().values_mut();
+    participants.find(|one| one["name"] == "Far, Fred").unwrap()["name"] = json!("Fred");
+    anna.update(&id, record).await;
+    let expected = PHONE_EVENT
+        .replace("Tee", "Kaffee")
+        .replace("PT5M", "PT10M")
+        .replace("\"Far, Fred\"", "Fred");
     // The changes happen within one second, so the server adds the DTSTAMP of its last message.
     let without_record = async || {
-        let text = stored(&site, place, &id).await;
+        let text = stored_content(&server, location, &id).await;
         let lines = text.split_inclusive('\n');
         lines.filter(|line| !line.starts_with("X-POSTHOUSE-LAST-SENT:")).collect::<String>()
     };
     assert_eq!(without_record().await, expected);
-    anna.change(&format!("{id}_20900314T090000"), json!({ "description": "Cake" })).await;
-    let kept = without_record().await;
-    assert!(kept.starts_with(expected.trim_end_matches("END:VCALENDAR\r\n")), "{kept}");
-    assert_eq!((kept.matches("X-TRAVEL").count(), kept.matches("X-ALARM").count()), (2, 2));
+    anna.update(&format!("{id}_20900314T090000"), json!({ "description": "Cake" })).await;
+    let content = without_record().await;
+    assert!(content.starts_with(expected.trim_end_matches("END:VCALENDAR\r\n")), "{content}");
+    assert_eq!((content.matches("X-TRAVEL").count(), content.matches("X-ALARM").count()), (2, 2));
 }
 
 #[tokio::test]
-async fn invitations_and_answers_go_out_once_and_only_if_asked_for() {
-    let site = Site::with_fixed_clock().await;
+async fn scheduling_messages_are_sent_once_and_only_on_request() {
+    let server = TestServer::with_fixed_clock().await;
     let (anna, ben) = (
-        desk(&site.anna, &site.anna, "CalendarEvent"),
-        desk(&site.ben, &site.ben, "CalendarEvent"),
+        typed_client(&server.anna, &server.anna, "CalendarEvent"),
+        typed_client(&server.ben, &server.ben, "CalendarEvent"),
     );
-    let (hers, his) = (anna.of("Calendar").first().await, ben.of("Calendar").first().await);
+    let (hers, his) =
+        (anna.for_type("Calendar").first_id().await, ben.for_type("Calendar").first_id().await);
     let meeting = |guest: &str| {
         let guest = json!({ "calendarAddress": format!("mailto:{guest}"), "name": "B\r\nBcc: x@far.test", "expectReply": true });
         let more = json!({ "title": "Plan\r\nBcc: x@far.test", "participants": { "b": guest }, "recurrenceRule": { "frequency": "daily", "count": 3 } });
         json!({ "create": { "a": event(&hers, more) } })
     };
-    assert_eq!(anna.refusals(meeting("x@closed.test")).await, "forbidden");
-    assert_eq!(anna.refusals(meeting("x@far.test\r\nX:1")).await, "invalidProperties");
+    assert_eq!(anna.set_errors(meeting("x@closed.test")).await, "forbidden");
+    assert_eq!(anna.set_errors(meeting("x@far.test\r\nX:1")).await, "invalidProperties");
     assert_eq!(
-        anna.refusals(with(meeting("x@far.test"), json!({ "sendSchedulingMessages": false })))
+        anna.set_errors(merge(meeting("x@far.test"), json!({ "sendSchedulingMessages": false })))
             .await,
         "done"
     );
-    assert_eq!(sent(&site).await, []);
-    let made = anna.call("set", meeting("ben@example.test")).await["created"]["a"].clone();
-    assert_eq!(made["organizerCalendarAddress"], "mailto:anna@example.test");
-    anna.change(&text(&made["id"]), json!({ "alerts/a": { "trigger": { "offset": "-PT5M" } } }))
+    assert_eq!(spooled_messages(&server).await, []);
+    let created = anna.call("set", meeting("ben@example.test")).await["created"]["a"].clone();
+    assert_eq!(created["organizerCalendarAddress"], "mailto:anna@example.test");
+    anna.update(&text(&created["id"]), json!({ "alerts/a": { "trigger": { "offset": "-PT5M" } } }))
         .await;
-    let [(head, invitation)] = &sent(&site).await[..] else { panic!("not one") };
+    let [(head, invitation)] = &spooled_messages(&server).await[..] else { panic!("not one") };
     assert!(
         head.contains("<ben@example.test>")
             && !head.contains("\nBcc")
@@ -133,33 +139,41 @@ async fn invitations_and_answers_go_out_once_and_only_if_asked_for() {
     );
 
     let (file, other) =
-        (upload(&site.ben, invitation.clone()).await, upload(&site.ben, "no").await);
+        (upload(&server.ben, invitation.clone()).await, upload(&server.ben, "no").await);
     let read = ben.call("parse", json!({ "blobIds": [file, other] })).await;
     let parsed = &read["parsed"][&file][0];
     assert_eq!(
         json!([parsed["uid"], parsed["method"], read["notParsable"]]),
-        json!([made["uid"], "request", [other]])
+        json!([created["uid"], "request", [other]])
     );
     assert_eq!(anna.call("parse", json!({ "blobIds": [file] })).await["notFound"], json!([file]));
 
-    put(&site, (&site.ben, &his), "a.ics", &invitation.replace("METHOD:REQUEST\r\n", "")).await;
-    let id = text(&ben.find(json!({ "uid": made["uid"] })).await[0]);
+    put_object(
+        &server,
+        (&server.ben, &his),
+        "a.ics",
+        &invitation.replace("METHOD:REQUEST\r\n", ""),
+    )
+    .await;
+    let id = text(&ben.query_ids(json!({ "uid": created["uid"] })).await[0]);
     let record = ben.get(&id).await;
     assert_eq!(record["isOrigin"], false);
     let me =
-        ben.of("ParticipantIdentity").call("get", json!({})).await["list"][0]["calendarAddress"]
+        ben.for_type("ParticipantIdentity").call("get", json!({})).await["list"][0]["calendarAddress"]
             .clone();
-    let mut people = record["participants"].as_object().unwrap().iter();
-    let key = people.find(|(_, one)| one["calendarAddress"] == me).unwrap().0;
-    let answer = |is: &str| json!({ format!("participants/{key}/participationStatus"): is });
+    let mut participants = record["participants"].as_object().unwrap().iter();
+    let key = participants.find(|(_, one)| one["calendarAddress"] == me).unwrap().0;
+    let reply = |is: &str| json!({ format!("participants/{key}/participationStatus"): is });
     for _ in 0..2 {
-        ben.change(&id, answer("accepted")).await;
+        ben.update(&id, reply("accepted")).await;
     }
-    ben.change(&format!("{id}_20900314T090000"), answer("declined")).await;
+    ben.update(&format!("{id}_20900314T090000"), reply("declined")).await;
     let moved = json!({ "update": { &id: { "start": "2090-03-13T10:00:00" } } });
-    assert_eq!(ben.refusals(moved).await, "forbidden");
-    anna.destroy(&text(&made["id"])).await;
-    let [_, (_, yes), (_, no), (_, off)] = &sent(&site).await[..] else { panic!("not four") };
+    assert_eq!(ben.set_errors(moved).await, "forbidden");
+    anna.destroy(&text(&created["id"])).await;
+    let [_, (_, yes), (_, no), (_, cancellation)] = &spooled_messages(&server).await[..] else {
+        panic!("not four")
+    };
     assert!(
         yes.contains("METHOD:REPLY") && yes.contains("=ACCEPTED") && !yes.contains("RECURRENCE-ID"),
         "{yes}"
@@ -168,65 +182,68 @@ async fn invitations_and_answers_go_out_once_and_only_if_asked_for() {
         no.contains("=DECLINED") && no.contains("RECURRENCE-ID;TZID=Europe/Berlin:20900314T090000"),
         "{no}"
     );
-    assert!(off.contains("METHOD:CANCEL"), "{off}");
+    assert!(cancellation.contains("METHOD:CANCEL"), "{cancellation}");
     let stamp =
         |text: &str| text.lines().find(|line| line.starts_with("DTSTAMP")).unwrap().to_owned();
-    assert!(stamp(invitation) < stamp(off) && stamp(yes) < stamp(no), "{invitation}{off}{yes}{no}");
+    assert!(
+        stamp(invitation) < stamp(cancellation) && stamp(yes) < stamp(no),
+        "{invitation}{cancellation}{yes}{no}"
+    );
 
-    let span = json!({ "id": site.ben.account(), "utcStart": "2090-03-13T00:00:00Z", "utcEnd": "2090-03-20T00:00:00Z" });
-    let times = anna.of("Principal").call("getAvailability", span).await;
+    let span = json!({ "id": server.ben.account_id(), "utcStart": "2090-03-13T00:00:00Z", "utcEnd": "2090-03-20T00:00:00Z" });
+    let times = anna.for_type("Principal").call("getAvailability", span).await;
     assert_eq!(
-        all(times["list"].as_array().unwrap(), "utcStart"),
+        property_values(times["list"].as_array().unwrap(), "utcStart"),
         ["2090-03-13T08:00:00Z", "2090-03-15T08:00:00Z"]
     );
 }
 
 #[tokio::test]
-async fn changes_are_told_across_calendars_and_moves() {
-    let site = Site::new().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendars = anna.of("Calendar");
+async fn changes_are_reported_across_calendars_and_moves() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendars = anna.for_type("Calendar");
     let (one, other) = (
-        calendars.first().await,
-        calendars.make(json!({ "name": "Sport", "color": "#FF0000" })).await,
+        calendars.first_id().await,
+        calendars.create(json!({ "name": "Sport", "color": "#FF0000" })).await,
     );
-    let new = async || anna.make(event(&one, json!({}))).await;
+    let new = async || anna.create(event(&one, json!({}))).await;
     let (moved, gone, both, _same) = (new().await, new().await, new().await, new().await);
     let state = anna.state().await;
-    let (made, brief) = (new().await, new().await);
+    let (created, brief) = (new().await, new().await);
     for id in [&moved, &both] {
-        anna.change(id, json!({ "calendarIds": { &other: true } })).await;
+        anna.update(id, json!({ "calendarIds": { &other: true } })).await;
     }
     for id in [&gone, &both, &brief] {
         anna.destroy(id).await;
     }
     let since = async |state: &str| anna.call("changes", json!({ "sinceState": state })).await;
-    let told = since(&state).await;
+    let reported = since(&state).await;
     assert_eq!(
-        json!([told["created"], told["updated"], told["destroyed"]]),
-        json!([[made], [moved], [gone, both]])
+        json!([reported["created"], reported["updated"], reported["destroyed"]]),
+        json!([[created], [moved], [gone, both]])
     );
-    assert_eq!(told["newState"], anna.state().await);
-    assert_eq!(anna.find(json!({ "inCalendar": other })).await, json!([moved]));
+    assert_eq!(reported["newState"], anna.state().await);
+    assert_eq!(anna.query_ids(json!({ "inCalendar": other })).await, json!([moved]));
     assert_eq!(
-        anna.refusals(json!({ "ifInState": state, "destroy": [made] })).await,
+        anna.set_errors(json!({ "ifInState": state, "destroy": [created] })).await,
         "stateMismatch"
     );
 
     // Two concurrent updates both take effect.
     tokio::join!(
-        anna.change(&made, json!({ "title": "A" })),
-        anna.change(&made, json!({ "description": "B" }))
+        anna.update(&created, json!({ "title": "A" })),
+        anna.update(&created, json!({ "description": "B" }))
     );
-    let record = anna.get(&made).await;
+    let record = anna.get(&created).await;
     assert_eq!(json!([record["title"], record["description"]]), json!(["A", "B"]));
     let twice = json!({ "create": { "a": event(&one, json!({ "uid": record["uid"] })) } });
-    assert_eq!(anna.call("set", twice).await["notCreated"]["a"]["existingId"], made);
+    assert_eq!(anna.call("set", twice).await["notCreated"]["a"]["existingId"], created);
 
     let state = anna.state().await;
-    assert_eq!(calendars.refusals(json!({ "destroy": [other] })).await, "calendarHasEvent");
+    assert_eq!(calendars.set_errors(json!({ "destroy": [other] })).await, "calendarHasEvent");
     assert_eq!(
-        calendars.refusals(json!({ "destroy": [other], "onDestroyRemoveEvents": true })).await,
+        calendars.set_errors(json!({ "destroy": [other], "onDestroyRemoveEvents": true })).await,
         "done"
     );
     for state in [&*state, "", "1-2-3-4"] {
@@ -235,42 +252,44 @@ async fn changes_are_told_across_calendars_and_moves() {
 }
 
 #[tokio::test]
-async fn tasks_and_notes_are_kept_as_phones_know_them() {
-    let site = Site::new().await;
-    let (tasks, notes) =
-        (desk(&site.anna, &site.anna, "Task"), desk(&site.anna, &site.anna, "Note"));
+async fn tasks_and_notes_are_stored_as_vtodo_and_vjournal() {
+    let server = TestServer::new().await;
+    let (tasks, notes) = (
+        typed_client(&server.anna, &server.anna, "Task"),
+        typed_client(&server.anna, &server.anna, "Note"),
+    );
     let (list, book) = (
-        tasks.of("TaskList").first().await,
-        notes.of("Notebook").make(json!({ "name": "Ideas" })).await,
+        tasks.for_type("TaskList").first_id().await,
+        notes.for_type("Notebook").create(json!({ "name": "Ideas" })).await,
     );
     let task = json!({ "taskListId": list, "title": "Paper", "due": "2090-03-27T00:00:00", "showWithoutTime": true });
-    let task = tasks.make(task).await;
-    tasks.change(&task, json!({ "progress": "completed" })).await;
-    let kept = stored(&site, (&site.anna, &list), &task).await;
+    let task = tasks.create(task).await;
+    tasks.update(&task, json!({ "progress": "completed" })).await;
+    let content = stored_content(&server, (&server.anna, &list), &task).await;
     assert!(
         ["BEGIN:VTODO", "DUE;VALUE=DATE:20900327\r", "\nCOMPLETED:"]
             .iter()
-            .all(|line| kept.contains(line)),
-        "{kept}"
+            .all(|line| content.contains(line)),
+        "{content}"
     );
-    assert_eq!(tasks.find(json!({ "progress": "needs-action" })).await, json!([]));
+    assert_eq!(tasks.query_ids(json!({ "progress": "needs-action" })).await, json!([]));
     let note = notes
-        .make(json!({ "notebookId": book, "title": "Tea", "description": "Grüner\nTee" }))
+        .create(json!({ "notebookId": book, "title": "Tea", "description": "Grüner\nTee" }))
         .await;
-    assert!(stored(&site, (&site.anna, &book), &note).await.contains("BEGIN:VJOURNAL"));
-    assert_eq!(notes.find(json!({ "text": "tee GRÜN" })).await, json!([note]));
+    assert!(stored_content(&server, (&server.anna, &book), &note).await.contains("BEGIN:VJOURNAL"));
+    assert_eq!(notes.query_ids(json!({ "text": "tee GRÜN" })).await, json!([note]));
     assert!(tasks.get(&note).await.is_null());
     assert_eq!(
-        tasks.refusals(json!({ "create": { "a": { "taskListId": book } } })).await,
+        tasks.set_errors(json!({ "create": { "a": { "taskListId": book } } })).await,
         "invalidProperties"
     );
 }
 
 #[tokio::test]
-async fn what_cannot_be_stored_is_refused_by_name() {
-    let site = Site::new().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = anna.of("Calendar").first().await;
+async fn invalid_property_is_named_in_the_set_error() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = anna.for_type("Calendar").first_id().await;
     for (name, value) in [
         ("start", json!("2090-02-30T09:00:00")),
         ("start", json!(null)),
@@ -286,79 +305,90 @@ async fn what_cannot_be_stored_is_refused_by_name() {
         ("a\r\nX", json!(1)),
         ("calendarIds", json!({})),
     ] {
-        let answer = anna
+        let response = anna
             .call("set", json!({ "create": { "a": event(&calendar, json!({ name: value })) } }))
             .await;
-        assert_eq!(answer["notCreated"]["a"]["properties"], json!([name]), "{answer}");
+        assert_eq!(response["notCreated"]["a"]["properties"], json!([name]), "{response}");
     }
-    assert_eq!(anna.find(json!({})).await, json!([]));
+    assert_eq!(anna.query_ids(json!({})).await, json!([]));
 }
 
 #[tokio::test]
-async fn a_week_reads_only_what_the_store_places_in_it() {
-    let site = Site::new().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = anna.of("Calendar").first().await;
+async fn time_range_query_reads_only_objects_indexed_in_range() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = anna.for_type("Calendar").first_id().await;
     // The event recurs in both years, but it is indexed only for 2080.
-    let other_year = OF_PHONE.replace("2090", "2080");
+    let other_year = PHONE_EVENT.replace("2090", "2080");
     let endless = other_year.replace(";COUNT=3", "");
-    super::put_as(&site, (&site.anna, &calendar), "a.ics", (&endless, &other_year)).await;
-    assert_eq!(anna.dates("2080-03-13", "2080-03-20").await.len(), 7);
-    assert_eq!(anna.dates("2090-03-13", "2090-03-20").await.len(), 0);
+    super::put_object_with_metadata(
+        &server,
+        (&server.anna, &calendar),
+        "a.ics",
+        (&endless, &other_year),
+    )
+    .await;
+    assert_eq!(anna.occurrences("2080-03-13", "2080-03-20").await.len(), 7);
+    assert_eq!(anna.occurrences("2090-03-13", "2090-03-20").await.len(), 0);
 }
 
 #[tokio::test]
-async fn news_name_the_state_that_get_has() {
-    let site = Site::new().await;
-    let anna = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = anna.of("Calendar").first().await;
+async fn push_event_reports_the_same_state_as_get() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = anna.for_type("Calendar").first_id().await;
     let path = "/jmap/events?types=Calendar,CalendarEvent,Task&closeafter=state";
-    let news = site.anna.open("GET", path, &[], "").await.into_body();
-    anna.make(event(&calendar, json!({}))).await;
-    let news = axum::body::to_bytes(news, usize::MAX).await.unwrap();
-    let told = json!({ site.anna.account(): { "CalendarEvent": anna.state().await } });
-    assert!(String::from_utf8_lossy(&news).contains(&told.to_string()), "{news:?}");
+    let events = server.anna.send_streaming("GET", path, &[], "").await.into_body();
+    anna.create(event(&calendar, json!({}))).await;
+    let events = axum::body::to_bytes(events, usize::MAX).await.unwrap();
+    let reported = json!({ server.anna.account_id(): { "CalendarEvent": anna.state().await } });
+    assert!(String::from_utf8_lossy(&events).contains(&reported.to_string()), "{events:?}");
 }
 
 #[tokio::test]
-async fn what_other_programs_have_stored_is_not_changed_beyond_what_is_asked() {
-    let site = Site::new().await;
-    let events = desk(&site.anna, &site.anna, "CalendarEvent");
-    let calendar = events.of("Calendar").first().await;
+async fn update_of_imported_event_has_no_side_effects() {
+    let server = TestServer::new().await;
+    let events = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendar = events.for_type("Calendar").first_id().await;
     let text = "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20900102T090000Z\nRRULE:FREQ=DAILY\n\
                 ATTENDEE:mailto:ben@example.test\nEND:VEVENT\nBEGIN:VEVENT\nUID:1\n\
                 RECURRENCE-ID;RANGE=THISANDFUTURE:20900104T090000Z\nDTSTART:20900104T100000Z\nEND:VEVENT\nEND:VCALENDAR\n";
-    let id = put(&site, (&site.anna, &calendar), "1.ics", &text.replace('\n', "\r\n")).await;
-    events.change(&id, json!({ "title": "Imported" })).await;
-    assert_eq!(sent(&site).await, []);
+    let id =
+        put_object(&server, (&server.anna, &calendar), "1.ics", &text.replace('\n', "\r\n")).await;
+    events.update(&id, json!({ "title": "Imported" })).await;
+    assert_eq!(spooled_messages(&server).await, []);
     let date = format!("{id}_20900104T090000");
-    assert_eq!(events.refusals(json!({ "destroy": [date] })).await, "forbidden");
+    assert_eq!(events.set_errors(json!({ "destroy": [date] })).await, "forbidden");
     let patch = json!({ "recurrenceOverrides/2090-01-04T09:00:00": { "excluded": true } });
-    assert_eq!(events.refusals(json!({ "update": { id: patch } })).await, "invalidProperties");
+    assert_eq!(events.set_errors(json!({ "update": { id: patch } })).await, "invalidProperties");
 }
 
 #[tokio::test]
-async fn a_calendar_is_neither_deleted_nor_shared_as_a_list_of_tasks() {
-    let site = Site::new().await;
-    let said = |name: &str, value: &str| Property {
+async fn calendar_cannot_be_deleted_or_shared_as_task_list() {
+    let server = TestServer::new().await;
+    let property = |name: &str, value: &str| Property {
         viewer: None,
         name: name.into(),
         value: Some(value.into()),
     };
-    let properties = vec![said(Property::NAME, "Both"), said(Property::COMPONENTS, "VEVENT,VTODO")];
-    let change =
-        ObjectChange::Make { purpose: FolderUse::Calendar, slug: "both".into(), properties };
-    let mailbox = MailboxId(site.anna.id.0);
-    site.stores.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
-    let lists = desk(&site.anna, &site.anna, "TaskList");
+    let properties =
+        vec![property(Property::NAME, "Both"), property(Property::COMPONENTS, "VEVENT,VTODO")];
+    let change = ObjectChange::CreateFolder {
+        purpose: FolderUse::Calendar,
+        slug: "both".into(),
+        properties,
+    };
+    let mailbox = MailboxId(server.anna.id.0);
+    server.stores.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
+    let lists = typed_client(&server.anna, &server.anna, "TaskList");
     let found = lists.call("get", json!({})).await;
     let both = found["list"].as_array().unwrap().iter().find(|one| one["name"] == "Both").unwrap();
     assert_eq!([&both["myRights"]["mayDelete"], &both["myRights"]["mayShare"]], [false, false]);
     let (id, share) = (
         text(&both["id"]),
-        json!({ "shareWith": { site.ben.account(): { "mayReadItems": true } } }),
+        json!({ "shareWith": { server.ben.account_id(): { "mayReadItems": true } } }),
     );
-    assert_eq!(lists.refusals(json!({ "update": { &id: share } })).await, "forbidden");
-    assert_eq!(lists.refusals(json!({ "destroy": [id] })).await, "forbidden");
-    lists.of("Calendar").destroy(&id).await;
+    assert_eq!(lists.set_errors(json!({ "update": { &id: share } })).await, "forbidden");
+    assert_eq!(lists.set_errors(json!({ "destroy": [id] })).await, "forbidden");
+    lists.for_type("Calendar").destroy(&id).await;
 }

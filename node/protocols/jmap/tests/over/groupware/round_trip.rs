@@ -2,15 +2,15 @@
 //! from content that was updated.
 
 use posthouse_groupware::{
-    Calendar, Card, Zones, facts,
-    js::{self, Entry},
+    Calendar, Card, TimeZones, extract_metadata,
+    js::{self, CalendarEntry},
 };
 use posthouse_store::ObjectKind;
 use rand::{prelude::*, rngs::StdRng};
 use serde_json::{Value, json};
 
 /// Returns random text that includes the characters that are special in a content line.
-fn words(random: &mut StdRng) -> String {
+fn random_text(random: &mut StdRng) -> String {
     let pieces = [
         "a",
         "ü",
@@ -33,12 +33,12 @@ fn words(random: &mut StdRng) -> String {
 }
 
 /// Returns a random subset of the properties in `all`, plus those in `always`.
-fn some(random: &mut StdRng, mut all: Value, always: Value) -> Value {
+fn random_subset(random: &mut StdRng, mut all: Value, always: Value) -> Value {
     all.as_object_mut().unwrap().retain(|_, _| random.random_bool(0.6));
-    super::with(all, always)
+    super::merge(all, always)
 }
 
-fn event(random: &mut StdRng) -> Value {
+fn random_event(random: &mut StdRng) -> Value {
     let day = random.random_range(20..29);
     let (mut times, hour) = match random.random_range(0..4) {
         0 => (json!({ "showWithoutTime": true, "duration": "P2D" }), 0),
@@ -56,83 +56,84 @@ fn event(random: &mut StdRng) -> Value {
     if random.random() {
         times["recurrenceRule"] =
             json!({ "@type": "RecurrenceRule", "frequency": "daily", "until": at(31) });
-        times["recurrenceOverrides"] = json!({ at(day + 1): { "excluded": true }, at(day + 2): { "title": words(random) + "!" } });
+        times["recurrenceOverrides"] = json!({ at(day + 1): { "excluded": true }, at(day + 2): { "title": random_text(random) + "!" } });
     }
     let trigger =
         json!({ "@type": "OffsetTrigger", "offset": format!("-PT{day}M"), "relativeTo": "end" });
     let guest = json!({
-        "@type": "Participant", "calendarAddress": "mailto:a@b", "name": words(random), "roles": { "optional": true },
+        "@type": "Participant", "calendarAddress": "mailto:a@b", "name": random_text(random), "roles": { "optional": true },
         "participationStatus": (["accepted", "declined"].choose(random)), "kind": "location",
     });
     let all = json!({
-        "title": words(random), "description": words(random), "color": words(random), "keywords": { words(random): true, words(random): true },
-        "locations": { "1": { "@type": "Location", "name": words(random) } }, "privacy": "secret", "freeBusyStatus": "free", "priority": 3,
-        "virtualLocations": { "1": { "@type": "VirtualLocation", "uri": "https://a.test/b,c", "name": words(random) } },
+        "title": random_text(random), "description": random_text(random), "color": random_text(random), "keywords": { random_text(random): true, random_text(random): true },
+        "locations": { "1": { "@type": "Location", "name": random_text(random) } }, "privacy": "secret", "freeBusyStatus": "free", "priority": 3,
+        "virtualLocations": { "1": { "@type": "VirtualLocation", "uri": "https://a.test/b,c", "name": random_text(random) } },
         "alerts": { "1": { "@type": "Alert", "action": "display", "trigger": trigger } }, "participants": { "pYUBi": guest },
-        "example.org:more": { words(random): [1, words(random)] },
+        "example.org:more": { random_text(random): [1, random_text(random)] },
     });
-    some(random, all, times)
+    random_subset(random, all, times)
 }
 
-fn card(random: &mut StdRng) -> Value {
+fn random_card(random: &mut StdRng) -> Value {
     let parts = |random: &mut StdRng, kinds: [&str; 2]| {
-        kinds.map(|kind| json!({ "kind": kind, "value": words(random) }))
+        kinds.map(|kind| json!({ "kind": kind, "value": random_text(random) }))
     };
-    let name = json!({ "full": words(random), "components": parts(random, ["given", "surname"]) });
+    let name =
+        json!({ "full": random_text(random), "components": parts(random, ["given", "surname"]) });
     let all = json!({
-        "nicknames": { "1": { "name": words(random) } }, "notes": { "1": { "note": words(random) } }, "keywords": { words(random): true },
-        "organizations": { "1": { "name": words(random), "units": [{ "name": words(random) }] } },
-        "titles": { "1": { "name": words(random), "kind": (["title", "role"].choose(random)) } },
+        "nicknames": { "1": { "name": random_text(random) } }, "notes": { "1": { "note": random_text(random) } }, "keywords": { random_text(random): true },
+        "organizations": { "1": { "name": random_text(random), "units": [{ "name": random_text(random) }] } },
+        "titles": { "1": { "name": random_text(random), "kind": (["title", "role"].choose(random)) } },
         "emails": { "1": { "address": "a@b", "pref": 1 }, "2": { "address": "c@d", "contexts": { "work": true } } },
-        "phones": { "1": { "number": words(random), "features": { *["fax", "mobile"].choose(random).unwrap(): true } } },
+        "phones": { "1": { "number": random_text(random), "features": { *["fax", "mobile"].choose(random).unwrap(): true } } },
         "addresses": { "1": { "components": parts(random, ["name", "country"]), "contexts": { "private": true } } },
         "anniversaries": { "1": { "kind": (["birth", "wedding"].choose(random)), "date": { "@type": "PartialDate", "year": 1980, "month": 5, "day": 7 } } },
         "media": { "1": { "kind": "photo", "uri": "data:image/png;base64,AAAA", "mediaType": "image/png" } },
-        "links": { "1": { "uri": "https://a.test/b,c;d" } }, "example.org:more": words(random),
+        "links": { "1": { "uri": "https://a.test/b,c;d" } }, "example.org:more": random_text(random),
     });
     let kind = ["individual", "group", "org"].choose(random).unwrap();
-    some(random, all, json!({ "name": name, "kind": kind }))
+    random_subset(random, all, json!({ "name": name, "kind": kind }))
 }
 
-fn said(mut record: Value) -> Value {
-    let of_server = ["@type", "version", "uid", "created", "updated"];
-    record.as_object_mut().unwrap().retain(|name, _| !of_server.contains(&name.as_str()));
+fn without_server_set(mut record: Value) -> Value {
+    let server_set = ["@type", "version", "uid", "created", "updated"];
+    record.as_object_mut().unwrap().retain(|name, _| !server_set.contains(&name.as_str()));
     record
 }
 
 #[test]
-fn records_are_read_as_they_were_written() {
-    let zones = Zones::default();
+fn records_round_trip_through_icalendar_and_vcard() {
+    let zones = TimeZones::default();
     for seed in 0..150 {
         let random = &mut StdRng::seed_from_u64(seed);
-        let mut wanted = event(random);
-        let mut text = js::new_entry(ObjectKind::Event, "1", &wanted, &zones, 0).unwrap();
+        let mut expected = random_event(random);
+        let mut text = js::new_entry(ObjectKind::Event, "1", &expected, &zones, 0).unwrap();
         for _ in 0..3 {
             let calendar = Calendar::parse(&text).unwrap();
-            facts(&calendar, &zones).unwrap();
-            let entry = Entry::new(&calendar, &zones).unwrap();
+            extract_metadata(&calendar, &zones).unwrap();
+            let entry = CalendarEntry::new(&calendar, &zones).unwrap();
             assert_eq!(
-                said(entry.record()),
-                wanted,
+                without_server_set(entry.to_json()),
+                expected,
                 "seed {seed}: {}",
                 String::from_utf8_lossy(&text)
             );
-            assert_eq!(entry.changed(&entry.record(), 0).unwrap(), text, "seed {seed}");
-            wanted = event(random);
-            text = entry.changed(&wanted, 0).unwrap();
+            assert_eq!(entry.update(&entry.to_json(), 0).unwrap(), text, "seed {seed}");
+            expected = random_event(random);
+            text = entry.update(&expected, 0).unwrap();
         }
-        let mut wanted = card(random);
-        let mut text = js::new_card("1", &wanted, 0).unwrap();
+        let mut expected = random_card(random);
+        let mut text = js::new_card("1", &expected, 0).unwrap();
         for _ in 0..3 {
             let stored = Card::parse(&text).unwrap();
             assert_eq!(
-                said(js::card(&stored)),
-                wanted,
+                without_server_set(js::card_to_json(&stored)),
+                expected,
                 "seed {seed}: {}",
                 String::from_utf8_lossy(&text)
             );
-            wanted = card(random);
-            text = js::changed_card(&stored, &wanted, 0).unwrap();
+            expected = random_card(random);
+            text = js::update_card(&stored, &expected, 0).unwrap();
         }
     }
 }

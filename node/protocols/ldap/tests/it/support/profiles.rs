@@ -7,20 +7,20 @@ use ldap3::Scope;
 pub(crate) const BASE: &str = "dc=example,dc=test";
 
 /// One search that a client sends.
-pub(crate) struct Sent {
+pub(crate) struct ClientProfile {
     pub(crate) client: &'static str,
     pub(crate) base: &'static str,
     pub(crate) scope: Scope,
     pub(crate) filter: &'static str,
     pub(crate) attributes: &'static [&'static str],
     /// The DN prefixes of the entries that the search must return.
-    pub(crate) finds: &'static [&'static str],
+    pub(crate) expected_dns: &'static [&'static str],
     /// The attribute values that the client displays for the first entry.
-    pub(crate) shows: &'static [(&'static str, &'static str)],
+    pub(crate) expected_values: &'static [(&'static str, &'static str)],
 }
 
 /// The attributes that Outlook requests (MS-OXLDAP §2.2).
-const OUTLOOK: &[&str] = &[
+const OUTLOOK_ATTRIBUTES: &[&str] = &[
     "cn",
     "commonName",
     "mail",
@@ -50,7 +50,7 @@ const OUTLOOK: &[&str] = &[
 ];
 
 /// The attributes that Apple Address Book and Contacts request.
-const CONTACTS: &[&str] = &[
+const APPLE_CONTACTS_ATTRIBUTES: &[&str] = &[
     "givenName",
     "sn",
     "cn",
@@ -76,7 +76,7 @@ const CONTACTS: &[&str] = &[
 ];
 
 /// The attributes in Thunderbird's default attribute map.
-const THUNDERBIRD: &[&str] = &[
+const THUNDERBIRD_ATTRIBUTES: &[&str] = &[
     "givenName",
     "sn",
     "surname",
@@ -104,15 +104,15 @@ const THUNDERBIRD: &[&str] = &[
     "modifytimestamp",
 ];
 
-pub(crate) const SENT: &[Sent] = &[
-    Sent {
+pub(crate) const PROFILES: &[ClientProfile] = &[
+    ClientProfile {
         client: "Outlook, a name is completed",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(mail=*)(|(mail=mül*)(|(cn=mül*)(|(sn=mül*)(|(givenName=mül*)(displayName=mül*))))))",
-        attributes: OUTLOOK,
-        finds: &["uid=anna,"],
-        shows: &[
+        attributes: OUTLOOK_ATTRIBUTES,
+        expected_dns: &["uid=anna,"],
+        expected_values: &[
             ("cn", "Anna Müller"),
             ("mail", "a.mueller@example.test"),
             ("mailNickname", "anna"),
@@ -123,13 +123,13 @@ pub(crate) const SENT: &[Sent] = &[
             ("facsimileTelephoneNumber", "+49 30 123-4500"),
         ],
     },
-    Sent {
+    ClientProfile {
         client: "Outlook, the list is browsed",
         base: "",
         scope: Scope::Subtree,
         filter: "(&(mail=*)(cn=*))",
-        attributes: OUTLOOK,
-        finds: &[
+        attributes: OUTLOOK_ATTRIBUTES,
+        expected_dns: &[
             "cn=team,",
             "entryUUID=",
             "uid=anna,",
@@ -137,124 +137,128 @@ pub(crate) const SENT: &[Sent] = &[
             "uid=bob,",
             "uid=rené,",
         ],
-        shows: &[],
+        expected_values: &[],
     },
-    Sent {
+    ClientProfile {
         client: "Outlook set to a directory, ambiguous names",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(|(objectClass=user)(objectClass=contact)(objectClass=group))(anr=müller anna))",
-        attributes: OUTLOOK,
-        finds: &["uid=anna,"],
-        shows: &[("display-name", "Anna Müller")],
+        attributes: OUTLOOK_ATTRIBUTES,
+        expected_dns: &["uid=anna,"],
+        expected_values: &[("display-name", "Anna Müller")],
     },
-    Sent {
+    ClientProfile {
         client: "Apple Contacts, one word",
         base: "",
         scope: Scope::Subtree,
         filter: "(|(givenname=anna*)(sn=anna*)(cn=anna*)(mail=anna*))",
-        attributes: CONTACTS,
-        finds: &["uid=anna,", "uid=anna@other.test,"],
-        shows: &[("givenName", "Anna"), ("street", "Main $treet 1, 12345 Town"), ("jpegPhoto", "")],
+        attributes: APPLE_CONTACTS_ATTRIBUTES,
+        expected_dns: &["uid=anna,", "uid=anna@other.test,"],
+        expected_values: &[
+            ("givenName", "Anna"),
+            ("street", "Main $treet 1, 12345 Town"),
+            ("jpegPhoto", ""),
+        ],
     },
-    Sent {
+    ClientProfile {
         client: "Apple Contacts, two words",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(objectClass=person)(|(&(givenName=bob*)(sn=smi*))(cn=*bob smi*)))",
-        attributes: CONTACTS,
-        finds: &["uid=bob,"],
-        shows: &[("cn", "Bob Smith-Jones")],
+        attributes: APPLE_CONTACTS_ATTRIBUTES,
+        expected_dns: &["uid=bob,"],
+        expected_values: &[("cn", "Bob Smith-Jones")],
     },
-    Sent {
+    ClientProfile {
         client: "Directory Utility, users by RFC 2307",
         base: "ou=people,dc=example,dc=test",
         scope: Scope::Subtree,
         filter: "(&(|(objectClass=posixAccount)(objectClass=inetOrgPerson)(objectClass=shadowAccount))\
                  (|(uid=anna)(cn=anna)))",
         attributes: &["uid", "cn", "apple-generateduid", "mail", "uidNumber", "sn", "jpegPhoto"],
-        finds: &["uid=anna,"],
-        shows: &[("uid", "anna")],
+        expected_dns: &["uid=anna,"],
+        expected_values: &[("uid", "anna")],
     },
-    Sent {
+    ClientProfile {
         client: "Directory Utility, groups of Open Directory",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(objectClass=apple-group)(|(cn=the team)(apple-group-realname=the team)))",
         attributes: &["cn", "apple-group-realname", "apple-generateduid", "memberUid"],
-        finds: &["cn=team,"],
-        shows: &[("apple-group-realname", "The Team"), ("memberUid", "anna")],
+        expected_dns: &["cn=team,"],
+        expected_values: &[("apple-group-realname", "The Team"), ("memberUid", "anna")],
     },
-    Sent {
+    ClientProfile {
         client: "Thunderbird, a name is completed",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(objectclass=*)(|(cn=bob*)(mail=bob*)(sn=bob*)(givenName=bob*)))",
-        attributes: THUNDERBIRD,
-        finds: &["uid=bob,"],
-        shows: &[("mail", "bob@example.test"), ("givenName", "Bob")],
+        attributes: THUNDERBIRD_ATTRIBUTES,
+        expected_dns: &["uid=bob,"],
+        expected_values: &[("mail", "bob@example.test"), ("givenName", "Bob")],
     },
-    Sent {
+    ClientProfile {
         client: "Thunderbird, the book is searched",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(|(mail=*quality*)(cn=*quality*)(givenName=*quality*)(sn=*quality*)(ou=*quality*)\
                  (mozillaNickname=*quality*))",
-        attributes: THUNDERBIRD,
-        finds: &["uid=anna,"],
-        shows: &[("ou", "Quality"), ("homePhone", "+49 30 77-55")],
+        attributes: THUNDERBIRD_ATTRIBUTES,
+        expected_dns: &["uid=anna,"],
+        expected_values: &[("ou", "Quality"), ("homePhone", "+49 30 77-55")],
     },
-    Sent {
+    ClientProfile {
         client: "a printer",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(cn=*müll*)(mail=*))",
         attributes: &["cn", "mail", "facsimileTelephoneNumber"],
-        finds: &["uid=anna,"],
-        shows: &[
+        expected_dns: &["uid=anna,"],
+        expected_values: &[
             ("mail", "a.mueller@example.test"),
             ("facsimileTelephoneNumber", "+49 30 123-4500"),
         ],
     },
-    Sent {
+    ClientProfile {
         client: "a printer set to Active Directory, who is at the panel",
         base: BASE,
         scope: Scope::Subtree,
         filter: "(&(objectCategory=person)(sAMAccountName=bob))",
         attributes: &["displayName", "mail", "userPrincipalName", "distinguishedName"],
-        finds: &["uid=bob,"],
-        shows: &[
+        expected_dns: &["uid=bob,"],
+        expected_values: &[
             ("mail", "bob@example.test"),
             ("userPrincipalName", "bob@example.test"),
             ("distinguishedName", "uid=bob,ou=people,dc=example,dc=test"),
         ],
     },
-    Sent {
+    ClientProfile {
         client: "a scanner set to Active Directory, a name is looked for",
         base: "cn=users,dc=example,dc=test",
         scope: Scope::Subtree,
         filter: "(&(sAMAccountType=805306368)(!(userAccountControl:1.2.840.113556.1.4.803:=2))\
                  (!(msExchHideFromAddressLists=TRUE))(|(displayName=bob*)(sn=bob*)))",
         attributes: &["displayName", "mail", "userAccountControl"],
-        finds: &["uid=bob,"],
-        shows: &[("mail", "bob@example.test"), ("userAccountControl", "512")],
+        expected_dns: &["uid=bob,"],
+        expected_values: &[("mail", "bob@example.test"), ("userAccountControl", "512")],
     },
-    Sent {
+    ClientProfile {
         client: "a telephone, who calls from home",
         base: "",
         scope: Scope::Subtree,
         filter: "(|(telephoneNumber=*307755)(mobile=*307755)(homePhone=*307755))",
         attributes: &["cn", "homePhone"],
-        finds: &["uid=anna,"],
-        shows: &[("homePhone", "+49 30 77-55")],
+        expected_dns: &["uid=anna,"],
+        expected_values: &[("homePhone", "+49 30 77-55")],
     },
-    Sent {
+    ClientProfile {
         client: "a telephone",
         base: "",
         scope: Scope::Subtree,
         filter: "(|(telephoneNumber=*1234567)(mobile=*1234567)(homePhone=*1234567))",
         attributes: &["cn", "telephoneNumber", "mobile", "homePhone"],
-        finds: &["uid=anna,"],
-        shows: &[("cn", "Anna Müller")],
+        expected_dns: &["uid=anna,"],
+        expected_values: &[("cn", "Anna Müller")],
     },
 ];

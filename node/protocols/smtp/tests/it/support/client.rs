@@ -14,7 +14,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::PATIENCE;
+use super::TEST_TIMEOUT;
 
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
@@ -46,7 +46,7 @@ impl Client {
     }
 
     /// Connects with implicit TLS and returns the server's first reply.
-    pub async fn hear_tls(address: SocketAddr) -> String {
+    pub async fn read_tls_greeting(address: SocketAddr) -> String {
         let stream: Box<dyn Stream> = Box::new(TcpStream::connect(address).await.unwrap());
         let mut client = Self { stream: Some(stream), buffer: Vec::new() };
         client.handshake().await;
@@ -64,7 +64,7 @@ impl Client {
             .with_safe_default_protocol_versions()
             .unwrap()
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Anybody))
+            .with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate))
             .with_no_client_auth();
         let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
         let name = ServerName::try_from(super::HOST).unwrap();
@@ -104,7 +104,7 @@ impl Client {
             }
             let mut block = [0; 4096];
             let read = self.stream.as_mut().unwrap().read(&mut block);
-            match timeout(PATIENCE, read).await.expect("a reply in time") {
+            match timeout(TEST_TIMEOUT, read).await.expect("a reply in time") {
                 Ok(0) | Err(_) => return reply,
                 Ok(count) => self.buffer.extend_from_slice(&block[..count]),
             }
@@ -122,7 +122,7 @@ impl Client {
         reply
     }
 
-    pub async fn sign_on(&mut self, name: &str, password: &str) {
+    pub async fn authenticate(&mut self, name: &str, password: &str) {
         let plain = STANDARD.encode(format!("\0{name}\0{password}"));
         self.expect(&format!("AUTH PLAIN {plain}"), 235).await;
     }
@@ -130,11 +130,11 @@ impl Client {
     /// Sends EHLO and one transaction, and returns the reply to the end of data.
     pub async fn mail(&mut self, from: &str, to: &[&str], message: &str) -> String {
         self.expect("EHLO client.test", 250).await;
-        self.mail_again(from, to, message).await
+        self.transaction(from, to, message).await
     }
 
     /// Sends MAIL, RCPT for each recipient and DATA, and returns the reply to the end of data.
-    pub async fn mail_again(&mut self, from: &str, to: &[&str], message: &str) -> String {
+    pub async fn transaction(&mut self, from: &str, to: &[&str], message: &str) -> String {
         self.expect(&format!("MAIL FROM:<{from}>"), 250).await;
         for to in to {
             self.expect(&format!("RCPT TO:<{to}>"), 250).await;
@@ -146,9 +146,9 @@ impl Client {
 }
 
 #[derive(Debug)]
-struct Anybody;
+struct AcceptAnyCertificate;
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

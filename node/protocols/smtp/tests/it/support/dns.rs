@@ -29,19 +29,19 @@ type Table = HashMap<String, Vec<RData>>;
 /// Answers queries from its table and returns NXDOMAIN for other names. Names in `broken.test` and
 /// TLSA names in `unsure.test` get SERVFAIL.
 #[derive(Clone)]
-pub struct Dns {
+pub struct MockDns {
     pub address: SocketAddr,
     table: Arc<Mutex<Table>>,
     signer: Arc<OnceLock<DnssecSigner>>,
 }
 
-impl Dns {
+impl MockDns {
     pub async fn start() -> Self {
         Self::at("127.0.0.1:0".parse().unwrap(), Duration::ZERO).await
     }
 
     /// Starts a server at `address` that delays each response.
-    pub async fn at(address: SocketAddr, pause: Duration) -> Self {
+    pub async fn at(address: SocketAddr, delay: Duration) -> Self {
         let socket = Arc::new(UdpSocket::bind(address).await.unwrap());
         let dns = Self {
             address: socket.local_addr().unwrap(),
@@ -57,7 +57,7 @@ impl Dns {
                 // The delays run concurrently, so a retransmitted query does not postpone later responses.
                 let socket = socket.clone();
                 tokio::spawn(async move {
-                    tokio::time::sleep(pause).await;
+                    tokio::time::sleep(delay).await;
                     let _ = socket.send_to(&answer, peer).await;
                 });
             }
@@ -81,13 +81,13 @@ impl Dns {
     }
 
     /// Adds a DANE-EE record with the digest of a host's certificate or public key.
-    pub fn tlsa(&self, host: &str, of: Selector, digest: &[u8]) {
-        let record = TLSA::new(CertUsage::DaneEe, of, Matching::Sha256, digest.to_vec());
+    pub fn tlsa(&self, host: &str, selector: Selector, digest: &[u8]) {
+        let record = TLSA::new(CertUsage::DaneEe, selector, Matching::Sha256, digest.to_vec());
         self.add(&format!("_25._tcp.{host}"), RData::TLSA(record));
     }
 
     /// Adds a DANE-TA record with the digest of a CA's public key.
-    pub fn authority(&self, host: &str, digest: &[u8]) {
+    pub fn tlsa_ca(&self, host: &str, digest: &[u8]) {
         let record =
             TLSA::new(CertUsage::DaneTa, Selector::Spki, Matching::Sha256, digest.to_vec());
         self.add(&format!("_25._tcp.{host}"), RData::TLSA(record));
@@ -141,7 +141,7 @@ fn answer(query: Message, table: &Table, signer: Option<&DnssecSigner>) -> Vec<u
         None => response.metadata.response_code = ResponseCode::NXDomain,
         Some(records) => {
             let mut set = RecordSet::new(question.name().clone(), question.query_type(), 0);
-            for data in records.iter().filter(|data| fits(data, question.query_type())) {
+            for data in records.iter().filter(|data| matches_type(data, question.query_type())) {
                 let record = Record::from_rdata(question.name().clone(), 0, data.clone());
                 if data.record_type() == question.query_type() {
                     set.insert(record.clone(), 0);
@@ -159,6 +159,6 @@ fn answer(query: Message, table: &Table, signer: Option<&DnssecSigner>) -> Vec<u
     response.to_vec().unwrap()
 }
 
-fn fits(data: &RData, wanted: RecordType) -> bool {
+fn matches_type(data: &RData, wanted: RecordType) -> bool {
     matches!(data, RData::CNAME(_)) || data.record_type() == wanted
 }

@@ -32,10 +32,10 @@ pub async fn free_port() -> u16 {
 }
 
 /// The AUTH PLAIN response for the user `company` with the password `of the company`.
-const SIGN_ON: &str = "AGNvbXBhbnkAb2YgdGhlIGNvbXBhbnk=";
+const PLAIN_CREDENTIALS: &str = "AGNvbXBhbnkAb2YgdGhlIGNvbXBhbnk=";
 
 /// The AUTH LOGIN response for the password `ab`, which is as short as a command verb.
-const SHORT: &str = "YWI=";
+const SHORT_PASSWORD: &str = "YWI=";
 
 /// The behaviour of a mock next hop.
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub struct Script {
     /// The reply to MAIL.
     pub mail: &'static str,
     /// The number of recipients accepted per transaction. Further recipients get 452.
-    pub most: usize,
+    pub max_recipients: usize,
     /// Replies to RCPT by address prefix. Other recipients get 250.
     pub rcpt: &'static [(&'static str, &'static str)],
     /// Successive replies to the end of data, after which the reply is 250. A reply that ends with
@@ -58,36 +58,36 @@ pub struct Script {
     /// The number of handshakes that fail before one succeeds.
     pub bad_handshakes: usize,
     /// The reply to MAIL on a plaintext connection, if it differs.
-    pub clear: Option<&'static str>,
+    pub mail_without_tls: Option<&'static str>,
     /// The host sends this reply after this many bytes of message data and disconnects.
-    pub early: Option<(usize, &'static str)>,
+    pub early_reply: Option<(usize, &'static str)>,
     /// The host disconnects after a reply with this prefix.
-    pub last: Option<&'static str>,
+    pub disconnect_after: Option<&'static str>,
     /// A message with more `DKIM-Signature` fields than this is rejected.
     pub max_signatures: usize,
 }
 
-pub const POLITE: Script = Script {
+pub const WELL_BEHAVED: Script = Script {
     greeting: "220 hop.test ESMTP",
     extensions: &["hop.test", "PIPELINING", "8BITMIME", "SIZE 10000000", "DSN", "SMTPUTF8"],
     mail: "250 ok",
-    most: usize::MAX,
+    max_recipients: usize::MAX,
     rcpt: &[],
     end: &[],
     tls: false,
     bad_handshakes: 0,
-    clear: None,
-    early: None,
-    last: None,
+    mail_without_tls: None,
+    early_reply: None,
+    disconnect_after: None,
     max_signatures: usize::MAX,
 };
 
 #[derive(Default)]
-pub struct Seen {
+pub struct Recording {
     /// The commands of all connections, in order.
     pub commands: Vec<String>,
     /// The messages as they were received, without the final dot.
-    pub texts: Vec<Vec<u8>>,
+    pub messages: Vec<Vec<u8>>,
     ends: usize,
     pub handshakes: usize,
     pub bad_handshakes: usize,
@@ -99,16 +99,16 @@ pub struct NextHop {
     /// The host's self-signed certificate.
     pub certificate: String,
     tls: posthouse_auth::ServerTls,
-    pub seen: Arc<Mutex<Seen>>,
+    pub seen: Arc<Mutex<Recording>>,
     /// While this flag is set, the host withholds its reply to the end of data.
-    pub thinks: Arc<AtomicBool>,
+    pub stall: Arc<AtomicBool>,
 }
 
 impl NextHop {
     pub async fn start(ip: &str, port: u16, script: Script) -> Self {
         let listener = TcpListener::bind((ip, port)).await.unwrap();
-        let (tls, certificate) = super::tls_of(&[super::HOST, "relay.test"]);
-        let hop = Self { certificate, tls, seen: Arc::default(), thinks: Arc::default() };
+        let (tls, certificate) = super::self_signed_tls(&[super::HOST, "relay.test"]);
+        let hop = Self { certificate, tls, seen: Arc::default(), stall: Arc::default() };
         let serving = hop.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -121,13 +121,13 @@ impl NextHop {
 
     /// Waits for `count` messages and returns all that were received.
     pub async fn wait(&self, count: usize) -> Vec<String> {
-        let deadline = tokio::time::Instant::now() + super::PATIENCE;
+        let deadline = tokio::time::Instant::now() + super::TEST_TIMEOUT;
         loop {
             {
                 let seen = self.seen.lock().unwrap();
-                if seen.texts.len() >= count {
+                if seen.messages.len() >= count {
                     return seen
-                        .texts
+                        .messages
                         .iter()
                         .map(|t| String::from_utf8_lossy(t).into_owned())
                         .collect();
@@ -144,7 +144,7 @@ impl NextHop {
 
     async fn greet(&self, mut stream: TcpStream, script: Script) {
         self.seen.lock().unwrap().connections += 1;
-        if answer(&mut stream, script.greeting).await
+        if send_reply(&mut stream, script.greeting).await
             && let Some(stream) = self.converse(stream, &script, false).await
         {
             {
@@ -172,7 +172,7 @@ impl NextHop {
         let seen = &self.seen;
         let (read, mut write) = tokio::io::split(stream);
         let mut read = BufReader::new(read);
-        let (mut line, mut taken, mut asked) = (Vec::new(), 0, 0);
+        let (mut line, mut recipients, mut login_prompts) = (Vec::new(), 0, 0);
         loop {
             line.clear();
             if !matches!(read.read_until(b'\n', &mut line).await, Ok(n) if n > 0) {
@@ -194,19 +194,19 @@ impl NextHop {
                     lines.join("\r\n")
                 }
                 "MAIL" => {
-                    taken = 0;
-                    let clear = script.clear.filter(|_| !secure);
+                    recipients = 0;
+                    let clear = script.mail_without_tls.filter(|_| !secure);
                     clear.unwrap_or(script.mail).to_owned()
                 }
-                "RCPT" if taken >= script.most => "452 4.5.3 too many".to_owned(),
+                "RCPT" if recipients >= script.max_recipients => "452 4.5.3 too many".to_owned(),
                 "RCPT" => {
-                    taken += 1;
+                    recipients += 1;
                     let address = command.split(['<', '>']).nth(1).unwrap_or_default();
                     let found = script.rcpt.iter().find(|(start, _)| address.starts_with(start));
                     found.map_or("250 2.1.5 ok", |(_, reply)| reply).to_owned()
                 }
                 "DATA" => {
-                    if !answer(&mut write, "354 go on").await {
+                    if !send_reply(&mut write, "354 go on").await {
                         return None;
                     }
                     let mut text = Vec::new();
@@ -215,9 +215,9 @@ impl NextHop {
                             return None;
                         }
                         if let Some((_, early)) =
-                            script.early.filter(|(most, _)| text.len() > *most)
+                            script.early_reply.filter(|(limit, _)| text.len() > *limit)
                         {
-                            answer(&mut write, early).await;
+                            send_reply(&mut write, early).await;
                             return None;
                         }
                     }
@@ -231,11 +231,11 @@ impl NextHop {
                         seen.ends += 1;
                         if reply.starts_with('2') {
                             text.truncate(text.len() - 3);
-                            seen.texts.push(text);
+                            seen.messages.push(text);
                         }
                         reply.to_owned()
                     };
-                    while self.thinks.load(Ordering::SeqCst) {
+                    while self.stall.load(Ordering::SeqCst) {
                         tokio::time::sleep(Duration::from_millis(5)).await;
                     }
                     reply
@@ -243,36 +243,36 @@ impl NextHop {
                 "QUIT" => "221 bye".to_owned(),
                 // AUTH LOGIN prompts for the user name and then for the password.
                 "AUTH" if command == "AUTH LOGIN" => {
-                    asked = 2;
+                    login_prompts = 2;
                     "334 VXNlcm5hbWU6".to_owned()
                 }
-                _ if asked == 2 => {
-                    asked = 1;
+                _ if login_prompts == 2 => {
+                    login_prompts = 1;
                     "334 UGFzc3dvcmQ6".to_owned()
                 }
-                _ if asked == 1 => {
-                    asked = 0;
-                    if command == SHORT { "235 welcome" } else { "535 5.7.8 who is that?" }
+                _ if login_prompts == 1 => {
+                    login_prompts = 0;
+                    if command == SHORT_PASSWORD { "235 welcome" } else { "535 5.7.8 who is that?" }
                         .to_owned()
                 }
-                "AUTH" if command.ends_with(SIGN_ON) => "235 welcome".to_owned(),
+                "AUTH" if command.ends_with(PLAIN_CREDENTIALS) => "235 welcome".to_owned(),
                 "AUTH" => "535 5.7.8 who is that?".to_owned(),
                 "STAR" if script.tls => {
-                    answer(&mut write, "220 go on").await;
+                    send_reply(&mut write, "220 go on").await;
                     return Some(read.into_inner().unsplit(write));
                 }
                 "STAR" => "454 not now".to_owned(),
                 _ => "250 ok".to_owned(),
             };
-            let last = script.last.is_some_and(|last| reply.starts_with(last));
-            if !answer(&mut write, &reply).await || verb == "QUIT" || last {
+            let last = script.disconnect_after.is_some_and(|last| reply.starts_with(last));
+            if !send_reply(&mut write, &reply).await || verb == "QUIT" || last {
                 return None;
             }
         }
     }
 }
 
-async fn answer(write: &mut (impl AsyncWrite + Unpin), text: &str) -> bool {
+async fn send_reply(write: &mut (impl AsyncWrite + Unpin), text: &str) -> bool {
     let end = if text.ends_with('\n') { "" } else { "\r\n" };
     write.write_all(format!("{text}{end}").as_bytes()).await.is_ok() && write.flush().await.is_ok()
 }

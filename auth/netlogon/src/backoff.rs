@@ -1,0 +1,96 @@
+//! Exponential backoff for failed controllers, so that not every login has to wait for them.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::DomainController;
+
+/// The delay after the first failure. Each further failure doubles it.
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(8);
+/// The maximum number of controllers that are tracked.
+const MAX_CONTROLLERS: usize = 256;
+
+struct BackoffEntry {
+    until: Instant,
+    delay: Duration,
+    reason: String,
+}
+
+/// The backoff state of the controllers that have failed.
+#[derive(Default)]
+pub(crate) struct ControllerBackoff(Mutex<HashMap<DomainController, BackoffEntry>>);
+
+impl ControllerBackoff {
+    /// Returns the last error of a controller that is currently in backoff.
+    pub(crate) fn active_reason(
+        &self,
+        controller: &DomainController,
+        now: Instant,
+    ) -> Option<String> {
+        let entries = self.0.lock();
+        let entry = entries.get(controller).filter(|entry| entry.until > now);
+        entry.map(|entry| entry.reason.clone())
+    }
+
+    /// Returns whether the controller has failed and has not responded since.
+    pub(crate) fn has_failed(&self, controller: &DomainController) -> bool {
+        self.0.lock().contains_key(controller)
+    }
+
+    pub(crate) fn record_failure(
+        &self,
+        controller: DomainController,
+        reason: String,
+        now: Instant,
+    ) {
+        let mut entries = self.0.lock();
+        if entries.len() >= MAX_CONTROLLERS {
+            entries.clear();
+        }
+        let before = entries.get(&controller).map(|entry| entry.delay);
+        let delay = before.map_or(INITIAL_DELAY, |before| (before * 2).min(MAX_DELAY));
+        entries.insert(controller, BackoffEntry { until: now + delay, delay, reason });
+    }
+
+    pub(crate) fn reset(&self, controller: &DomainController) {
+        self.0.lock().remove(controller);
+    }
+
+    pub(crate) fn reset_all(&self) {
+        self.0.lock().clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backoff_grows_until_controller_responds() {
+        let (backoff, controller) = (ControllerBackoff::default(), DomainController::new("dc1"));
+        let mut now = Instant::now();
+        let fail = |now| backoff.record_failure(controller.clone(), "gone".to_owned(), now);
+        for delay in [1, 2, 4, 8, 8] {
+            fail(now);
+            let end = now + Duration::from_secs(delay);
+            let before = end - Duration::from_millis(1);
+            assert_eq!(
+                backoff.active_reason(&controller, before).as_deref(),
+                Some("gone"),
+                "{delay}"
+            );
+            assert_eq!(backoff.active_reason(&controller, end), None, "{delay}");
+            now = end;
+        }
+        fail(now);
+        assert!(backoff.has_failed(&controller));
+        backoff.reset(&controller);
+        assert!(!backoff.has_failed(&controller));
+        assert_eq!(backoff.active_reason(&controller, now), None);
+        fail(now);
+        assert_eq!(backoff.active_reason(&controller, now + INITIAL_DELAY), None, "it begins anew");
+    }
+}

@@ -1,0 +1,60 @@
+//! The dependencies shared by all authentication modules: directory, clock and vault. This module
+//! depends on none of the others.
+
+use std::sync::Arc;
+
+use posthouse_cluster::{Timestamp, env::Clock};
+use posthouse_directory::{AccountId, DocumentSpace};
+use ring::hmac;
+use serde::de::DeserializeOwned;
+
+use crate::{
+    AuthOptions, CredentialId, credential::document_key, directory_access::DirectoryAccess,
+    vault::Vault,
+};
+
+pub(crate) struct AuthContext {
+    pub(crate) directory: Arc<dyn DirectoryAccess>,
+    pub(crate) options: AuthOptions,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) vault: Vault,
+}
+
+impl AuthContext {
+    pub(crate) fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    /// Returns the name of an account for the audit log, or its id if the account does not exist.
+    pub(crate) fn account_name(&self, account: AccountId) -> String {
+        let known = self.directory.account(account);
+        known.map_or_else(|| account.0.to_string(), |account| account.name.clone())
+    }
+
+    /// Returns the credential with this id if it exists and can be parsed.
+    pub(crate) fn credential<T: DeserializeOwned>(
+        &self,
+        account: AccountId,
+        id: CredentialId,
+    ) -> Option<T> {
+        let text =
+            self.directory.document(DocumentSpace::Credential, &document_key(account, id))?;
+        serde_json::from_str(&text).ok()
+    }
+
+    /// Computes HMAC-SHA-256 over the length-prefixed `parts`, with a key derived from the vault
+    /// key and `purpose`. The hash is fast, so it is suitable only for long random secrets and for
+    /// hashes that are discarded within minutes.
+    pub(crate) fn keyed_hash(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
+        let root = hmac::Key::new(hmac::HMAC_SHA256, &self.vault.key());
+        let key = hmac::sign(&root, format!("posthouse keyed hash: {purpose}").as_bytes());
+        let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()));
+        for part in parts {
+            context.update(&(part.len() as u64).to_be_bytes());
+            context.update(part);
+        }
+        let mut hash = [0; 32];
+        hash.copy_from_slice(context.sign().as_ref());
+        hash
+    }
+}

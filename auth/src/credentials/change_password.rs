@@ -1,0 +1,145 @@
+//! Self-service password changes. A local password is changed here, and a mapped user's password in
+//! the external directory. An expired password is valid for this purpose only.
+
+use std::sync::Arc;
+
+use posthouse_directory::{Account, AccountOrigin, Actor, Change, ChangeError};
+use zeroize::Zeroizing;
+
+use crate::{
+    AuthError, Authenticator, Identity, LoginOrigin, Mechanism,
+    credential::verifier_hash,
+    grant::SessionGrant,
+    sasl::password::PasswordAttempt,
+    shared::AuthState,
+    verify::password::{self, text::Password},
+};
+
+/// The reason why a password was not changed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum PasswordChangeError {
+    /// The old password failed verification, or the new one was rejected with
+    /// [`AuthError::NewPassword`].
+    #[error(transparent)]
+    Refused(#[from] AuthError),
+    /// The new password could not be stored.
+    #[error(transparent)]
+    Failed(#[from] ChangeError),
+}
+
+/// Returns whether the user can change the password through Posthouse.
+fn is_password_changeable(inner: &AuthState, account: &Account) -> bool {
+    match account.origin {
+        AccountOrigin::Local => account.user().is_some_and(|user| user.password.is_some()),
+        AccountOrigin::Mapped { .. } => {
+            password::change::change_method(&inner.directories, account).is_some()
+        }
+    }
+}
+
+/// Validates a new password. This runs after the old password is verified and before a second
+/// factor code is consumed.
+pub(crate) async fn validate_new_password(
+    inner: &AuthState,
+    account: &Account,
+    old: &str,
+    new: &str,
+) -> Result<(), AuthError> {
+    let refused = |text: &str| Err(AuthError::NewPassword(text.to_owned()));
+    if !is_password_changeable(inner, account) {
+        return refused("the password of this account is changed in the directory");
+    }
+    if old == new {
+        return refused("it is the same as before");
+    }
+    Password::new(new).map_err(|_| AuthError::NewPassword("it is empty or too long".to_owned()))?;
+    if account.origin != AccountOrigin::Local {
+        return Ok(());
+    }
+    let problem = inner.new_password_problem(Some(account), &[&account.name], new).await;
+    problem.map_or(Ok(()), |problem| Err(AuthError::NewPassword(problem)))
+}
+
+impl Authenticator {
+    /// Returns whether the user can change the password through Posthouse: it is local, or its
+    /// source allows changes.
+    pub fn can_change_password(&self, account: &Account) -> bool {
+        is_password_changeable(&self.inner, account)
+    }
+
+    /// Changes a password from the web UI. The user authenticates with the old password, which may
+    /// have expired, and with the second factor if there is one. All sessions of the account end,
+    /// and the returned identity can start a new one.
+    pub async fn change_password(
+        &self,
+        name: &str,
+        old: &str,
+        new: &str,
+        code: Option<&str>,
+        origin: &LoginOrigin,
+    ) -> Result<Identity, PasswordChangeError> {
+        let attempt = PasswordAttempt {
+            mechanism: Mechanism::Password,
+            origin: origin.clone(),
+            name: name.to_owned(),
+            password: Password::new(old),
+            authzid: String::new(),
+            new_password: Some(Zeroizing::new(new.to_owned())),
+        };
+        let code = code.map(str::to_owned);
+        let identity = self.verify_credentials(attempt, code).await?;
+        // The change runs in its own task so that it completes if the browser disconnects.
+        // Otherwise the password could change without the sessions being ended.
+        let (auth, old, new) = (self.clone(), Password::new(old)?, Zeroizing::new(new.to_owned()));
+        let change = async move {
+            match identity.account.origin {
+                AccountOrigin::Local => auth.change_local_password(identity, &new).await,
+                AccountOrigin::Mapped { .. } => {
+                    auth.change_directory_password(identity, &old, &new).await
+                }
+            }
+        };
+        tokio::spawn(change).await.unwrap_or(Err(PasswordChangeError::Refused(AuthError::Busy)))
+    }
+
+    async fn change_local_password(
+        &self,
+        identity: Identity,
+        new: &str,
+    ) -> Result<Identity, PasswordChangeError> {
+        let new = self.new_password(new).await;
+        let actor = Actor::Account(identity.account.id);
+        let account = self.put_password(actor, &identity.account, &new).await?;
+        let grant = SessionGrant { password: verifier_hash(&account), ..identity.grant };
+        Ok(Identity { account: Arc::new(account), grant, ..identity })
+    }
+
+    async fn change_directory_password(
+        &self,
+        identity: Identity,
+        old: &Password,
+        new: &str,
+    ) -> Result<Identity, PasswordChangeError> {
+        let (inner, account) = (&self.inner, identity.account.clone());
+        let new = Password::new(new)?;
+        password::change::change(&inner.directories, &account, old, &new).await?;
+        inner.verifier_cache.invalidate(account.id).await;
+        // A password that was wrong before the change may be correct now.
+        inner.upstream.reset(account.id).await;
+        inner.verifier_cache.store(&account, &new);
+        let audit_entry =
+            Change::Audit(format!("changed the password of {} in its directory", account.name));
+        let changes =
+            inner.next_epoch_change(account.id).into_iter().chain([audit_entry]).collect();
+        let ended = inner.directory.change(Actor::Account(account.id), Change::All(changes)).await;
+        match ended {
+            Ok(()) => Ok(self.advance_session_epoch(identity)),
+            // The external directory already has the new password, so the change cannot be rolled
+            // back.
+            Err(error) => {
+                tracing::warn!(target: "warning", %error, "sessions of a former password go on");
+                Ok(identity)
+            }
+        }
+    }
+}

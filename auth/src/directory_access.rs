@@ -1,0 +1,178 @@
+//! The directory operations that authentication needs, as a trait so that tests can run without a
+//! cluster.
+
+use std::sync::Arc;
+
+use posthouse_cluster::env::BoxFuture;
+use posthouse_directory::{
+    Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, DocumentSpace,
+    Rights, Sid, SourceSpec,
+};
+use tokio::sync::broadcast;
+
+/// The cluster level that introduces documents.
+const MIN_LEVEL_DOCUMENTS: u32 = 4;
+
+pub(crate) trait DirectoryAccess: Send + Sync + 'static {
+    fn login(&self, name: &str) -> Option<Arc<Account>>;
+    fn principal(&self, principal: &str) -> Option<Arc<Account>>;
+    /// Returns the accounts that have this SID.
+    fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>>;
+    /// Returns the SID of an account, if a sync has stored one.
+    fn sid_of(&self, id: AccountId) -> Option<Sid>;
+    fn account(&self, id: AccountId) -> Option<Arc<Account>>;
+    /// Returns the user with this name in a domain, even if the matching mail address belongs to
+    /// another account.
+    fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
+    /// Iterates over all users without copying a large directory at once.
+    fn users(&self) -> Box<dyn Iterator<Item = Account>>;
+    /// Returns one spelling for all variants of a name that [`DirectoryAccess::login`] treats as
+    /// equal. It is used for unknown names.
+    fn canonical_name(&self, name: &str) -> String;
+    fn rights(&self, id: AccountId) -> Rights;
+    fn sources(&self) -> Vec<Arc<SourceSpec>>;
+    fn integer(&self, key: &str) -> u64;
+    fn flag(&self, key: &str) -> bool;
+    /// Returns a text setting.
+    fn text(&self, key: &str) -> String;
+    fn secret(&self, name: &str) -> Option<Arc<Vec<u8>>>;
+    fn ephemeral(&self, space: &str, key: &[u8]) -> Option<Arc<Vec<u8>>>;
+    /// Returns all unexpired entries of a space.
+    fn ephemerals(&self, space: &str) -> Vec<(Vec<u8>, Arc<Vec<u8>>)>;
+    fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>>;
+    /// Returns all documents of a space whose keys begin with `prefix`.
+    fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)>;
+    /// Replaces each named group in a network list with its networks.
+    fn expand_network_groups(&self, list: &str) -> String;
+    /// Returns the groups of an account, including nested ones.
+    fn groups(&self, id: AccountId) -> Vec<AccountId>;
+    /// Works like [`DirectoryAccess::groups`] but includes disabled groups.
+    fn memberships(&self, id: AccountId) -> Vec<AccountId>;
+    /// Returns the users and groups that are delegates of a shared mailbox in its directory.
+    fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
+    /// Returns whether documents can be stored, which requires a sufficient cluster level or a
+    /// single node.
+    fn supports_documents(&self) -> bool;
+    fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
+    /// Returns whether a write can currently succeed, which requires a quorum.
+    fn is_writable(&self) -> bool;
+    /// Returns whether this is the only node.
+    fn is_single_node(&self) -> bool;
+    fn updates(&self) -> broadcast::Receiver<DirectoryUpdate>;
+}
+
+impl DirectoryAccess for Directory {
+    fn login(&self, name: &str) -> Option<Arc<Account>> {
+        self.user_by_login(name)
+    }
+
+    fn principal(&self, principal: &str) -> Option<Arc<Account>> {
+        self.user_by_principal(principal)
+    }
+
+    fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>> {
+        self.accounts_by_sid(sid)
+    }
+
+    fn sid_of(&self, id: AccountId) -> Option<Sid> {
+        self.source_attributes(id).sid
+    }
+
+    fn account(&self, id: AccountId) -> Option<Arc<Account>> {
+        self.account(id)
+    }
+
+    fn users(&self) -> Box<dyn Iterator<Item = Account>> {
+        Box::new(self.users())
+    }
+
+    fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
+        self.user_by_name(name, host)
+    }
+
+    fn canonical_name(&self, name: &str) -> String {
+        let name = name.trim().to_lowercase();
+        let (local, domain) = match name.rsplit_once('@') {
+            Some((local, host)) => (local, self.domain_by_name(host)),
+            None => (name.as_str(), self.domains().into_iter().next()),
+        };
+        domain.map_or_else(|| name.clone(), |domain| format!("{local}@{}", domain.name))
+    }
+
+    fn rights(&self, id: AccountId) -> Rights {
+        self.rights(id)
+    }
+
+    fn sources(&self) -> Vec<Arc<SourceSpec>> {
+        self.sources()
+    }
+
+    fn integer(&self, key: &str) -> u64 {
+        self.integer(key)
+    }
+
+    fn flag(&self, key: &str) -> bool {
+        self.flag(key)
+    }
+
+    fn text(&self, key: &str) -> String {
+        self.text(key)
+    }
+
+    fn secret(&self, name: &str) -> Option<Arc<Vec<u8>>> {
+        self.secret(name)
+    }
+
+    fn ephemeral(&self, space: &str, key: &[u8]) -> Option<Arc<Vec<u8>>> {
+        self.ephemeral(space, key)
+    }
+
+    fn ephemerals(&self, space: &str) -> Vec<(Vec<u8>, Arc<Vec<u8>>)> {
+        self.ephemerals(space)
+    }
+
+    fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
+        self.document(space, key)
+    }
+
+    fn expand_network_groups(&self, list: &str) -> String {
+        self.expand_network_groups(list)
+    }
+
+    fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
+        self.documents(space, prefix)
+    }
+
+    fn groups(&self, id: AccountId) -> Vec<AccountId> {
+        self.groups(id)
+    }
+
+    fn memberships(&self, id: AccountId) -> Vec<AccountId> {
+        self.memberships(id)
+    }
+
+    fn delegates(&self, mailbox: AccountId) -> Vec<AccountId> {
+        self.shared_mailbox_members(mailbox)
+    }
+
+    fn supports_documents(&self) -> bool {
+        self.supports_level(MIN_LEVEL_DOCUMENTS)
+    }
+
+    fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>> {
+        let directory = self.clone();
+        Box::pin(async move { directory.change(actor, change).await })
+    }
+
+    fn is_writable(&self) -> bool {
+        self.has_quorum()
+    }
+
+    fn is_single_node(&self) -> bool {
+        self.is_single_node()
+    }
+
+    fn updates(&self) -> broadcast::Receiver<DirectoryUpdate> {
+        self.updates()
+    }
+}

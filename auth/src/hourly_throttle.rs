@@ -1,0 +1,72 @@
+//! Limits a recurring write to once an hour, so that a busy client does not cause a write for every
+//! login.
+
+use std::{collections::HashMap, hash::Hash, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+
+/// The minimum interval between two writes for the same key.
+const INTERVAL: Duration = Duration::from_secs(3_600);
+/// The maximum number of keys that a node tracks.
+const MAX_ENTRIES: usize = 65_536;
+
+/// The time of this node's last write for each key.
+pub(crate) struct HourlyThrottle<K>(Mutex<HashMap<K, Timestamp>>);
+
+impl<K> Default for HourlyThrottle<K> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K: Eq + Hash> HourlyThrottle<K> {
+    /// Returns whether a write is due. `stored` returns the time of the last write by any node, and
+    /// is called only if this node has no recent record.
+    pub(crate) fn is_due(
+        &self,
+        key: K,
+        now: Timestamp,
+        stored: impl FnOnce() -> Option<Timestamp>,
+    ) -> bool {
+        {
+            let mut written = self.0.lock();
+            if written.get(&key).is_some_and(|at| is_recent(*at, now)) {
+                return false;
+            }
+            if written.len() >= MAX_ENTRIES {
+                written.clear();
+            }
+            written.insert(key, now);
+        }
+        !stored().is_some_and(|at| is_recent(at, now))
+    }
+}
+
+/// Returns whether `at` is within one interval of `now`. A time far in the future comes from a
+/// wrong clock and must not suppress writes.
+fn is_recent(at: Timestamp, now: Timestamp) -> bool {
+    now < at.after(INTERVAL) && at < now.after(INTERVAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn future_timestamp_does_not_suppress_writes() {
+        let minutes = |minutes: u64| Timestamp(1_000_000_000 + minutes * 60_000);
+        for (known, now, due) in
+            [(0, 59, false), (0, 60, true), (30, 0, false), (60, 0, true), (500_000, 0, true)]
+        {
+            let hourly = HourlyThrottle::default();
+            assert_eq!(
+                hourly.is_due(1, minutes(now), || Some(minutes(known))),
+                due,
+                "{known} {now}"
+            );
+            assert!(!hourly.is_due(1, minutes(now), || None), "it was looked at just now");
+            assert!(hourly.is_due(2, minutes(now), || None));
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Keys of an Active Directory user account that serves as the service account when the cluster may
+//! not join the domain.
+
+use posthouse_directory::{Actor, SourceSpec};
+use posthouse_sources::join::{self, DirectoryCredentials, JoinError, JoinTarget, KeytabWriter};
+
+use super::{CheckStatus, KEYTAB, Membership, MembershipError, doctor::Findings};
+
+/// The remedy for keys that do not match the account.
+const KEY_MISMATCH_REMEDY: &str = "The account has another password, or the keys were made with another salt (ktpass without -rawsalt). Have them made here: posthouse directory keys SOURCE --user ACCOUNT, with the account that has the service principal names.";
+
+impl Membership {
+    /// Derives an account's keys from its password, confirms them with a test login and activates
+    /// them. Returns the keytab entries then in use.
+    pub(super) async fn derive_service_account_keys(
+        &self,
+        actor: Actor,
+        spec: &SourceSpec,
+        credentials: &DirectoryCredentials,
+    ) -> Result<Vec<String>, MembershipError> {
+        if self.machine_account(spec.id).is_some() {
+            let text = "this cluster has a machine account there, whose keys it makes itself";
+            return Err(JoinError::NoKeys(text.to_owned()).into());
+        }
+        let account = join::read_user_account(&JoinTarget::from_source(spec), credentials).await?;
+        if account.services.is_empty() {
+            return Err(JoinError::NoSpns(account.account).into());
+        }
+        let mut problem = String::new();
+        for keytab in account.candidate_keytabs(&credentials.password, self.now()) {
+            match self.test_login_as(&account.principal(), &credentials.password, &keytab).await {
+                Ok(_) => {
+                    let current = self.auth.secret(KEYTAB).unwrap_or_default();
+                    let mut writer = KeytabWriter::new(&account.domain.to_uppercase());
+                    writer.copy_except(&current, |name| {
+                        account.services.iter().any(|one| one.eq_ignore_ascii_case(name))
+                    });
+                    let mut merged = writer.finish();
+                    merged.extend_from_slice(
+                        keytab.get(KeytabWriter::HEADER_LEN..).unwrap_or_default(),
+                    );
+                    tracing::info!(target: "security", account = account.account, "keys of an account in use");
+                    let put = self.auth.put_keytab(actor, &merged).await;
+                    return put.map_err(MembershipError::BadKeytab);
+                }
+                Err(error) => problem = error,
+            }
+        }
+        Err(MembershipError::TestLoginFailed(problem))
+    }
+
+    /// Tests an externally created keytab by obtaining a service ticket as the source's bind
+    /// account. `success_detail` is reported if the ticket is accepted.
+    pub(super) async fn test_keytab(
+        &self,
+        spec: &SourceSpec,
+        success_detail: String,
+        findings: &mut Findings,
+    ) {
+        let Some(password) = self.bind_password(spec) else {
+            return findings.ok("keys", success_detail);
+        };
+        let reader = DirectoryCredentials { user: spec.bind_name.clone(), password };
+        // The sync check already reports a bind account that cannot log in.
+        let Ok(account) = join::read_user_account(&JoinTarget::from_source(spec), &reader).await
+        else {
+            return findings.ok("keys", success_detail);
+        };
+        let keytab = self.auth.secret(KEYTAB).unwrap_or_default();
+        match self.test_login_as(&account.principal(), &reader.password, &keytab).await {
+            Ok(principal) => {
+                findings
+                    .ok("keys", format!("{success_detail}; a ticket of {principal} was accepted"));
+            }
+            Err(error) => {
+                let detail = format!("a test sign-on with the keytab failed: {error}");
+                findings.add("keys", CheckStatus::Failed, detail, KEY_MISMATCH_REMEDY);
+            }
+        }
+    }
+}

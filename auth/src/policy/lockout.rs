@@ -1,0 +1,349 @@
+//! Lockout after repeated failures, per account and per address.
+//!
+//! Each node counts failures in memory and publishes them to the other nodes in increments
+//! ([`shared`]). Locks are replicated immediately, in batches. A flood of failures therefore does
+//! not cause a flood of writes. Unknown names are not counted, because their logins fail anyway.
+//!
+//! A lock applies to passwords only. Kerberos tickets cannot be guessed, so an attacker cannot lock
+//! out a user who has a ticket.
+
+mod shared;
+
+use std::{collections::HashMap, hash::Hash, net::IpAddr, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, Actor, Change, key};
+use tokio::sync::mpsc;
+
+use crate::directory_access::DirectoryAccess;
+use shared::SharedFailures;
+
+/// The ephemeral space that holds the replicated locks.
+const SPACE: &str = "lockout";
+/// The maximum number of subjects with failure counters. Beyond it, stale counters and then those
+/// with the fewest failures are evicted.
+const MAX_TRACKED_SUBJECTS: usize = 65_536;
+/// The maximum number of locks queued for replication. Further locks apply on this node only.
+const MAX_PENDING_LOCKS: usize = 1_024;
+/// The maximum number of locks in one write.
+const BATCH_SIZE: usize = 64;
+
+/// The subject of a failure counter or lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum LockoutSubject {
+    Account(AccountId),
+    /// The account's second factor. An attacker who guesses codes already knows the password, so
+    /// only a correct code resets this counter.
+    SecondFactor(AccountId),
+    /// A client address. An IPv6 /64 counts as one address.
+    Network(IpAddr),
+}
+
+impl LockoutSubject {
+    pub(crate) fn network(address: IpAddr) -> Self {
+        Self::Network(crate::connection_limiter::client_network(address))
+    }
+
+    fn key(self) -> Vec<u8> {
+        match self {
+            Self::SecondFactor(id) => [b"c", id.0.as_bytes().as_slice()].concat(),
+            Self::Account(id) => [b"a", id.0.as_bytes().as_slice()].concat(),
+            Self::Network(IpAddr::V4(v4)) => [b"4", v4.octets().as_slice()].concat(),
+            Self::Network(IpAddr::V6(v6)) => [b"6", v6.octets().as_slice()].concat(),
+        }
+    }
+}
+
+/// The failure counts of the current and previous windows, which approximate a sliding window in
+/// constant space.
+#[derive(Clone, Copy, Debug)]
+struct WindowCount {
+    window: u64,
+    current: u32,
+    previous: u32,
+}
+
+struct FailureCounters<K>(HashMap<K, WindowCount>);
+
+impl<K> Default for FailureCounters<K> {
+    fn default() -> Self {
+        Self(HashMap::new())
+    }
+}
+
+impl<K: Copy + Eq + Hash> FailureCounters<K> {
+    /// Counts a failure and returns the number of failures in the sliding window.
+    fn record_failure(&mut self, subject: K, at: Timestamp, length: Duration) -> u64 {
+        let length = (length.as_millis() as u64).max(1);
+        let window = at.0 / length;
+        if self.0.len() >= MAX_TRACKED_SUBJECTS && !self.0.contains_key(&subject) {
+            self.evict(window);
+        }
+        let count =
+            self.0.entry(subject).or_insert(WindowCount { window, current: 0, previous: 0 });
+        if count.window != window {
+            let previous = if count.window + 1 == window { count.current } else { 0 };
+            *count = WindowCount { window, current: 0, previous };
+        }
+        count.current = count.current.saturating_add(1);
+        let rest = length - at.0 % length;
+        let slid = u64::from(count.previous) * rest / length;
+        u64::from(count.current) + slid
+    }
+
+    /// Evicts counters older than the previous window. If that frees no space, evicts the half with
+    /// the fewest failures.
+    fn evict(&mut self, window: u64) {
+        self.0.retain(|_, count| count.window + 1 >= window);
+        if self.0.len() < MAX_TRACKED_SUBJECTS {
+            return;
+        }
+        let mut counts: Vec<_> = self.0.values().map(|count| count.current).collect();
+        let middle = counts.len() / 2;
+        let median = *counts.select_nth_unstable(middle).1;
+        let above_median = self.0.values().filter(|count| count.current > median).count();
+        let mut room = (MAX_TRACKED_SUBJECTS / 2).saturating_sub(above_median);
+        self.0.retain(|_, count| {
+            let fills = count.current == median && room > 0;
+            room -= usize::from(fills);
+            fills || count.current > median
+        });
+    }
+}
+
+#[derive(Default)]
+struct LockoutState {
+    /// Failures that have not been published to other nodes yet.
+    accounts: FailureCounters<LockoutSubject>,
+    networks: FailureCounters<IpAddr>,
+    /// Locks that are not replicated yet, with their expiry times.
+    pending: HashMap<LockoutSubject, Timestamp>,
+}
+
+/// Counts failures and tracks which subjects are locked out.
+pub(crate) struct Lockout {
+    directory: Arc<dyn DirectoryAccess>,
+    state: Arc<Mutex<LockoutState>>,
+    queue: mpsc::Sender<(LockoutSubject, Timestamp)>,
+    shared: SharedFailures,
+}
+
+impl LockoutState {
+    /// Counts a failure and returns the number of local failures that have not been published.
+    fn record_failure(&mut self, subject: LockoutSubject, at: Timestamp, length: Duration) -> u64 {
+        match subject {
+            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => {
+                self.accounts.record_failure(subject, at, length)
+            }
+            LockoutSubject::Network(address) => self.networks.record_failure(address, at, length),
+        }
+    }
+
+    fn reset(&mut self, subject: LockoutSubject) {
+        match subject {
+            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => {
+                self.accounts.0.remove(&subject)
+            }
+            LockoutSubject::Network(address) => self.networks.0.remove(&address),
+        };
+    }
+}
+
+impl Lockout {
+    /// Spawns the task that replicates locks. The task ends when this value is dropped.
+    pub(crate) fn new(directory: Arc<dyn DirectoryAccess>) -> Self {
+        let (queue, receiver) = mpsc::channel(MAX_PENDING_LOCKS);
+        let state = Arc::new(Mutex::new(LockoutState::default()));
+        tokio::spawn(replicate(directory.clone(), state.clone(), receiver));
+        let shared = SharedFailures::new(directory.clone());
+        Self { directory, state, queue, shared }
+    }
+
+    pub(crate) fn is_locked(&self, subject: LockoutSubject, now: Timestamp) -> bool {
+        let pending = self.state.lock().pending.get(&subject).is_some_and(|until| *until > now);
+        pending || self.directory.ephemeral(SPACE, &subject.key()).is_some()
+    }
+
+    /// Counts a failure and returns `true` if it locks the subject.
+    pub(crate) fn record_failure(&self, subject: LockoutSubject, now: Timestamp) -> bool {
+        let length = Duration::from_secs(self.directory.integer(key::LOCKOUT_SECONDS));
+        let limit = self.directory.integer(match subject {
+            LockoutSubject::Account(_) | LockoutSubject::SecondFactor(_) => key::LOCKOUT_ACCOUNT,
+            LockoutSubject::Network(_) => key::LOCKOUT_ADDRESS,
+        });
+        let published = self.shared.count(subject, now);
+        let mut state = self.state.lock();
+        let local_count = state.record_failure(subject, now, length);
+        let until = now.after(length);
+        if local_count + published < limit {
+            if local_count >= shared::increment_size(limit)
+                && self.shared.publish(subject, local_count, until)
+            {
+                state.reset(subject);
+            }
+            return false;
+        }
+        state.reset(subject);
+        if state.pending.len() >= MAX_PENDING_LOCKS {
+            state.pending.retain(|_, until| *until > now);
+        }
+        state.pending.insert(subject, until);
+        drop(state);
+        let _ = self.queue.try_send((subject, until));
+        true
+    }
+
+    /// Resets the account's failure count after a successful login.
+    pub(crate) fn record_success(&self, account: AccountId) {
+        self.reset_failures(LockoutSubject::Account(account));
+    }
+
+    /// Resets the count of wrong codes after a correct second factor code.
+    pub(crate) fn record_totp_success(&self, account: AccountId) {
+        self.reset_failures(LockoutSubject::SecondFactor(account));
+    }
+
+    fn reset_failures(&self, subject: LockoutSubject) {
+        self.state.lock().reset(subject);
+        let Some(change) = self.shared.reset(subject) else { return };
+        let published = self.directory.change(Actor::System("lock-out".to_owned()), change);
+        tokio::spawn(async move {
+            if let Err(error) = published.await {
+                tracing::debug!(target: "debug", %error, "failures still count on other nodes");
+            }
+        });
+    }
+
+    /// Returns whether all queued increments have been processed.
+    #[cfg(test)]
+    pub(crate) fn is_settled(&self) -> bool {
+        self.shared.is_settled()
+    }
+
+    /// Removes a lock on all nodes.
+    pub(crate) async fn unlock(&self, subject: LockoutSubject, actor: Actor, now: Timestamp) {
+        {
+            let mut state = self.state.lock();
+            state.pending.remove(&subject);
+            state.reset(subject);
+        }
+        if let Some(change) = self.shared.reset(subject)
+            && let Err(error) = self.directory.change(actor.clone(), change).await
+        {
+            tracing::warn!(target: "warning", %error, "failures still count on other nodes");
+        }
+        if self.directory.ephemeral(SPACE, &subject.key()).is_none() {
+            return;
+        }
+        let change = Change::PutEphemeral {
+            space: SPACE.to_owned(),
+            key: subject.key(),
+            value: None,
+            expires: now,
+            only_new: false,
+        };
+        if let Err(error) = self.directory.change(actor, change).await {
+            tracing::warn!(target: "error", %error, "a lock-out could not be ended");
+        }
+    }
+}
+
+async fn replicate(
+    directory: Arc<dyn DirectoryAccess>,
+    state: Arc<Mutex<LockoutState>>,
+    mut receiver: mpsc::Receiver<(LockoutSubject, Timestamp)>,
+) {
+    let mut batch = Vec::new();
+    while receiver.recv_many(&mut batch, BATCH_SIZE).await > 0 {
+        let put = |(subject, until): &(LockoutSubject, Timestamp)| Change::PutEphemeral {
+            space: SPACE.to_owned(),
+            key: subject.key(),
+            value: Some(Vec::new()),
+            expires: *until,
+            only_new: false,
+        };
+        let changes = batch.iter().map(put).collect();
+        let actor = Actor::System("lock-out".to_owned());
+        match directory.change(actor, Change::All(changes)).await {
+            Ok(()) => {
+                let mut state = state.lock();
+                for (subject, until) in &batch {
+                    if state.pending.get(subject) == Some(until) {
+                        state.pending.remove(subject);
+                    }
+                }
+            }
+            // The lock applies on this node until it expires. Other nodes keep their own counts.
+            Err(error) => {
+                tracing::warn!(target: "warning", %error, "a lock-out holds on this node only");
+            }
+        }
+        batch.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WINDOW: Duration = Duration::from_secs(300);
+
+    #[test]
+    fn only_failures_within_window_count_towards_limit() {
+        // Each case holds the failure times in seconds, the limit, and whether the last failure
+        // locks.
+        for (seconds, limit, locks) in [
+            (&[0, 1, 2][..], 3, true),
+            (&[0, 1], 3, false),
+            (&[0, 1, 299], 3, true),
+            (&[0, 1, 601], 3, false),
+            (&[0, 0, 0, 0, 301], 5, false), // The first four failures decay gradually: 3.98 + 1 < 5.
+            (&[299, 299, 299, 299, 300], 5, true),
+            (&[0, 400, 800, 1200], 3, false),
+        ] {
+            let mut counters = FailureCounters::default();
+            let mut fail =
+                |s: &u64| counters.record_failure(1, Timestamp(s * 1000), WINDOW) >= limit;
+            let reached: Vec<_> = seconds.iter().map(&mut fail).collect();
+            assert_eq!(reached.last(), Some(&locks), "{seconds:?}");
+            assert!(reached[..reached.len() - 1].iter().all(|r| !r), "{seconds:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn lockout_works_on_full_disk() {
+        let fake = crate::fake::MemoryDirectory::new();
+        fake.disk_full.store(true, std::sync::atomic::Ordering::SeqCst);
+        let lockout = Lockout::new(fake);
+        let subject = LockoutSubject::Account(crate::fake::user("anna", None).id);
+        let fail = async |seconds: u64| {
+            let locked = lockout.record_failure(subject, Timestamp(seconds * 1000));
+            while !lockout.is_settled() {
+                tokio::task::yield_now().await;
+            }
+            locked
+        };
+        // These failures expire before the next ten, which reach the limit.
+        for _ in 0..2 {
+            assert!(!fail(0).await);
+        }
+        for attempt in 1..=10 {
+            assert_eq!(fail(1_000).await, attempt == 10, "attempt {attempt}");
+        }
+        assert!(lockout.is_locked(subject, Timestamp(1_001_000)));
+    }
+
+    #[test]
+    fn counters_are_bounded_and_keep_highest_counts() {
+        let mut counters = FailureCounters::default();
+        for _ in 0..5 {
+            counters.record_failure(u64::MAX, Timestamp(0), WINDOW);
+        }
+        for subject in 0..(MAX_TRACKED_SUBJECTS as u64 * 3) {
+            counters.record_failure(subject, Timestamp(0), WINDOW);
+        }
+        assert!(counters.0.len() <= MAX_TRACKED_SUBJECTS);
+        assert_eq!(counters.0[&u64::MAX].current, 5);
+    }
+}

@@ -1,0 +1,120 @@
+//! Checks whether the grant of an open session is still valid.
+
+use std::{net::IpAddr, sync::Arc};
+
+use posthouse_directory::{Account, AccountId, AccountState, Change, DocumentSpace};
+
+use crate::{
+    Service,
+    context::AuthContext,
+    credential::{document_key, fixed, put_credential, verifier_hash},
+    grant::{SessionEpoch, SessionGrant},
+    identity::{check_proxy_target, check_usable},
+    policy::{access::AccessRules, proxy_authz},
+};
+
+/// The reason why an authenticated session is ended.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum SessionEndReason {
+    /// The account was deleted.
+    #[error("the account was removed")]
+    Removed,
+    /// The account was disabled, locally or in the external directory, for the given cause.
+    #[error("the account is disabled: {0}")]
+    Disabled(String),
+    /// The account has expired.
+    #[error("the account has expired")]
+    Expired,
+    /// The password was changed after the login.
+    #[error("the password was changed")]
+    PasswordChanged,
+    /// The app password or registered certificate used for the login was revoked.
+    #[error("the application password was taken back")]
+    CredentialRevoked,
+    /// The user or an administrator ended all sessions.
+    #[error("all sessions of the account were ended")]
+    SignedOut,
+    /// An access rule denies the service from this address.
+    #[error("the service is not allowed from this address any more")]
+    NotAllowedHere,
+    /// The proxy user has lost the right to act as this user, or its own credentials have become
+    /// invalid.
+    #[error("the service account may not act as somebody else any more")]
+    ProxyRevoked,
+}
+
+impl SessionEndReason {
+    /// Returns the message sent to the client on disconnect. It gives the reason but omits any text
+    /// written by an administrator.
+    pub fn client_message(&self) -> &'static str {
+        match self {
+            Self::Removed | Self::Disabled(_) => "the account is no longer enabled",
+            Self::Expired => "the account has expired",
+            Self::PasswordChanged => "the password was changed, sign on anew",
+            Self::CredentialRevoked => "the application password was taken back",
+            Self::SignedOut => "all sessions of the account were ended, sign on anew",
+            Self::NotAllowedHere => "the service is not allowed from this address any more",
+            Self::ProxyRevoked => "the right to act as somebody else is over",
+        }
+    }
+}
+
+impl AuthContext {
+    /// Returns the account if a session with this grant may continue. `access` holds the access
+    /// rules, the service and the client address.
+    pub(crate) fn validate_session(
+        &self,
+        grant: &SessionGrant,
+        access: (&AccessRules, Service, IpAddr),
+    ) -> Result<Arc<Account>, SessionEndReason> {
+        let account = self.validate_grant(grant)?;
+        let (rules, service, address) = access;
+        if let Some(acting) = &grant.acting {
+            let is_valid = self.validate_grant(acting).is_ok();
+            if !is_valid
+                || !proxy_authz::may_act_as(self, acting.account, &account, (service, address))
+            {
+                return Err(SessionEndReason::ProxyRevoked);
+            }
+        }
+        let allowed = rules.check(&*self.directory, grant.account, service, address);
+        allowed.map_err(|_| SessionEndReason::NotAllowedHere)?;
+        Ok(account)
+    }
+
+    /// Returns the account if it is usable and the credentials of the grant are still valid.
+    fn validate_grant(&self, grant: &SessionGrant) -> Result<Arc<Account>, SessionEndReason> {
+        let account = self.directory.account(grant.account).ok_or(SessionEndReason::Removed)?;
+        let check_state = if grant.acting.is_some() { check_proxy_target } else { check_usable };
+        if check_state(&account, self.now()).is_err() {
+            return Err(match (&account.state, account.user()) {
+                (_, None) => SessionEndReason::Removed,
+                (AccountState::Disabled(cause), _) => SessionEndReason::Disabled(cause.clone()),
+                (AccountState::Enabled, _) => SessionEndReason::Expired,
+            });
+        }
+        if grant.password != verifier_hash(&account) {
+            return Err(SessionEndReason::PasswordChanged);
+        }
+        let epoch: SessionEpoch =
+            self.credential(grant.account, fixed::SESSIONS).unwrap_or_default();
+        if epoch.epoch != grant.epoch {
+            return Err(SessionEndReason::SignedOut);
+        }
+        if let Some(id) = grant.credential
+            && self
+                .directory
+                .document(DocumentSpace::Credential, &document_key(grant.account, id))
+                .is_none()
+        {
+            return Err(SessionEndReason::CredentialRevoked);
+        }
+        Ok(account)
+    }
+
+    /// Returns the change that ends all sessions of an account.
+    pub(crate) fn next_epoch_change(&self, account: AccountId) -> Option<Change> {
+        let before: SessionEpoch = self.credential(account, fixed::SESSIONS).unwrap_or_default();
+        put_credential(account, fixed::SESSIONS, Some(&before.next()))
+    }
+}

@@ -1,7 +1,0 @@
-//! SCRAM-SHA-256 (RFC 5802, RFC 7677): messages, and the keys stored for local passwords.
-
-pub(crate) mod keys;
-pub(crate) mod message;
-pub(crate) mod wanted;
-
-pub(crate) use keys::{Keys, complete, keep, local_keys};

@@ -1,0 +1,293 @@
+//! The state shared by all logins on a node.
+
+use std::{
+    hash::{BuildHasher, RandomState},
+    net::IpAddr,
+    ops::Deref,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use posthouse_cluster::env::Clock;
+use posthouse_directory::{Account, key};
+use tokio::sync::Semaphore;
+
+use crate::{
+    AuthError, AuthOptions, CredentialId, FailureRecord, Identity, LoginOrigin, Mechanism,
+    context::AuthContext,
+    directory_access::DirectoryAccess,
+    error::escaped,
+    explain::{self, Explanation},
+    hourly_throttle::HourlyThrottle,
+    policy::{
+        admission::Admission,
+        lockout::{Lockout, LockoutSubject},
+        proxy_authz::ProxyAuthorizer,
+        scram_availability,
+        session_monitor::SessionMonitor,
+        upstream_throttle::UpstreamThrottle,
+    },
+    pool::BlockingPool,
+    sasl::TokenVerifier,
+    state::{
+        auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
+        replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
+    },
+    vault::Vault,
+    verify::{
+        certificates::ClientCertificates,
+        kerberos::RealmConfig,
+        keytab::KeytabStore,
+        ntlm,
+        password::{Argon2Cost, Argon2Hasher, ExternalDirectories},
+        second_factor::UsedCodes,
+    },
+};
+
+/// The minimum response time for a failed password login. It makes unknown users, wrong passwords
+/// and lockouts indistinguishable.
+const MIN_FAILURE_DELAY: Duration = Duration::from_millis(300);
+/// The maximum number of concurrent password checks for one account. Without it, parallel guesses
+/// could outrun the lockout.
+const MAX_CONCURRENT_ATTEMPTS: usize = 3;
+/// The maximum number of Kerberos logins queued for a thread. Each takes less than a millisecond.
+const MAX_KERBEROS_QUEUED: usize = 1_024;
+/// The maximum number of concurrent password checks against a KDC.
+const MAX_KDC_CALLS: usize = 8;
+const MAX_KDC_QUEUED: usize = 64;
+/// The number of queues over which accounts are distributed.
+const QUEUE_COUNT: usize = 1_024;
+
+/// Parameters that tests reduce.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuthTuning {
+    pub(crate) cost: Argon2Cost,
+    pub(crate) min_failure_delay: Duration,
+}
+
+impl Default for AuthTuning {
+    fn default() -> Self {
+        Self { cost: Argon2Cost::default(), min_failure_delay: MIN_FAILURE_DELAY }
+    }
+}
+
+/// A failed login that has not been recorded yet.
+#[derive(Debug)]
+pub(crate) struct LoginFailure {
+    pub(crate) reason: AuthError,
+    /// The login name or principal, if known.
+    pub(crate) name: String,
+    /// The account that the login was for, if known.
+    pub(crate) account: Option<Arc<Account>>,
+    pub(crate) explanation: Box<Explanation>,
+}
+
+impl LoginFailure {
+    /// Creates a failure that is explained by its error alone.
+    pub(crate) fn new(reason: AuthError, name: &str, account: Option<Arc<Account>>) -> Self {
+        let explanation = Box::new(explain::reason(&reason));
+        Self { reason, name: name.to_owned(), account, explanation }
+    }
+}
+
+/// All components of the authenticator. Only code that coordinates several components takes the
+/// whole state.
+pub(crate) struct AuthState {
+    pub(crate) ctx: Arc<AuthContext>,
+    pub(crate) tuning: AuthTuning,
+    /// The Argon2id hasher.
+    pub(crate) hasher: Arc<Argon2Hasher>,
+    pub(crate) lockout: Lockout,
+    pub(crate) sessions: SessionStore,
+    pub(crate) failures: Arc<FailureLog>,
+    /// Limits how often the use of an app password is recorded.
+    pub(crate) app_password_uses: HourlyThrottle<CredentialId>,
+    pub(crate) last_logins: LastLoginRecorder,
+    /// The password verifiers used while an external directory is unreachable.
+    pub(crate) verifier_cache: Arc<VerifierCache>,
+    /// Recently verified HTTP Basic credentials.
+    pub(crate) auth_cache: Arc<AuthCache>,
+    /// Limits the wrong passwords that are sent to an external directory.
+    pub(crate) upstream: UpstreamThrottle,
+    /// The TOTP codes that were used on this node.
+    pub(crate) used_codes: UsedCodes,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) proxy: ProxyAuthorizer,
+    pub(crate) session_monitor: Arc<SessionMonitor>,
+    pub(crate) keytabs: Arc<KeytabStore>,
+    pub(crate) realms: RealmConfig,
+    /// The pool for Kerberos library calls that are CPU-bound.
+    pub(crate) kerberos_pool: BlockingPool,
+    /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
+    /// delay other logins.
+    pub(crate) kdc_pool: Arc<BlockingPool>,
+    pub(crate) directories: Arc<ExternalDirectories>,
+    pub(crate) replays: Arc<ReplayCache>,
+    pub(crate) certificates: ClientCertificates,
+    /// Whether SCRAM works for every user.
+    pub(crate) scram: Arc<scram_availability::ScramAvailability>,
+    /// The verifier of OAUTHBEARER tokens.
+    pub(crate) bearer: OnceLock<Arc<dyn TokenVerifier>>,
+    /// The Active Directory domain that the cluster has joined.
+    pub(crate) domain: Arc<ntlm::NtlmDomain>,
+    queues: Vec<Semaphore>,
+    random: RandomState,
+}
+
+/// Gives direct access to the shared context.
+impl Deref for AuthState {
+    type Target = AuthContext;
+
+    fn deref(&self) -> &AuthContext {
+        &self.ctx
+    }
+}
+
+impl AuthState {
+    pub(crate) fn open(
+        directory: Arc<dyn DirectoryAccess>,
+        options: AuthOptions,
+        tuning: AuthTuning,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Self, String> {
+        let (vault, folder) = (Vault::open(&options.folder)?, options.folder.clone());
+        let ctx = Arc::new(AuthContext { directory: directory.clone(), options, clock, vault });
+        let hasher = Arc::new(Argon2Hasher::new(tuning.cost)?);
+        let auth_cache = Arc::new(AuthCache::default());
+        let admission = Arc::new(Admission::new(ctx.clone()));
+        let keytabs = Arc::new(KeytabStore::new(directory.clone(), folder.clone()));
+        let kdc_pool = Arc::new(BlockingPool::new(MAX_KDC_CALLS, MAX_KDC_QUEUED));
+        let directories = ExternalDirectories::new(ctx.clone(), keytabs.clone(), kdc_pool.clone());
+        Ok(Self {
+            lockout: Lockout::new(directory.clone()),
+            sessions: SessionStore::new(directory.clone()),
+            failures: Arc::default(),
+            app_password_uses: HourlyThrottle::default(),
+            last_logins: LastLoginRecorder::new(directory),
+            verifier_cache: Arc::new(VerifierCache::new(
+                ctx.clone(),
+                hasher.clone(),
+                auth_cache.clone(),
+            )),
+            upstream: UpstreamThrottle::new(ctx.clone()),
+            used_codes: UsedCodes::default(),
+            proxy: ProxyAuthorizer::new(admission.clone()),
+            session_monitor: Arc::new(SessionMonitor::new(admission.clone())),
+            realms: RealmConfig::new(&folder),
+            kerberos_pool: BlockingPool::per_core(MAX_KERBEROS_QUEUED),
+            replays: Arc::new(ReplayCache::new(ctx.clone())),
+            certificates: ClientCertificates::new(ctx.clone()),
+            scram: Arc::new(scram_availability::ScramAvailability::new(ctx.clone())),
+            bearer: OnceLock::new(),
+            domain: Arc::new(ntlm::NtlmDomain::new(directories.binder.clone())),
+            directories: Arc::new(directories),
+            queues: (0..QUEUE_COUNT).map(|_| Semaphore::new(MAX_CONCURRENT_ATTEMPTS)).collect(),
+            random: RandomState::new(),
+            ctx,
+            tuning,
+            hasher,
+            auth_cache,
+            admission,
+            keytabs,
+            kdc_pool,
+        })
+    }
+
+    pub(crate) fn has_keytab(&self) -> bool {
+        self.keytabs.acceptor().is_some()
+    }
+
+    /// Reloads the keytab and the KDC addresses of the sources from the directory, on a blocking
+    /// thread.
+    pub(crate) async fn reload_kerberos(self: &Arc<Self>) {
+        let inner = self.clone();
+        let reload = move || {
+            inner.keytabs.reload(&inner.vault);
+            inner.realms.update(&*inner.directory);
+        };
+        let _ = tokio::task::spawn_blocking(reload).await;
+    }
+
+    /// Returns the semaphore that limits concurrent attempts for this account, or for this name if
+    /// it is unknown.
+    pub(crate) fn attempt_queue(
+        &self,
+        name: &str,
+        account: Option<&Account>,
+    ) -> Option<&Semaphore> {
+        let hash = match account {
+            Some(account) => self.random.hash_one(account.id),
+            None => self.random.hash_one(name.to_lowercase()),
+        };
+        self.queues.get(hash as usize % QUEUE_COUNT)
+    }
+
+    /// Returns whether the address is exempt from lockout, typically because many users share it.
+    fn is_exempt(&self, address: IpAddr) -> bool {
+        let text = self.directory.text(key::LOCKOUT_EXEMPT);
+        ntlm::contains(&text, address)
+    }
+
+    /// Logs a successful login and updates the metrics and the last login time.
+    pub(crate) fn record_success(&self, identity: &Identity, origin: &LoginOrigin) {
+        let mechanism = identity.mechanism.name();
+        metrics::counter!("posthouse_auth_accepted_total", "mechanism" => mechanism).increment(1);
+        tracing::info!(
+            target: "security", service = origin.service.kerberos_name(), address = %origin.address,
+            mechanism, name = %escaped(&identity.account.name), "signed on"
+        );
+        // The last login belongs to the user who authenticated, not to the owner of the mailbox.
+        let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
+        self.last_logins.record(authenticated.id, origin.service, self.now());
+    }
+
+    /// Logs and records a failed login, and applies the lockout after too many guesses.
+    pub(crate) fn record_failure(
+        &self,
+        failure: LoginFailure,
+        mechanism: Mechanism,
+        origin: &LoginOrigin,
+    ) -> AuthError {
+        let LoginFailure { reason, name, account, explanation } = failure;
+        let explanation = *explanation;
+        let now = self.now();
+        if reason.is_guess() {
+            let subject = |account: &Arc<Account>| match reason {
+                AuthError::SecondFactorWrong => LockoutSubject::SecondFactor(account.id),
+                _ => LockoutSubject::Account(account.id),
+            };
+            if let Some(account) = &account
+                && self.lockout.record_failure(subject(account), now)
+            {
+                tracing::warn!(target: "security", name = %escaped(&account.name), "account locked out");
+            }
+            if !self.is_exempt(origin.address)
+                && self.lockout.record_failure(LockoutSubject::network(origin.address), now)
+            {
+                tracing::warn!(target: "security", address = %origin.address, "address locked out");
+            }
+        }
+        let service = origin.service.kerberos_name();
+        let (mechanism, name) = (mechanism.name(), escaped(&name));
+        metrics::counter!(
+            "posthouse_auth_refused_total", "mechanism" => mechanism, "reason" => reason.label()
+        )
+        .increment(1);
+        tracing::warn!(
+            target: "security", service, address = %origin.address, mechanism, name = %name,
+            reason = %escaped(&reason.to_string()), "sign-on refused"
+        );
+        self.failures.push(FailureRecord {
+            at: now,
+            service: service.to_owned(),
+            address: origin.address,
+            mechanism: mechanism.to_owned(),
+            name,
+            reason: reason.clone(),
+            codes: explanation.codes,
+            findings: explanation.findings,
+            remedies: explanation.remedies,
+        });
+        reason
+    }
+}

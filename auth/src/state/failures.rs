@@ -1,0 +1,115 @@
+//! The most recent failed logins, for `auth explain`.
+
+use std::{collections::VecDeque, net::IpAddr};
+
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use serde::Serialize;
+
+use crate::{AuthError, error::escaped, explain};
+
+/// The maximum number of failures that are retained.
+const MAX_RECORDS: usize = 1_000;
+
+/// A failed login as recorded for `auth explain`. It contains no secrets, and only the cleartext
+/// fields of a ticket.
+#[derive(Clone, Debug, Serialize)]
+pub struct FailureRecord {
+    /// The time of the failure.
+    pub at: Timestamp,
+    /// The Kerberos name of the service.
+    pub service: String,
+    /// The client address.
+    pub address: IpAddr,
+    /// The name of the mechanism.
+    pub mechanism: String,
+    /// The escaped login name or principal, if known.
+    pub name: String,
+    /// The error.
+    pub reason: AuthError,
+    /// The cause codes that the guide lists, such as `wrong-password`.
+    pub codes: Vec<String>,
+    /// The diagnostic findings, one sentence each.
+    pub findings: Vec<String>,
+    /// The suggested remedies, one sentence each.
+    pub remedies: Vec<String>,
+}
+
+/// A bounded log of failures that discards the oldest first.
+#[derive(Default)]
+pub(crate) struct FailureLog(Mutex<VecDeque<FailureRecord>>);
+
+impl FailureLog {
+    pub(crate) fn push(&self, record: FailureRecord) {
+        let mut records = self.0.lock();
+        if records.len() >= MAX_RECORDS {
+            records.pop_back();
+        }
+        records.push_front(record);
+    }
+
+    /// Replaces the error of this name's wrong-password failures once the actual cause is known.
+    pub(crate) fn reclassify(&self, name: &str, reason: &AuthError) {
+        let (name, explanation) = (escaped(name), explain::reason(reason));
+        let mut records = self.0.lock();
+        let wrong = |record: &&mut FailureRecord| {
+            record.name == name && record.reason == AuthError::WrongPassword
+        };
+        for record in records.iter_mut().filter(wrong) {
+            record.reason = reason.clone();
+            record.codes.clone_from(&explanation.codes);
+            record.findings.clone_from(&explanation.findings);
+            record.remedies.clone_from(&explanation.remedies);
+        }
+    }
+
+    /// Returns failures, newest first. If `name` is given, returns only those for that name
+    /// (case-insensitively) or for a name that `same` attributes to the same user.
+    pub(crate) fn newest(
+        &self,
+        name: Option<&str>,
+        limit: usize,
+        same: impl Fn(&str) -> bool,
+    ) -> Vec<FailureRecord> {
+        let wanted = name.map(|name| escaped(name).to_lowercase());
+        let is_match = |record: &&FailureRecord| match &wanted {
+            Some(name) => record.name.to_lowercase() == *name || same(&record.name),
+            None => true,
+        };
+        self.0.lock().iter().filter(is_match).take(limit).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(n: usize) -> FailureRecord {
+        FailureRecord {
+            at: Timestamp(n as u64),
+            service: "imap".to_owned(),
+            address: IpAddr::from([192, 0, 2, 1]),
+            mechanism: "PLAIN".to_owned(),
+            name: format!("User{}", n % 3),
+            reason: AuthError::WrongPassword,
+            codes: Vec::new(),
+            findings: Vec::new(),
+            remedies: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn log_keeps_most_recent_failures_newest_first() {
+        let failures = FailureLog::default();
+        for n in 0..MAX_RECORDS + 5 {
+            failures.push(record(n));
+        }
+        let all = failures.newest(None, usize::MAX, |_| false);
+        assert_eq!(all.len(), MAX_RECORDS);
+        assert_eq!(all[0].at, Timestamp(MAX_RECORDS as u64 + 4));
+        assert_eq!(failures.newest(Some("uSER1"), 2, |_| false).len(), 2);
+        assert!(
+            failures.newest(Some("user1"), usize::MAX, |_| false).iter().all(|r| r.name == "User1")
+        );
+    }
+}

@@ -1,0 +1,143 @@
+//! Records each user's last login on any node, so that administrators can find unused accounts.
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, Actor, Change};
+use tokio::sync::mpsc;
+use uuid::Uuid;
+
+use crate::{Service, directory_access::DirectoryAccess, hourly_throttle::HourlyThrottle};
+
+/// The ephemeral space that maps each account to its encoded [`LastLogin`].
+const SPACE: &str = "signed-on";
+/// A login is retained for two years.
+const RETENTION: Duration = Duration::from_secs(2 * 365 * 24 * 3_600);
+/// The maximum number of queued logins. Further ones are dropped, and a later login is recorded
+/// instead.
+const MAX_QUEUED: usize = 4_096;
+/// The maximum number of logins in one write.
+const BATCH_SIZE: usize = 256;
+/// How long logins are collected into one write. Many users log in at the same time at the start of
+/// the working day.
+const BATCH_DELAY: Duration = Duration::from_secs(2);
+
+/// A user's last login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastLogin {
+    /// The time of the login. The actual last login may be up to an hour later.
+    pub at: Timestamp,
+    /// The service, or `None` if a newer release recorded an unknown one.
+    pub service: Option<Service>,
+}
+
+impl LastLogin {
+    fn encode(at: Timestamp, service: Service) -> Vec<u8> {
+        [&at.0.to_be_bytes()[..], service.keyword().as_bytes()].concat()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (at, word) = bytes.split_first_chunk()?;
+        let service = std::str::from_utf8(word).ok().and_then(Service::from_keyword);
+        Some(Self { at: Timestamp(u64::from_be_bytes(*at)), service })
+    }
+}
+
+type LoginEvent = (AccountId, Timestamp, Service);
+
+/// Records the logins on this node.
+pub(crate) struct LastLoginRecorder {
+    directory: Arc<dyn DirectoryAccess>,
+    throttle: HourlyThrottle<AccountId>,
+    queue: mpsc::Sender<LoginEvent>,
+}
+
+impl LastLoginRecorder {
+    /// Spawns the writer task. The task ends when this value is dropped.
+    pub(crate) fn new(directory: Arc<dyn DirectoryAccess>) -> Self {
+        let (queue, receiver) = mpsc::channel(MAX_QUEUED);
+        tokio::spawn(write_loop(directory.clone(), receiver));
+        Self { directory, throttle: HourlyThrottle::default(), queue }
+    }
+
+    /// Records a login, at most once an hour per account.
+    pub(crate) fn record(&self, account: AccountId, service: Service, now: Timestamp) {
+        let stored = || {
+            let value = self.directory.ephemeral(SPACE, account.0.as_bytes())?;
+            LastLogin::decode(&value).map(|last| last.at)
+        };
+        if self.throttle.is_due(account, now, stored) && self.directory.is_writable() {
+            let _ = self.queue.try_send((account, now, service));
+        }
+    }
+}
+
+async fn write_loop(directory: Arc<dyn DirectoryAccess>, mut receiver: mpsc::Receiver<LoginEvent>) {
+    let mut batch = Vec::new();
+    while receiver.recv_many(&mut batch, BATCH_SIZE).await > 0 {
+        tokio::time::sleep(BATCH_DELAY).await;
+        while batch.len() < BATCH_SIZE
+            && let Ok(next) = receiver.try_recv()
+        {
+            batch.push(next);
+        }
+        let put = |(account, at, service): LoginEvent| Change::PutEphemeral {
+            space: SPACE.to_owned(),
+            key: account.0.as_bytes().to_vec(),
+            value: Some(LastLogin::encode(at, service)),
+            expires: at.after(RETENTION),
+            only_new: false,
+        };
+        let changes = batch.drain(..).map(put).collect();
+        let written = directory.change(Actor::System("sign-on".to_owned()), Change::All(changes));
+        if let Err(error) = written.await {
+            tracing::debug!(target: "debug", %error, "last sign-ons were not written down");
+        }
+    }
+}
+
+/// Returns a user's last login.
+pub(crate) fn get(directory: &dyn DirectoryAccess, account: AccountId) -> Option<LastLogin> {
+    LastLogin::decode(&directory.ephemeral(SPACE, account.0.as_bytes())?)
+}
+
+/// Returns the accounts that have logged in since the given time.
+pub(crate) fn since(directory: &dyn DirectoryAccess, since: Timestamp) -> HashSet<AccountId> {
+    let recent = |(key, value): (Vec<u8>, Arc<Vec<u8>>)| {
+        let last = LastLogin::decode(&value)?;
+        (last.at >= since).then_some(AccountId(Uuid::from_slice(&key).ok()?))
+    };
+    directory.ephemerals(SPACE).into_iter().filter_map(recent).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fake::{MemoryDirectory, user};
+
+    #[tokio::test(start_paused = true)]
+    async fn login_is_recorded_once_an_hour_across_nodes() {
+        let fake = MemoryDirectory::new();
+        let anna = user("anna", None).id;
+        let nodes = [(); 2].map(|()| LastLoginRecorder::new(fake.clone()));
+        let start = posthouse_cluster::Environment::real().clock.now();
+        let minutes = |minutes: u64| start.after(Duration::from_secs(minutes * 60));
+        let stored = || {
+            let value = fake.ephemeral(SPACE, anna.0.as_bytes())?;
+            LastLogin::decode(&value)
+        };
+        for (node, at, service, expected) in [
+            (0, 0, Service::Imap, 0),
+            (0, 10, Service::Http, 0),
+            (1, 50, Service::Http, 0),
+            (0, 61, Service::Http, 61),
+            (1, 111, Service::Imap, 61),
+            (1, 172, Service::Imap, 172),
+        ] {
+            nodes[node].record(anna, service, minutes(at));
+            tokio::time::sleep(BATCH_DELAY * 2).await;
+            assert_eq!(stored().map(|last| last.at), Some(minutes(expected)), "{at}");
+        }
+        assert_eq!(stored().and_then(|last| last.service), Some(Service::Imap));
+    }
+}

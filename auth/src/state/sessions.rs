@@ -1,0 +1,442 @@
+//! Web sessions. Only the hash of the opaque token is replicated, so every node can validate the
+//! token and no backup contains it.
+//!
+//! A site without a quorum cannot write to the directory, but its users can still log in. Their
+//! sessions are stored on the node that created them, have the usual lifetime and are lost when
+//! that node restarts. The same applies while the disk is full, so that an administrator can sign
+//! in and see the problem.
+
+mod local;
+mod policy;
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, Actor, Change, ChangeError, key};
+use rand::RngCore;
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+
+use crate::{directory_access::DirectoryAccess, grant::SessionGrant};
+use local::{ExpiringMap, TokenHash};
+pub use policy::{DeviceKind, SessionClient, SessionTimeouts};
+
+const SPACE: &str = "session";
+/// The ephemeral space that records each session's last use. It is separate from the session, so
+/// that a late update cannot revive an ended session.
+const LAST_USE_SPACE: &str = "session-used";
+/// Activity is recorded at most this many times per idle timeout. A session is allowed one such
+/// interval beyond the timeout to compensate.
+const WRITES_PER_IDLE_TIMEOUT: u32 = 10;
+const TOKEN_LEN: usize = 32;
+/// How long a login waits for the directory write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum number of pending revocations that one flush replicates.
+const MAX_REVOCATIONS_PER_FLUSH: usize = 64;
+
+/// The stored form of a session. Older releases store only the grant.
+#[derive(Serialize, Deserialize)]
+struct StoredSession {
+    #[serde(flatten)]
+    grant: SessionGrant,
+    seat: Option<SessionClient>,
+    begun: Option<Timestamp>,
+}
+
+impl StoredSession {
+    fn device(&self) -> DeviceKind {
+        self.seat.map(|seat| seat.computer).unwrap_or_default()
+    }
+}
+
+pub(crate) struct SessionStore {
+    directory: Arc<dyn DirectoryAccess>,
+    /// Sessions that exist on this node only.
+    own: Mutex<ExpiringMap<Arc<Vec<u8>>>>,
+    /// Sessions that were ended on this node but are still in the directory.
+    pending_revocations: Mutex<ExpiringMap<AccountId>>,
+    /// The last uses recorded on this node, whether or not they were replicated.
+    used: Mutex<ExpiringMap<Timestamp>>,
+}
+
+impl SessionStore {
+    pub(crate) fn new(directory: Arc<dyn DirectoryAccess>) -> Self {
+        Self {
+            directory,
+            own: Mutex::default(),
+            pending_revocations: Mutex::default(),
+            used: Mutex::default(),
+        }
+    }
+
+    /// Creates a session. The token is returned once its hash is replicated, or stored on this node
+    /// if the directory is not writable.
+    pub(crate) async fn create(
+        &self,
+        grant: &SessionGrant,
+        client: SessionClient,
+        now: Timestamp,
+    ) -> Result<String, ChangeError> {
+        let mut token = [0; TOKEN_LEN];
+        rand::rng().fill_bytes(&mut token);
+        let key = hash(&token);
+        let session = StoredSession { grant: grant.clone(), seat: Some(client), begun: Some(now) };
+        let value =
+            serde_json::to_vec(&session).map_err(|e| ChangeError::Storage(e.to_string()))?;
+        let expires = now.after(self.max_lifetime());
+        if let Err(error) =
+            self.put((SPACE, &key), Some(value.clone()), expires, grant.account).await
+        {
+            if !allows_local_fallback(&error) {
+                return Err(error);
+            }
+            tracing::warn!(target: "warning", %error, "a web session is kept on this node only");
+            metrics::counter!("posthouse_auth_sessions_kept_here_total").increment(1);
+            self.own.lock().put(key, Arc::new(value), expires, now);
+        } else {
+            self.flush_revocations(now).await;
+        }
+        Ok(URL_SAFE_NO_PAD.encode(token))
+    }
+
+    /// Returns the session's grant if the session is valid now and for this address.
+    pub(crate) fn valid_grant(
+        &self,
+        token: &str,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<SessionGrant> {
+        self.validate(token, address, now).map(|(session, _)| session.grant)
+    }
+
+    /// Returns a valid session and its idle timeout.
+    fn validate(
+        &self,
+        token: &str,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<(StoredSession, Option<Duration>)> {
+        let session = self.find(token, now)?;
+        // The session is not ended, so it works again when the client returns to its network.
+        if self.directory.flag(key::WEB_SAME_NETWORK)
+            && !session.seat.is_some_and(|seat| seat.is_same_network(address))
+        {
+            return None;
+        }
+        let domain = self.directory.account(session.grant.account)?.domain;
+        let SessionTimeouts { length, idle } =
+            SessionTimeouts::from_settings(&*self.directory, domain, session.device());
+        let is_expired = session.begun.is_some_and(|begun| begun.after(length) <= now);
+        let is_idle = idle.is_some_and(|idle| {
+            let last = self.last_use(token, &session, now);
+            last.is_some_and(|last| last.after(idle + idle / WRITES_PER_IDLE_TIMEOUT) <= now)
+        });
+        (!is_expired && !is_idle).then_some((session, idle))
+    }
+
+    fn last_use(&self, token: &str, session: &StoredSession, now: Timestamp) -> Option<Timestamp> {
+        let key = hash(&decode(token)?);
+        let replicated = self.directory.ephemeral(LAST_USE_SPACE, &key);
+        let replicated = replicated.and_then(|value| serde_json::from_slice(&value).ok());
+        session.begun.max(replicated).max(self.used.lock().get(&key, now))
+    }
+
+    /// Records activity in a valid session, unless activity was recorded recently.
+    pub(crate) async fn used(&self, token: &str, address: IpAddr, now: Timestamp) {
+        let (Some(plain), Some((session, Some(idle)))) =
+            (decode(token), self.validate(token, address, now))
+        else {
+            return;
+        };
+        if self
+            .last_use(token, &session, now)
+            .is_some_and(|last| now < last.after(idle / WRITES_PER_IDLE_TIMEOUT))
+        {
+            return;
+        }
+        let (key, expires) = (hash(&plain), now.after(self.max_lifetime()));
+        self.used.lock().put(key, now, expires, now);
+        let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
+        if let Err(error) = self.put((LAST_USE_SPACE, &key), value, expires, account).await {
+            tracing::debug!(%error, "the use of a web session is known on this node only");
+        }
+    }
+
+    pub(crate) fn device(&self, token: &str, now: Timestamp) -> DeviceKind {
+        self.find(token, now).map(|session| session.device()).unwrap_or_default()
+    }
+
+    fn find(&self, token: &str, now: Timestamp) -> Option<StoredSession> {
+        let key = hash(&decode(token)?);
+        if self.pending_revocations.lock().get(&key, now).is_some() {
+            return None;
+        }
+        let own = self.own.lock().get(&key, now);
+        let value = own.or_else(|| self.directory.ephemeral(SPACE, &key))?;
+        serde_json::from_slice(&value).ok()
+    }
+
+    /// Ends a session. It always ends on this node, and an error means that the other nodes have
+    /// not been informed yet.
+    pub(crate) async fn end(&self, token: &str, now: Timestamp) -> Result<(), ChangeError> {
+        let (Some(plain), Some(session)) = (decode(token), self.find(token, now)) else {
+            return Ok(());
+        };
+        let key = hash(&plain);
+        self.own.lock().remove(&key);
+        let account = session.grant.account;
+        if self.directory.ephemeral(SPACE, &key).is_none() {
+            // A write that timed out may be committed but not applied here, for example because this node's disk is full.
+            let _ = self.put((SPACE, &key), None, now, account).await;
+            return Ok(());
+        }
+        let result = self.put((SPACE, &key), None, now, account).await;
+        match &result {
+            Ok(()) => self.flush_revocations(now).await,
+            Err(_) => self.pending_revocations.lock().put(
+                key,
+                account,
+                now.after(self.max_lifetime()),
+                now,
+            ),
+        }
+        result
+    }
+
+    /// Replicates pending revocations once the directory is writable again.
+    async fn flush_revocations(&self, now: Timestamp) {
+        let waiting = self.pending_revocations.lock().unexpired(MAX_REVOCATIONS_PER_FLUSH, now);
+        for (key, account) in waiting {
+            if self.put((SPACE, &key), None, now, account).await.is_err() {
+                return;
+            }
+            self.pending_revocations.lock().remove(&key);
+        }
+    }
+
+    fn max_lifetime(&self) -> Duration {
+        Duration::from_secs(self.directory.integer(key::WEB_SESSION))
+    }
+
+    async fn put(
+        &self,
+        (space, key): (&str, &TokenHash),
+        value: Option<Vec<u8>>,
+        expires: Timestamp,
+        account: AccountId,
+    ) -> Result<(), ChangeError> {
+        if !self.directory.is_writable() {
+            return Err(ChangeError::NoQuorum(String::new()));
+        }
+        let change = Change::PutEphemeral {
+            space: space.to_owned(),
+            key: key.to_vec(),
+            value,
+            expires,
+            only_new: false,
+        };
+        let written = self.directory.change(Actor::Account(account), change);
+        tokio::time::timeout(WRITE_TIMEOUT, written)
+            .await
+            .unwrap_or_else(|_| Err(ChangeError::Unavailable("no answer in time".to_owned())))
+    }
+}
+
+fn hash(token: &[u8; TOKEN_LEN]) -> TokenHash {
+    let mut key = [0; 32];
+    key.copy_from_slice(digest(&SHA256, token).as_ref());
+    key
+}
+
+/// Returns whether a session that could not be replicated may be stored on this node only. A
+/// storage failure rules this out, because the node's state is then unreliable.
+fn allows_local_fallback(error: &ChangeError) -> bool {
+    match error {
+        ChangeError::NoQuorum(_) | ChangeError::Unavailable(_) | ChangeError::DiskFull => true,
+        ChangeError::Refused(_) | ChangeError::Storage(_) => false,
+    }
+}
+
+fn decode(token: &str) -> Option<[u8; TOKEN_LEN]> {
+    // The length is checked first to avoid decoding an oversized cookie.
+    if token.len() != TOKEN_LEN.div_ceil(3) * 4 - 1 {
+        return None;
+    }
+    URL_SAFE_NO_PAD.decode(token).ok()?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_directory::Appearance;
+
+    use super::*;
+    use crate::{
+        Mechanism,
+        fake::{MemoryDirectory, user},
+    };
+
+    const CLIENT: SessionClient = SessionClient {
+        address: IpAddr::V4(std::net::Ipv4Addr::LOCALHOST),
+        computer: DeviceKind::Unknown,
+    };
+
+    fn grant(account: AccountId) -> SessionGrant {
+        let mechanism = Mechanism::Password;
+        SessionGrant {
+            account,
+            mechanism,
+            password: None,
+            credential: None,
+            epoch: 0,
+            acting: None,
+        }
+    }
+
+    #[tokio::test]
+    async fn without_quorum_sessions_start_and_end_locally() {
+        let fake = MemoryDirectory::new();
+        let sessions = SessionStore::new(fake.clone());
+        let anna = user("anna", None);
+        let session = grant(anna.id);
+        let start = posthouse_cluster::Environment::real().clock.now();
+        let later = start.after(Duration::from_secs(3_700));
+
+        let replicated = sessions.create(&session, CLIENT, start).await.unwrap();
+        fake.set_down(true);
+        let own = sessions.create(&session, CLIENT, start).await.unwrap();
+        assert_eq!(sessions.find(&own, start).unwrap().grant.account, anna.id);
+        assert!(sessions.find(&own, later).is_none(), "it lives as long as any other");
+        let other_node = SessionStore::new(fake.clone());
+        assert!(other_node.find(&own, start).is_none(), "no other node knows it");
+        assert!(sessions.end(&own, start).await.is_ok());
+        assert!(sessions.find(&own, start).is_none());
+
+        assert!(sessions.end(&replicated, start).await.is_err());
+        assert!(sessions.find(&replicated, start).is_none(), "it is over where it ended");
+        assert!(other_node.find(&replicated, start).is_some(), "others cannot know yet");
+        fake.set_down(false);
+        sessions.create(&session, CLIENT, start).await.unwrap();
+        assert!(
+            other_node.find(&replicated, start).is_none(),
+            "they hear of it as soon as they can"
+        );
+    }
+
+    #[tokio::test]
+    async fn sign_in_and_sign_out_work_on_a_full_disk() {
+        let (fake, [node, _], replicated, now) = begun(CLIENT).await;
+        let session = node.find(&replicated, now).unwrap().grant;
+        fake.disk_full.store(true, std::sync::atomic::Ordering::SeqCst);
+        let local = node.create(&session, CLIENT, now).await.unwrap();
+        for token in [local, replicated] {
+            assert!(node.valid_grant(&token, CLIENT.address, now).is_some());
+            let _ = node.end(&token, now).await;
+            assert!(node.valid_grant(&token, CLIENT.address, now).is_none());
+        }
+    }
+
+    #[tokio::test]
+    async fn unresponsive_directory_delays_login_at_most_two_seconds() {
+        let fake = MemoryDirectory::new();
+        fake.set_silent(true);
+        let sessions = SessionStore::new(fake.clone());
+        let started = std::time::Instant::now();
+        let session = grant(user("anna", None).id);
+        let token = sessions.create(&session, CLIENT, Timestamp(0)).await.unwrap();
+        assert!(started.elapsed() < WRITE_TIMEOUT + Duration::from_secs(2));
+        assert!(sessions.find(&token, Timestamp(1)).is_some());
+        fake.set_silent(false);
+        sessions.end(&token, Timestamp(1)).await.unwrap();
+        assert_eq!(*fake.writes.lock(), 2, "sign-out must revoke a write that may have succeeded");
+    }
+
+    /// Creates two nodes and a session for `anna` that starts now.
+    async fn begun(
+        seat: SessionClient,
+    ) -> (Arc<MemoryDirectory>, [SessionStore; 2], String, Timestamp) {
+        let (fake, anna) = (MemoryDirectory::new(), user("anna", None));
+        fake.put(anna.clone());
+        let nodes = [(); 2].map(|()| SessionStore::new(fake.clone()));
+        let start = posthouse_cluster::Environment::real().clock.now();
+        let token = nodes[0].create(&grant(anna.id), seat, start).await.unwrap();
+        (fake, nodes, token, start)
+    }
+
+    #[tokio::test]
+    async fn idle_session_expires_on_all_nodes_despite_lookups() {
+        let (fake, [here, there], token, start) = begun(CLIENT).await;
+        let at = |seconds| start.after(Duration::from_secs(seconds));
+        let is_valid = |node: &SessionStore, seconds| {
+            node.valid_grant(&token, CLIENT.address, at(seconds)).is_some()
+        };
+        assert!(is_valid(&here, 3_000), "there is no idle time yet");
+        fake.set(key::WEB_IDLE, 600);
+        here.used(&token, CLIENT.address, at(59)).await;
+        assert!(fake.ephemerals(LAST_USE_SPACE).is_empty(), "not each use is written");
+        assert!(is_valid(&there, 659) && !is_valid(&there, 660));
+        here.used(&token, CLIENT.address, at(500)).await;
+        assert!(is_valid(&there, 1_100) && is_valid(&there, 1_159) && !is_valid(&there, 1_160));
+        there.used(&token, CLIENT.address, at(1_160)).await;
+        assert!(!is_valid(&there, 1_161), "what is over stays so");
+        fake.set_down(true);
+        here.used(&token, CLIENT.address, at(1_000)).await;
+        assert!(is_valid(&here, 1_500), "without a majority it is known where it was used");
+    }
+
+    #[tokio::test]
+    async fn public_device_and_domain_settings_shorten_sessions() {
+        let (fake, [node, _], token, start) =
+            begun(SessionClient { computer: DeviceKind::Public, ..CLIENT }).await;
+        let is_valid = |seconds| {
+            node.valid_grant(&token, CLIENT.address, start.after(Duration::from_secs(seconds)))
+                .is_some()
+        };
+        assert!(is_valid(900) && !is_valid(990));
+        let domain = Some(fake.accounts.lock()[0].domain);
+        for (session_seconds, idle_seconds, last) in
+            [(Some(400), None, 399), (None, Some(100), 109), (Some(9_999), Some(9_999), 989)]
+        {
+            let own = Appearance { session_seconds, idle_seconds, ..Appearance::default() };
+            fake.change(Actor::System("test".to_owned()), own.set(domain)).await.unwrap();
+            assert!(is_valid(last) && !is_valid(last + 1), "{own:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn session_can_be_bound_to_its_network() {
+        for (first, near, far) in [
+            ("192.0.2.7", "::ffff:192.0.2.200", "192.0.3.7"),
+            ("2001:db8:0:100::1", "2001:db8:0:1ff::2", "2001:db8:0:200::1"),
+        ] {
+            let [first, near, far] = [first, near, far].map(|text| text.parse::<IpAddr>().unwrap());
+            let (fake, [_, node], token, start) = begun(first.into()).await;
+            assert!(node.valid_grant(&token, far, start).is_some());
+            fake.set(key::WEB_SAME_NETWORK, 1);
+            assert!(node.valid_grant(&token, far, start).is_none());
+            assert!(node.valid_grant(&token, near, start).is_some());
+        }
+    }
+
+    #[test]
+    fn session_format_is_compatible_across_releases() {
+        let grant = grant(user("anna", None).id);
+        let old: StoredSession =
+            serde_json::from_slice(&serde_json::to_vec(&grant).unwrap()).unwrap();
+        assert_eq!((&old.grant, old.seat, old.begun), (&grant, None, None));
+        let new = StoredSession { seat: Some(CLIENT), begun: Some(Timestamp(1)), ..old };
+        let read: SessionGrant =
+            serde_json::from_slice(&serde_json::to_vec(&new).unwrap()).unwrap();
+        assert_eq!(read, grant);
+    }
+
+    #[test]
+    fn malformed_tokens_are_rejected() {
+        let good = URL_SAFE_NO_PAD.encode([7; TOKEN_LEN]);
+        assert_eq!(decode(&good), Some([7; TOKEN_LEN]));
+        for bad in ["", "x", &good[1..], &format!("{good}="), &good.replace('B', "/")] {
+            assert_eq!(decode(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Authentication with a client certificate (EXTERNAL, RFC 4422 appendix A).
+//!
+//! The handshake proves only that the client holds the certificate's private key. It accepts any
+//! certificate, so that a client with an invalid one can still use another mechanism and the log
+//! can explain the problem. At login, a certificate is accepted if it is registered for a user, or
+//! if it was issued by a trusted CA and names a user.
+
+mod registry;
+#[cfg(test)]
+mod tests;
+mod trusted_cas;
+mod verify;
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, RwLock};
+use posthouse_directory::{Account, key};
+
+pub(crate) use registry::is_certificate;
+use registry::{Fingerprint, FingerprintCache};
+pub use registry::{RegisteredCertificate, Registrar};
+pub use trusted_cas::TrustedCa;
+
+use crate::{
+    AuthError, CredentialId, LoginOrigin, ServerTls, context::AuthContext, tls::ClientAuth,
+};
+use verify::CaVerifier;
+
+/// A node's state for client certificate authentication.
+pub(crate) struct ClientCertificates {
+    ctx: Arc<AuthContext>,
+    cas: RwLock<ConfiguredCas>,
+    registry: FingerprintCache,
+    /// The TLS configurations of the listeners.
+    listeners: Mutex<Vec<ServerTls>>,
+}
+
+/// The trusted CAs from the setting.
+#[derive(Default)]
+struct ConfiguredCas {
+    /// The PEM text from which the verifier was built.
+    pem: String,
+    /// The verifier, or `None` if no CA is configured or the CAs are unusable.
+    verifier: Option<Arc<CaVerifier>>,
+}
+
+impl ConfiguredCas {
+    /// Rebuilds the verifier from a new PEM text. Returns `false` if the text is unchanged.
+    fn update(&mut self, pem: &str) -> bool {
+        let pem = pem.trim();
+        if self.pem == pem {
+            return false;
+        }
+        self.pem = pem.to_owned();
+        let wanted = (!pem.is_empty()).then(|| CaVerifier::new(pem));
+        self.verifier = wanted.and_then(|verifier| {
+            let failed = |error: &String| {
+                tracing::error!(target: "error", %error, "the authorities of client certificates cannot be used");
+            };
+            verifier.inspect_err(failed).ok().map(Arc::new)
+        });
+        true
+    }
+}
+
+impl ClientCertificates {
+    pub(crate) fn new(ctx: Arc<AuthContext>) -> Self {
+        let (cas, registry) = (RwLock::default(), FingerprintCache::default());
+        Self { ctx, cas, registry, listeners: Mutex::default() }
+    }
+
+    /// Invalidates the fingerprint cache after a credential change.
+    pub(crate) fn invalidate_registry(&self) {
+        self.registry.invalidate();
+    }
+
+    /// Applies the current settings to the verifier and the listeners.
+    pub(crate) fn apply_settings(&self) {
+        let enabled = self.ctx.directory.flag(key::CLIENT_CERTIFICATES);
+        let pem = if enabled { self.ctx.directory.text(key::CLIENT_CAS) } else { String::new() };
+        self.cas.write().update(&pem);
+        let auth = match (enabled, &self.cas.read().verifier) {
+            (false, _) => ClientAuth::Off,
+            (true, None) => ClientAuth::Any(Vec::new()),
+            (true, Some(ours)) => ClientAuth::Any(ours.verifier.root_hint_subjects().to_vec()),
+        };
+        for tls in self.listeners.lock().iter() {
+            tls.set_client_auth(&auth);
+        }
+    }
+
+    /// Returns whether certificate authentication is possible on this connection.
+    pub(crate) fn can_authenticate(&self, origin: &LoginOrigin) -> bool {
+        origin.certificate.is_some() && self.ctx.directory.flag(key::CLIENT_CERTIFICATES)
+    }
+
+    /// Returns the account that the client's certificate identifies, and the credential id if the
+    /// certificate is registered.
+    pub(crate) fn authenticate(
+        &self,
+        origin: &LoginOrigin,
+    ) -> Result<(Arc<Account>, Option<CredentialId>), CertificateLoginError> {
+        let none = || verify::certificate_error("the client showed none");
+        let chain = origin
+            .certificate
+            .as_ref()
+            .ok_or_else(none)
+            .map_err(CertificateLoginError::without_account)?;
+        let (leaf, _) =
+            chain.split().ok_or_else(none).map_err(CertificateLoginError::without_account)?;
+        match self.find_registered(&Fingerprint::from_der(leaf)) {
+            Some((account, id)) => {
+                let failed =
+                    |reason| CertificateLoginError { reason, account: Some(account.clone()) };
+                verify::check_validity_period(leaf, self.ctx.now()).map_err(failed)?;
+                Ok((account, Some(id)))
+            }
+            None => Ok((
+                self.authenticate_by_ca(origin, leaf)
+                    .map_err(CertificateLoginError::without_account)?,
+                None,
+            )),
+        }
+    }
+
+    fn authenticate_by_ca(
+        &self,
+        origin: &LoginOrigin,
+        leaf: &rustls_pki_types::CertificateDer<'static>,
+    ) -> Result<Arc<Account>, AuthError> {
+        let cas = self.cas.read().verifier.clone();
+        let unknown = || {
+            verify::certificate_error("it is not registered, and there is no authority to believe")
+        };
+        let cas = cas.ok_or_else(unknown)?;
+        let chain = origin.certificate.as_ref().ok_or_else(unknown)?;
+        cas.check(chain, self.ctx.now())?;
+        verify::map_to_account(&*self.ctx.directory, leaf)
+    }
+
+    /// Returns the account and credential id if the certificate is registered.
+    fn find_registered(&self, fingerprint: &Fingerprint) -> Option<(Arc<Account>, CredentialId)> {
+        let (account, id) = self.registry.find(&*self.ctx.directory, fingerprint)?;
+        // The cache may be stale, so the current document is checked.
+        let stored: RegisteredCertificate = self.ctx.credential(account, id)?;
+        if !stored.has_fingerprint(fingerprint) {
+            return None;
+        }
+        Some((self.ctx.directory.account(account)?, id))
+    }
+}
+
+/// A failed certificate login, with the account if it is known.
+pub(crate) struct CertificateLoginError {
+    pub(crate) reason: AuthError,
+    pub(crate) account: Option<Arc<Account>>,
+}
+
+impl CertificateLoginError {
+    fn without_account(reason: AuthError) -> Self {
+        Self { reason, account: None }
+    }
+}
+
+impl ClientCertificates {
+    /// Makes the listeners that use `tls` request client certificates whenever the settings enable
+    /// them.
+    pub(crate) fn register_tls_listener(&self, tls: ServerTls) {
+        self.listeners.lock().push(tls);
+        self.apply_settings();
+    }
+}

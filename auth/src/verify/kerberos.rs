@@ -1,0 +1,17 @@
+//! Kerberos support through the MIT library and `libgssapi`. All calls block and must run on a
+//! blocking thread.
+
+mod acceptor;
+mod error;
+pub(crate) mod kpasswd;
+mod password;
+pub(crate) mod principal;
+mod realms;
+mod sys;
+pub(crate) mod token;
+
+pub(crate) use acceptor::{AcceptStep, Acceptor, AcceptorContext};
+pub(crate) use error::GssError;
+pub(crate) use password::verify_password;
+pub use realms::set_krb5_config_path;
+pub(crate) use realms::{Realm, RealmConfig};

@@ -1,0 +1,64 @@
+//! Maps a domain controller's NTSTATUS codes to authentication errors (MS-ERREF §2.3.1).
+
+use super::NtlmError;
+use crate::AuthError;
+
+/// Returns the error for a logon that failed with this status.
+pub(crate) fn reason(status: u32) -> AuthError {
+    let locked = || AuthError::LockedOut("in the directory".to_owned());
+    let by_controller = |text: &str| AuthError::Ntlm(NtlmError::ByController(text.to_owned()));
+    let down = |text: &str| AuthError::DirectoryDown(text.to_owned());
+    match status {
+        0xc000_006a | 0xc000_006d => AuthError::WrongPassword,
+        0xc000_0064 => AuthError::UnknownUser,
+        0xc000_0072 => AuthError::Disabled("in the directory".to_owned()),
+        0xc000_0193 => AuthError::Expired,
+        0xc000_0071 | 0xc000_0224 => AuthError::PasswordExpired,
+        0xc000_0234 => locked(),
+        0xc000_0250 => AuthError::Ntlm(NtlmError::SmartcardOnly),
+        0xc000_006e => by_controller("the account is restricted"),
+        0xc000_006f => by_controller("not at this time of day"),
+        0xc000_0070 => by_controller("not from this workstation"),
+        0xc000_015b => by_controller("this kind of sign-on is not granted to the user"),
+        0xc000_0413 => {
+            by_controller("the user may not sign on to this computer (selective authentication)")
+        }
+        0xc000_0418 => by_controller("NTLM is blocked in the domain"),
+        0xc000_0198..=0xc000_019a => by_controller("it is not a user's account"),
+        0xc000_005e | 0xc000_0233 | 0xc000_00b5 => {
+            down("the domain controller reaches none of the user's domain")
+        }
+        0xc000_018a..=0xc000_018d => down("the trust between the domains is broken"),
+        0xc000_00df => down("the domain controller does not know the user's domain"),
+        other => {
+            AuthError::DirectoryDown(format!("the domain controller says NTSTATUS 0x{other:08x}"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ntstatus_maps_to_auth_error() {
+        for (status, label, guess) in [
+            (0xc000_006a, "wrong_password", true),
+            (0xc000_006d, "wrong_password", true),
+            (0xc000_0064, "unknown_user", true),
+            (0xc000_0072, "disabled", false),
+            (0xc000_0193, "expired", false),
+            (0xc000_0071, "password_expired", false),
+            (0xc000_0224, "password_expired", false),
+            (0xc000_0234, "locked_out", false),
+            (0xc000_0250, "smartcard_only", false),
+            (0xc000_0418, "ntlm_by_controller", false),
+            (0xc000_0070, "ntlm_by_controller", false),
+            (0xc000_005e, "directory_down", false),
+            (0xc000_0001, "directory_down", false),
+        ] {
+            let reason = reason(status);
+            assert_eq!((reason.label(), reason.is_guess()), (label, guess), "{status:x}");
+        }
+    }
+}

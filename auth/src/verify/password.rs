@@ -1,0 +1,24 @@
+//! Password verification. The method depends on whether the account is local or mapped from an
+//! external directory.
+
+mod bind_result;
+pub(crate) mod change;
+mod circuit_breaker;
+mod directories;
+mod entry;
+mod error;
+pub(crate) mod ldap;
+mod local;
+mod lookup;
+pub(crate) mod mapped;
+mod policy;
+pub(crate) mod smartcard;
+pub(crate) mod text;
+pub(crate) mod verify_error;
+
+pub(crate) use directories::ExternalDirectories;
+pub use error::DirectoryAuthError;
+pub(crate) use local::{Argon2Cost, Argon2Hasher};
+use lookup::EntryCache;
+pub(crate) use mapped::{account_source, source_options};
+pub(crate) use verify_error::VerifyError;

@@ -1,0 +1,367 @@
+//! Changes a mapped user's password in the external directory, through LDAP or at the KDC
+//! (RFC 3244).
+
+use std::{collections::HashSet, time::Duration};
+
+use ldap3::{Ldap, LdapResult, Mod, exop::PasswordModify};
+use posthouse_directory::{Account, SourceKind, SourceSpec, key};
+use posthouse_sources::{PasswordChange, join::encode_unicode_pwd};
+use tokio::{
+    sync::SemaphorePermit,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    ExternalDirectories,
+    bind_result::{check_bind_result, code},
+    entry::UserEntry,
+    lookup::{self, read},
+    mapped::{account_source, primary_principal, source_options},
+    policy,
+    text::Password,
+    verify_error::VerifyError,
+};
+use crate::{AuthError, error::escaped, verify::kerberos::kpasswd};
+
+/// The timeout of a password change, across all controllers.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// ERROR_INVALID_PASSWORD and ERROR_PASSWORD_RESTRICTION (MS-ERREF §2.2), as they appear at the
+/// start of Active Directory's messages.
+const INVALID_PASSWORD: &str = "00000056";
+const PASSWORD_RESTRICTION: &str = "0000052D";
+
+/// The method used to change a mapped user's password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ChangeMethod {
+    /// A modification of Active Directory's `unicodePwd` attribute (MS-ADTS §3.1.1.3.1.5).
+    UnicodePwd,
+    /// The Password Modify extended operation (RFC 3062).
+    Modify,
+    /// The Kerberos change password protocol (RFC 3244).
+    Kerberos,
+}
+
+/// Returns the method for this account, or `None` if its source does not allow password changes
+/// through Posthouse.
+pub(crate) fn change_method(
+    directories: &ExternalDirectories,
+    account: &Account,
+) -> Option<ChangeMethod> {
+    let source = account_source(&directories.ctx, account)?;
+    let wanted = source_options(&directories.ctx, &source).ok()?.password_change;
+    let by_ldap = match source.kind {
+        SourceKind::ActiveDirectory => ChangeMethod::UnicodePwd,
+        SourceKind::OpenDirectory | SourceKind::Ldap => ChangeMethod::Modify,
+    };
+    let has_kdc = match source.kind {
+        SourceKind::ActiveDirectory => directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS),
+        SourceKind::OpenDirectory => true,
+        SourceKind::Ldap => false,
+    };
+    let has_principal = primary_principal(account).is_some();
+    match wanted {
+        PasswordChange::Never => None,
+        PasswordChange::Ldap => Some(by_ldap),
+        PasswordChange::Kerberos => has_principal.then_some(ChangeMethod::Kerberos),
+        PasswordChange::Auto if has_kdc && has_principal => Some(ChangeMethod::Kerberos),
+        PasswordChange::Auto => Some(by_ldap),
+    }
+}
+
+/// Changes the password on a single controller. The old password must have been verified or have
+/// expired. If the directory rejects the new password, the error is [`AuthError::NewPassword`].
+pub(crate) async fn change(
+    directories: &ExternalDirectories,
+    account: &Account,
+    old: &Password,
+    new: &Password,
+) -> Result<(), AuthError> {
+    let deadline = Instant::now() + TIMEOUT;
+    let source = account_source(&directories.ctx, account)
+        .filter(|_| change_method(directories, account).is_some());
+    let not_allowed = || AuthError::NewPassword("it is changed in the directory".to_owned());
+    let (source, way) = source.zip(change_method(directories, account)).ok_or_else(not_allowed)?;
+    let changed = async {
+        match way {
+            ChangeMethod::Kerberos => change_by_kerberos(directories, account, old, new).await,
+            ChangeMethod::UnicodePwd => {
+                change_by_unicode_pwd(directories, &source, account, old, new, deadline).await
+            }
+            ChangeMethod::Modify => {
+                change_by_password_modify(directories, &source, account, old, new, deadline).await
+            }
+        }
+    };
+    let timed_out = |_| {
+        let text = "the directory did not answer in time; the password may have been changed";
+        Err(VerifyError::Unreachable(text.to_owned()))
+    };
+    timeout_at(deadline, changed)
+        .await
+        .unwrap_or_else(timed_out)
+        .map_err(VerifyError::into_auth_error)
+}
+
+async fn change_by_kerberos(
+    directories: &ExternalDirectories,
+    account: &Account,
+    old: &Password,
+    new: &Password,
+) -> Result<(), VerifyError> {
+    let name = primary_principal(account).ok_or_else(no_principal_error)?.to_owned();
+    let (old, new) = (old.clone(), new.clone());
+    let work =
+        directories.kdc_pool.run(move || kpasswd::change(&name, old.as_sent(), new.as_sent()));
+    work.await.map_err(|_| VerifyError::NotSent(AuthError::Busy))?
+}
+
+async fn change_by_password_modify(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    old: &Password,
+    new: &Password,
+    deadline: Instant,
+) -> Result<(), VerifyError> {
+    let (entry, _permit, mut ldap, expired) =
+        bind_as_user(directories, source, account, old, deadline).await?;
+    if expired {
+        let text = "the directory lets nobody change a password that has expired";
+        return Err(VerifyError::Rejected(AuthError::NewPassword(text.to_owned())));
+    }
+    // The operation changes the password of the bound user, so the entry must be confirmed to be
+    // this account's.
+    let own_entry = entry.read(&mut ldap).await;
+    lookup::confirm_identity(directories, source, account, (&entry, own_entry.as_ref()), deadline)
+        .await?;
+    let request = PasswordModify {
+        user_id: None,
+        old_pass: Some(old.as_sent()),
+        new_pass: Some(new.as_sent()),
+    };
+    let answer = ldap.extended(request).await.map_err(connection_error)?;
+    check_change_result(&answer.1, None)
+}
+
+/// Changes `unicodePwd` while bound as the user. An expired password cannot bind, so the source's
+/// bind account is used instead. Active Directory allows the change to any user who supplies the
+/// old password.
+async fn change_by_unicode_pwd(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    old: &Password,
+    new: &Password,
+    deadline: Instant,
+) -> Result<(), VerifyError> {
+    let (entry, _permit, mut ldap, expired) =
+        bind_as_user(directories, source, account, old, deadline).await?;
+    if expired && !lookup::bind_as_source(directories, source, &mut ldap).await? {
+        return change_by_kerberos(directories, account, old, new).await;
+    }
+    let one =
+        |password: &Password| HashSet::from([encode_unicode_pwd(password.as_sent()).to_vec()]);
+    let changes = || {
+        let name = b"unicodePwd".to_vec();
+        vec![Mod::Delete(name.clone(), one(old)), Mod::Add(name, one(new))]
+    };
+    // The entry is addressed by its GUID, regardless of which user is bound.
+    let mut answer = ldap.modify(&entry.object_dn(), changes()).await.map_err(connection_error)?;
+    if answer.rc == code::NO_SUCH_OBJECT {
+        answer = ldap.modify(&entry.dn, changes()).await.map_err(connection_error)?;
+    }
+    let rules = if answer.rc == code::SUCCESS { None } else { rules(&mut ldap).await };
+    check_change_result(&answer, rules)
+}
+
+/// Binds as the user with the old password. Returns the entry, the permit, the connection and
+/// whether the password has expired, in which case the connection is not bound.
+async fn bind_as_user<'a>(
+    directories: &'a ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    old: &Password,
+    deadline: Instant,
+) -> Result<(UserEntry, SemaphorePermit<'a>, Ldap, bool), VerifyError> {
+    let entry = lookup::user_entry(directories, source, account)?;
+    let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
+    let bound = ldap.with_controls(policy::request()).simple_bind(&entry.name, old.as_sent());
+    match check_bind_result(&bound.await.map_err(connection_error)?) {
+        Ok(()) => Ok((entry, permit, ldap, false)),
+        Err(AuthError::PasswordExpired) => Ok((entry, permit, ldap, true)),
+        Err(reason) => Err(VerifyError::Rejected(reason)),
+    }
+}
+
+/// Interprets the result of a password change. `rules` describes the directory's password policy.
+fn check_change_result(answer: &LdapResult, rules: Option<String>) -> Result<(), VerifyError> {
+    let refused = |text: String| Err(VerifyError::Rejected(AuthError::NewPassword(text)));
+    match answer.rc {
+        code::SUCCESS => Ok(()),
+        code::CONSTRAINT_VIOLATION | code::UNWILLING_TO_PERFORM
+            if answer.text.contains(INVALID_PASSWORD) =>
+        {
+            Err(VerifyError::Rejected(AuthError::WrongPassword))
+        }
+        code::CONSTRAINT_VIOLATION | code::UNWILLING_TO_PERFORM => {
+            let cause = cause(&answer.text);
+            refused(rules.map_or_else(|| cause.clone(), |rules| format!("{cause}; {rules}")))
+        }
+        code::INSUFFICIENT_RIGHTS => refused("the directory does not let you change it".to_owned()),
+        code => {
+            let text = format!("the controller did not change the password (result {code})");
+            Err(VerifyError::Rejected(AuthError::DirectoryDown(text)))
+        }
+    }
+}
+
+/// Maps fragments of directory messages to messages for the user. The first match wins.
+const REJECTION_MESSAGES: &[(&str, &str)] = &[
+    ("too short", "it is too short"),
+    ("too young", "the present one was changed too recently"),
+    ("history", "it was used before"),
+    ("complex", "it is too simple"),
+];
+
+fn cause(text: &str) -> String {
+    let lower = text.to_lowercase();
+    let known = REJECTION_MESSAGES.iter().find(|(fragment, _)| lower.contains(fragment));
+    match known {
+        Some((_, words)) => (*words).to_owned(),
+        None if text.is_empty() || text.contains(PASSWORD_RESTRICTION) => {
+            "it does not fit the rules of the directory".to_owned()
+        }
+        None => format!("the directory says: {}", escaped(text)),
+    }
+}
+
+/// Describes the domain's password policy (MS-ADTS §3.1.1.4, domain object) if it is readable.
+/// Fine-grained policies for individual groups are not considered.
+async fn rules(ldap: &mut Ldap) -> Option<String> {
+    let root = read(ldap, "", &["defaultNamingContext"]).await?;
+    let base = root.attrs.get("defaultNamingContext")?.first()?;
+    let names = ["minPwdLength", "pwdHistoryLength", "minPwdAge", "pwdProperties"];
+    let domain = read(ldap, base, &names).await?;
+    let number = |name: &str| -> i64 {
+        let value = domain.attrs.get(name).and_then(|values| values.first());
+        value.and_then(|value| value.parse().ok()).unwrap_or(0)
+    };
+    let [length, history, age, properties] = names.map(number);
+    describe_policy(length, history, age, properties)
+}
+
+/// Describes a password policy. `age` is in negative 100 ns units, as the directory stores it.
+fn describe_policy(length: i64, history: i64, age: i64, properties: i64) -> Option<String> {
+    const COMPLEX: i64 = 1;
+    const HOUR: i64 = 36_000_000_000;
+    let mut requirements = Vec::new();
+    if length > 0 {
+        requirements.push(format!("at least {length} characters"));
+    }
+    if properties & COMPLEX != 0 {
+        requirements.push("three of small letters, capitals, digits and others".to_owned());
+    }
+    if history > 0 {
+        requirements.push(format!("none of the last {history}"));
+    }
+    let hours = age.saturating_neg() / HOUR;
+    if hours > 0 {
+        requirements.push(format!("{hours} hours between two changes"));
+    }
+    (!requirements.is_empty()).then(|| format!("the directory wants {}", requirements.join(", ")))
+}
+
+/// Converts a connection error. The controller may have received the passwords, so no other
+/// controller is tried.
+fn connection_error(error: ldap3::LdapError) -> VerifyError {
+    VerifyError::Unreachable(error.to_string())
+}
+
+fn no_principal_error() -> VerifyError {
+    VerifyError::NotSent(AuthError::NewPassword(
+        "the directory has no name to sign on with".to_owned(),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn result(rc: u32, text: &str) -> LdapResult {
+        let (matched, text) = (String::new(), text.to_owned());
+        LdapResult { rc, matched, text, refs: Vec::new(), ctrls: Vec::new() }
+    }
+
+    #[test]
+    fn directory_rejection_is_translated_for_user() {
+        let samba =
+            |text| format!("0000052D: Constraint violation - check_password_restrictions: {text}");
+        for (rc, text, label, says) in [
+            (0, String::new(), None, ""),
+            (
+                19,
+                samba("the password is too short. It should be equal or longer than 7 characters!"),
+                Some("new_password"),
+                "too short",
+            ),
+            (
+                19,
+                samba("the password was already used (in history)!"),
+                Some("new_password"),
+                "used before",
+            ),
+            (
+                19,
+                samba("the password is too young to change!"),
+                Some("new_password"),
+                "too recently",
+            ),
+            (
+                19,
+                samba("the password does not meet the complexity criteria!"),
+                Some("new_password"),
+                "too simple",
+            ),
+            (
+                19,
+                "0000052D: SvcErr: DSID-031A12D2, problem 5003, data 0".to_owned(),
+                Some("new_password"),
+                "the rules",
+            ),
+            (
+                53,
+                "0000052D: SvcErr: DSID-031A12D2, problem 5003, data 0".to_owned(),
+                Some("new_password"),
+                "the rules",
+            ),
+            (19, "00000056: AtrErr: DSID-03191083".to_owned(), Some("wrong_password"), ""),
+            (
+                19,
+                "Password fails quality checking policy".to_owned(),
+                Some("new_password"),
+                "quality checking",
+            ),
+            (19, "two\r\nlines".to_owned(), Some("new_password"), "two\\r\\nlines"),
+            (50, String::new(), Some("new_password"), "does not let you"),
+            (1, String::new(), Some("directory_down"), "result 1"),
+        ] {
+            let got = check_change_result(&result(rc, &text), None)
+                .map_err(VerifyError::into_auth_error)
+                .err();
+            assert_eq!(got.as_ref().map(AuthError::label), label, "{rc} {text}");
+            let words = got.map(|reason| reason.to_string()).unwrap_or_default();
+            assert!(words.contains(says), "{rc} {text}: {words}");
+        }
+    }
+
+    #[test]
+    fn domain_policy_is_described_if_present() {
+        assert_eq!(describe_policy(0, 0, 0, 0), None);
+        let day = -864_000_000_000;
+        let words = describe_policy(7, 24, day, 1).unwrap();
+        for fragment in ["at least 7", "last 24", "24 hours", "capitals"] {
+            assert!(words.contains(fragment), "{words}");
+        }
+        assert!(describe_policy(7, 0, i64::MIN, 0).is_some());
+    }
+}

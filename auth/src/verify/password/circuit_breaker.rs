@@ -1,0 +1,54 @@
+//! Circuit breakers for domain controllers. An unresponsive controller is skipped and probed
+//! periodically, so that logins do not wait for it.
+
+use std::{collections::HashSet, future::Future, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+
+/// The delay before the first probe. It doubles up to [`MAX_PROBE_DELAY`].
+const INITIAL_PROBE_DELAY: Duration = Duration::from_secs(1);
+const MAX_PROBE_DELAY: Duration = Duration::from_secs(8);
+/// The number of failed probes after which the breaker closes anyway, which takes about an hour.
+const MAX_PROBES: u32 = 450;
+/// The maximum number of open breakers.
+const MAX_OPEN: usize = 256;
+
+/// The controllers whose circuit breakers are open.
+#[derive(Clone, Default)]
+pub(super) struct CircuitBreakers(Arc<Mutex<HashSet<String>>>);
+
+impl CircuitBreakers {
+    pub(super) fn is_open(&self, controller: &str) -> bool {
+        self.0.lock().contains(controller)
+    }
+
+    /// Opens the breaker for a controller until `probe` succeeds.
+    pub(super) fn open<F, Fut>(&self, controller: &str, probe: F)
+    where
+        F: Fn() -> Fut + Send + 'static,
+        Fut: Future<Output = bool> + Send,
+    {
+        {
+            let mut open = self.0.lock();
+            if open.len() >= MAX_OPEN || !open.insert(controller.to_owned()) {
+                return;
+            }
+        }
+        tracing::warn!(target: "warning", controller, "controller does not answer; it is left alone");
+        let (breakers, controller) = (Arc::downgrade(&self.0), controller.to_owned());
+        tokio::spawn(async move {
+            let mut delay = INITIAL_PROBE_DELAY;
+            for _ in 0..MAX_PROBES {
+                tokio::time::sleep(delay).await;
+                if breakers.strong_count() == 0 || probe().await {
+                    break;
+                }
+                delay = (delay * 2).min(MAX_PROBE_DELAY);
+            }
+            if let Some(open) = breakers.upgrade() {
+                open.lock().remove(&controller);
+                tracing::info!(target: "operation", controller, "controller is asked again");
+            }
+        });
+    }
+}

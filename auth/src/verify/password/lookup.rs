@@ -1,0 +1,255 @@
+//! Lookups as the source's bind account that resolve what a user's bind leaves open: which entry
+//! was authenticated, and where an entry has moved.
+//!
+//! Users may be able to read less of their own entry than that account can, and renaming a subtree
+//! does not modify the entries in it.
+
+use std::{collections::HashMap, time::Duration};
+
+use ldap3::{Ldap, Scope, SearchEntry, ldap_escape};
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Account, AccountId, SourceId, SourceKind, SourceSpec};
+use posthouse_sources::{dn, options::format_key};
+use tokio::{
+    sync::SemaphorePermit,
+    time::{Instant, timeout_at},
+};
+use zeroize::Zeroizing;
+
+use super::{
+    DirectoryAuthError, ExternalDirectories, VerifyError,
+    bind_result::check_bind_result,
+    entry::{EntryMatch, UserEntry, no_bind_name_error},
+    mapped::source_options,
+};
+use crate::AuthError;
+
+/// How long a confirmed entry is trusted without another lookup.
+const CONFIRMATION_TTL: Duration = Duration::from_secs(3_600);
+/// How long a rejected password of a source's bind account is not retried.
+const BIND_FAILURE_BACKOFF: Duration = Duration::from_secs(300);
+/// The maximum number of cached entries.
+const MAX_CACHED_ENTRIES: usize = 65_536;
+
+/// The bind name of a confirmed entry, the keys visible to the user, and the expiry time.
+type ConfirmedEntry = (String, Vec<Vec<u8>>, Timestamp);
+
+/// An in-memory cache of lookup results, which is rebuilt after a restart.
+#[derive(Default)]
+pub(crate) struct EntryCache {
+    confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
+    /// For each moved entry, its bind name at the last sync and its current name.
+    moved: Mutex<HashMap<AccountId, (String, String)>>,
+    /// The encrypted bind passwords that were rejected, and until when they are not retried. This
+    /// prevents unauthenticated clients from getting the bind account locked.
+    refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
+}
+
+fn insert_bounded<T>(map: &Mutex<HashMap<AccountId, T>>, account: AccountId, value: T) {
+    let mut map = map.lock();
+    if map.len() >= MAX_CACHED_ENTRIES {
+        map.clear();
+    }
+    map.insert(account, value);
+}
+
+impl EntryCache {
+    fn confirmed_until(
+        &self,
+        account: AccountId,
+        entry: &UserEntry,
+        visible: &[Vec<u8>],
+    ) -> Option<Timestamp> {
+        let confirmed = self.confirmed.lock();
+        let (name, keys, until) = confirmed.get(&account)?;
+        (*name == entry.name && keys == visible).then_some(*until)
+    }
+}
+
+/// Returns the account's entry with its most recently known bind name.
+pub(super) fn user_entry(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+) -> Result<UserEntry, VerifyError> {
+    let entry = UserEntry::new(source, source_options(&directories.ctx, source)?, account);
+    let entry = entry.ok_or_else(|| no_bind_name_error("no name to bind as"))?;
+    let mut moved = directories.entry_cache.moved.lock();
+    match moved.get(&account.id) {
+        Some((before, current)) if *before == entry.name => Ok(entry.with_bind_name(current)),
+        // The directory has been synced since the move was cached.
+        Some(_) => {
+            moved.remove(&account.id);
+            Ok(entry)
+        }
+        None => Ok(entry),
+    }
+}
+
+/// Confirms that a successful bind authenticated the account's own entry. `visible` is the entry as
+/// the user could read it.
+pub(super) async fn confirm_identity(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    (entry, visible): (&UserEntry, Option<&SearchEntry>),
+    deadline: Instant,
+) -> Result<(), VerifyError> {
+    let mismatch = || Err(VerifyError::Rejected(DirectoryAuthError::NameOfAnother.into()));
+    let visible = match entry.compare(visible) {
+        EntryMatch::Same => return Ok(()),
+        EntryMatch::Different => return mismatch(),
+        EntryMatch::Inconclusive(keys) => keys,
+    };
+    if directories
+        .entry_cache
+        .confirmed_until(account.id, entry, &visible)
+        .is_some_and(|until| until > directories.ctx.now())
+    {
+        return Ok(());
+    }
+    let lookup = async {
+        let Some((_permit, mut ldap)) = connect(directories, source, deadline).await? else {
+            return Ok(None);
+        };
+        Ok(entry.read(&mut ldap).await)
+    };
+    let returned = timeout_at(deadline, lookup).await.unwrap_or_else(|_| Err(timeout_error()));
+    // Active Directory lets every user read their own entry, so an invisible entry belongs to
+    // another user.
+    let contradicted =
+        source.kind == SourceKind::ActiveDirectory || entry.is_contradicted_by(&visible);
+    let is_same = match returned {
+        Ok(Some(returned)) => match entry.compare(Some(&returned)) {
+            EntryMatch::Same => true,
+            EntryMatch::Different => false,
+            // The bind account may see a different type of key from the one with which the account
+            // was imported.
+            EntryMatch::Inconclusive(keys) => !contradicted && !entry.is_contradicted_by(&keys),
+        },
+        Err(error) if contradicted => return Err(error),
+        // Nothing was found, so only the keys visible to the user decide.
+        Ok(None) | Err(_) => !contradicted,
+    };
+    if !is_same {
+        return mismatch();
+    }
+    let until = directories.ctx.now().after(CONFIRMATION_TTL);
+    insert_bounded(
+        &directories.entry_cache.confirmed,
+        account.id,
+        (entry.name.clone(), visible, until),
+    );
+    Ok(())
+}
+
+/// Returns the entry with its new bind name if it has been moved or renamed. Returns `None` if the
+/// rejection stands and no further attempt is to be made.
+pub(super) async fn find_moved_entry(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    account: &Account,
+    (entry, refused): (&UserEntry, &AuthError),
+    deadline: Instant,
+) -> Option<UserEntry> {
+    let lookup = async {
+        let (_permit, mut ldap) = connect(directories, source, deadline).await.ok()??;
+        let returned = entry.read(&mut ldap).await;
+        let is_unmoved = entry.compare(returned.as_ref()) == EntryMatch::Same;
+        if source.kind == SourceKind::ActiveDirectory {
+            // If the name is the entry's but the directory does not know it, the domain has a
+            // different name there, so the DN is used.
+            let is_known = *refused != DirectoryAuthError::Gone.into();
+            return returned.filter(|_| !(is_unmoved && is_known)).map(|returned| returned.dn);
+        }
+        if is_unmoved { None } else { search(directories, source, &mut ldap, entry).await }
+    };
+    let name = timeout_at(deadline, lookup).await.ok()??;
+    if name == entry.name {
+        return None;
+    }
+    let before =
+        UserEntry::new(source, source_options(&directories.ctx, source).ok()?, account)?.name;
+    insert_bounded(&directories.entry_cache.moved, account.id, (before, name.clone()));
+    Some(entry.with_bind_name(&name))
+}
+
+/// Searches the source's bases for an entry by its key, and returns its DN.
+async fn search(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    ldap: &mut Ldap,
+    entry: &UserEntry,
+) -> Option<String> {
+    let mut bases = source_options(&directories.ctx, source).ok()?.bases;
+    if bases.is_empty() && !source.base.trim().is_empty() {
+        bases.push(source.base.trim().to_owned());
+    }
+    if bases.is_empty() {
+        let root = read(ldap, "", &["namingContexts"]).await?;
+        let contexts = root.attrs.into_values().flatten();
+        bases = contexts.filter(|context| dn::is_in_subtree(&entry.dn, context)).collect();
+    }
+    let key = ldap_escape(format_key(source.kind, &entry.key)).into_owned();
+    let one = |name: &String| format!("({name}={key})");
+    let filter = format!("(|{})", entry.attributes.iter().map(one).collect::<String>());
+    for base in bases {
+        let found = ldap.search(&base, Scope::Subtree, &filter, vec!["1.1"]).await;
+        if let Some(found) = found.ok().and_then(|found| found.0.into_iter().next()) {
+            return Some(SearchEntry::construct(found).dn);
+        }
+    }
+    None
+}
+
+/// Reads the visible attributes of one entry.
+pub(super) async fn read(ldap: &mut Ldap, dn: &str, attributes: &[&str]) -> Option<SearchEntry> {
+    let found = ldap.search(dn, Scope::Base, "(objectClass=*)", attributes.to_vec()).await.ok()?;
+    found.0.into_iter().next().map(SearchEntry::construct)
+}
+
+/// Returns a permit and a connection that is bound as the source's bind account. Returns `None` if
+/// that account's password is not available.
+pub(super) async fn connect<'a>(
+    directories: &'a ExternalDirectories,
+    source: &SourceSpec,
+    deadline: Instant,
+) -> Result<Option<(SemaphorePermit<'a>, Ldap)>, VerifyError> {
+    let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
+    Ok(bind_as_source(directories, source, &mut ldap).await?.then_some((permit, ldap)))
+}
+
+/// Binds as the source's bind account. Returns `false` if its password is not available.
+pub(super) async fn bind_as_source(
+    directories: &ExternalDirectories,
+    source: &SourceSpec,
+    ldap: &mut Ldap,
+) -> Result<bool, VerifyError> {
+    let secret = directories.ctx.vault.unseal(SourceSpec::SECRET_CONTEXT, &source.bind_secret);
+    let secret = secret.and_then(|secret| String::from_utf8(secret.to_vec()).ok());
+    let secret = Zeroizing::new(secret.unwrap_or_default());
+    if secret.is_empty() {
+        return Ok(false);
+    }
+    let (now, refused) = (directories.ctx.now(), &directories.entry_cache.refused);
+    let known = refused.lock().get(&source.id).cloned();
+    if known.is_some_and(|(secret, until)| secret == source.bind_secret && until > now) {
+        return Err(VerifyError::misconfigured("the password of the source's account was refused"));
+    }
+    let result = ldap.simple_bind(&source.bind_name, &secret).await;
+    let result = result.map_err(|error| VerifyError::Unreachable(error.to_string()))?;
+    check_bind_result(&result).map_err(|reason| {
+        if reason.is_guess() {
+            refused
+                .lock()
+                .insert(source.id, (source.bind_secret.clone(), now.after(BIND_FAILURE_BACKOFF)));
+        }
+        VerifyError::misconfigured(format!("the source's account cannot sign on: {reason}"))
+    })?;
+    Ok(true)
+}
+
+fn timeout_error() -> VerifyError {
+    VerifyError::Unreachable("the directory did not answer in time".to_owned())
+}

@@ -1,0 +1,70 @@
+//! The LDAP password policy control, in which a server reports why it rejected a password
+//! (draft-behera-ldap-password-policy §6). OpenLDAP gives the cause nowhere else.
+
+use ldap3::controls::{Control, RawControl};
+
+use crate::AuthError;
+
+/// The OID of both the request control and the response control.
+const OID: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
+/// The tag of `error [1] ENUMERATED`.
+const ERROR_TAG: u8 = 0x81;
+
+/// Returns the request control. It is not critical, so servers that do not support it ignore it.
+pub(super) fn request() -> RawControl {
+    RawControl { ctype: OID.to_owned(), crit: false, val: None }
+}
+
+/// Returns the error reported in the response control, if any.
+pub(super) fn parse_response(controls: &[Control]) -> Option<AuthError> {
+    let Control(_, raw) = controls.iter().find(|Control(_, raw)| raw.ctype == OID)?;
+    match error(raw.val.as_deref()?)? {
+        0 | 2 => Some(AuthError::PasswordExpired),
+        1 => Some(AuthError::LockedOut("in the directory".to_owned())),
+        _ => None,
+    }
+}
+
+/// Extracts `error` from `SEQUENCE { warning [0] CHOICE OPTIONAL, error [1] ENUMERATED OPTIONAL }`.
+/// All lengths are in short form.
+fn error(value: &[u8]) -> Option<u8> {
+    let (&[0x30, length], mut rest) = value.split_first_chunk::<2>()? else { return None };
+    if usize::from(length) != rest.len() {
+        return None;
+    }
+    while let Some((&[tag, length], after)) = rest.split_first_chunk::<2>() {
+        let (content, next) = after.split_at_checked(usize::from(length))?;
+        if tag == ERROR_TAG {
+            return content.first().copied().filter(|_| content.len() == 1);
+        }
+        rest = next;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn policy_error_is_parsed_and_malformed_value_ignored() {
+        for (value, want) in [
+            (&[0x30, 3, 0x81, 1, 1][..], Some("locked_out")),
+            (&[0x30, 3, 0x81, 1, 0], Some("password_expired")),
+            (&[0x30, 3, 0x81, 1, 2], Some("password_expired")),
+            // A warning precedes the error.
+            (&[0x30, 8, 0xa0, 3, 0x81, 1, 5, 0x81, 1, 1], Some("locked_out")),
+            (&[0x30, 5, 0xa0, 3, 0x80, 1, 5], None),
+            (&[0x30, 3, 0x81, 1, 7], None),
+            (&[0x30, 0], None),
+            (&[0x30, 9, 0x81, 1, 1], None),
+            (&[0x30, 3, 0x81, 9, 1], None),
+            (&[0x30], None),
+            (&[], None),
+        ] {
+            let raw = RawControl { ctype: OID.into(), crit: false, val: Some(value.to_vec()) };
+            let told = parse_response(&[Control(None, raw)]);
+            assert_eq!(told.as_ref().map(AuthError::label), want, "{value:?}");
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Handles Raft and snapshot requests from other members.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use bytes::Bytes;
+use openraft::{async_runtime::WatchReceiver, raft::VoteRequest};
+
+use super::{Group, WeakGroupRegistry};
+use crate::{
+    NodeId,
+    env::BoxFuture,
+    network::RequestHandler,
+    raft::{
+        Raft, Types, Vote, snapshot,
+        wire::{self, RaftRequest},
+    },
+    sim::injected_bug::{self, InjectedBug},
+};
+
+/// Handles Raft requests for all groups of a node.
+pub(crate) struct RaftService(pub WeakGroupRegistry);
+
+impl RequestHandler for RaftService {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
+        let groups = self.0.clone();
+        Box::pin(async move {
+            let (id, request) = RaftRequest::decode(request)?;
+            handle_raft_request(&groups.get(id)?, from, request).await
+        })
+    }
+}
+
+/// Handles snapshot requests for all groups of a node.
+pub(crate) struct SnapshotService(pub WeakGroupRegistry);
+
+impl RequestHandler for SnapshotService {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
+        let groups = self.0.clone();
+        Box::pin(async move {
+            let request = snapshot::SnapshotRequest::decode(request)?;
+            let group = groups.get(request.group())?.inner;
+            let next = group.applied.borrow().next;
+            group.snapshots.handle_request(&group.raft, next, from, request).await
+        })
+    }
+}
+
+async fn handle_raft_request(
+    group: &Group,
+    from: NodeId,
+    message: RaftRequest,
+) -> Result<Bytes, String> {
+    let raft = group.inner.raft();
+    let failed = |error: &dyn std::fmt::Display| format!("the group cannot answer: {error}");
+    match message {
+        RaftRequest::Append(mut request) => {
+            check_sender(from, &request.vote)?;
+            if injected_bug::is_active(InjectedBug::NoTermCheck) {
+                let known = raft.server_metrics().borrow_watched().vote;
+                if known > request.vote {
+                    request.vote = known;
+                }
+            }
+            group.check_divergence(&raft, &request).await?;
+            let response = raft.append_entries(request).await.map_err(|error| failed(&error))?;
+            if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_)) {
+                let now = group.inner.env.clock.monotonic().max(Duration::from_millis(1));
+                group.inner.leader_heard_ms.store(now.as_millis() as u64, Ordering::Relaxed);
+            }
+            Ok(wire::encode_append_response(&response))
+        }
+        RaftRequest::Vote(request) => {
+            check_sender(from, &request.vote)?;
+            check_candidate(group, &raft, from, &request)?;
+            wait_for_lease_expiry(group, &request).await;
+            let response = raft.vote(request).await.map_err(|error| failed(&error))?;
+            Ok(wire::encode_vote_response(&response))
+        }
+        RaftRequest::PreVote(request) => {
+            check_sender(from, &request.vote)?;
+            check_candidate(group, &raft, from, &request)?;
+            wait_for_lease_expiry(group, &request).await;
+            let response = raft.pre_vote(request).await.map_err(|error| failed(&error))?;
+            Ok(wire::encode_vote_response(&response))
+        }
+        RaftRequest::Transfer(request) => {
+            check_sender(from, request.from_leader())?;
+            let response = raft.handle_transfer_leader(request).await;
+            match response.map_err(|error| failed(&error))? {
+                Ok(()) => Ok(Bytes::new()),
+                Err(error) => Err(failed(&error)),
+            }
+        }
+    }
+}
+
+/// Delays a vote request that arrives just before the leader's lease expires. A member that heard
+/// from the dead leader slightly later than the candidate would otherwise refuse, and the election
+/// would restart after a full round of timeouts. A live leader renews its lease during the delay,
+/// and the candidate is refused as usual.
+async fn wait_for_lease_expiry(group: &Group, request: &VoteRequest<Types>) {
+    let inner = &group.inner;
+    let timing = *inner.timing.read();
+    let heard = Duration::from_millis(inner.leader_heard_ms.load(Ordering::Relaxed));
+    let left = (heard + timing.lease()).saturating_sub(inner.env.clock.monotonic());
+    if !request.leadership_transfer && !left.is_zero() && left <= timing.heartbeat * 2 {
+        // The margin covers the rounding to whole milliseconds.
+        inner.env.clock.sleep(left + Duration::from_millis(2)).await;
+    }
+}
+
+/// Checks that the vote in a request belongs to the authenticated sender.
+fn check_sender(from: NodeId, vote: &Vote) -> Result<(), String> {
+    match vote.leader_id.node_id == from.0 {
+        true => Ok(()),
+        false => Err(format!("{from} speaks for node {}", vote.leader_id.node_id)),
+    }
+}
+
+/// Checks that a candidate may request a vote. A node that is not a known voter needs a newer log
+/// than the local one, in which case it may know a newer membership. A removed node with an old
+/// disk must not raise the term.
+fn check_candidate(
+    group: &Group,
+    raft: &Raft,
+    from: NodeId,
+    request: &VoteRequest<Types>,
+) -> Result<(), String> {
+    let members = raft.server_metrics().borrow_watched().membership_config.clone();
+    let last = raft.data_metrics().borrow_watched().last_log;
+    let known = members.voter_ids().any(|voter| voter == from.0);
+    if !known && last.is_some() && request.last_log_id <= last {
+        return Err(format!("{from} is no voter of the group"));
+    }
+    // The previous process may have granted a lease, which is not stored on disk.
+    let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
+    let (lease, started) = (inner.timing.read().lease(), *inner.started.read());
+    if !request.leadership_transfer && now.saturating_sub(started) < lease {
+        return Err("the group has just started here and does not vote yet".into());
+    }
+    Ok(())
+}

@@ -1,0 +1,174 @@
+//! Classifies the reasons for rejecting a directory server's certificate, with a remedy for each.
+
+use std::sync::Arc;
+
+use rustls::{CertificateError, OtherError};
+use rustls_pki_types::{CertificateDer, UnixTime};
+use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
+
+/// Insecure signature algorithms, identified by the last bytes of their DER-encoded OIDs.
+const WEAK_ALGORITHMS: [(&[u8], &str); 5] = [
+    // sha1WithRSAEncryption, md5WithRSAEncryption, md2WithRSAEncryption (RFC 3279 §2.2.1)
+    (&[0x86, 0xf7, 0x0d, 0x01, 0x01, 0x05], "SHA-1"),
+    (&[0x86, 0xf7, 0x0d, 0x01, 0x01, 0x04], "MD5"),
+    (&[0x86, 0xf7, 0x0d, 0x01, 0x01, 0x02], "MD2"),
+    // ecdsa-with-SHA1, sha1WithRSA of OIW
+    (&[0x86, 0x48, 0xce, 0x3d, 0x04, 0x01], "SHA-1"),
+    (&[0x2b, 0x0e, 0x03, 0x02, 0x1d], "SHA-1"),
+];
+
+/// The reason why a certificate was rejected. Each message completes a sentence whose subject is
+/// the certificate.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ServerCertError {
+    /// No trusted CA signed the certificate.
+    #[error("is not from a trusted authority: {0}")]
+    Untrusted(String),
+    /// The certificate is for another host.
+    #[error("is for another name")]
+    NameMismatch,
+    /// The certificate names its host only in the subject, which verifiers ignore.
+    #[error("has no DNS name: it names its host only as its subject")]
+    NoSubjectAltName,
+    /// The certificate has expired or is not yet valid, according to this node's clock.
+    #[error("is not valid at this node's time")]
+    OutsideValidity,
+    /// The certificate is within its validity period, but a CA certificate in its chain is not.
+    #[error("was signed by {0}, whose own certificate is not valid at this node's time")]
+    CaOutsideValidity(String),
+    /// The signature algorithm allows forgery.
+    #[error("is signed with {0}, which can be forged and is not accepted")]
+    WeakSignature(String),
+    #[error("was revoked by its authority")]
+    Revoked,
+    /// The extended key usage does not include server authentication.
+    #[error("is not made for servers: its extended key usage lacks server authentication")]
+    WrongKeyUsage,
+    /// The CA's name constraints exclude a name in the certificate (RFC 5280 §4.2.1.10).
+    #[error("has a name that its authority may not sign for (name constraints)")]
+    NameConstraintViolation,
+    #[error("is not accepted: {0}")]
+    Other(String),
+}
+
+impl ServerCertError {
+    /// Classifies a verifier error. An error made by [`Self::into_rustls`] is unwrapped.
+    pub(crate) fn from_rustls(error: &CertificateError) -> Self {
+        match error {
+            CertificateError::Expired
+            | CertificateError::ExpiredContext { .. }
+            | CertificateError::NotValidYet
+            | CertificateError::NotValidYetContext { .. } => Self::OutsideValidity,
+            CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => {
+                Self::NoSubjectAltName
+            }
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+                Self::NameMismatch
+            }
+            CertificateError::UnknownIssuer => Self::Untrusted("nobody knows who signed it".into()),
+            CertificateError::BadSignature => Self::Untrusted(
+                "the key of the authority of that name does not fit, or has less than 2048 bits"
+                    .into(),
+            ),
+            CertificateError::Revoked => Self::Revoked,
+            CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+                Self::WrongKeyUsage
+            }
+            CertificateError::UnsupportedSignatureAlgorithmContext {
+                signature_algorithm_id,
+                ..
+            }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext {
+                signature_algorithm_id,
+                ..
+            } => Self::from_algorithm(signature_algorithm_id),
+            CertificateError::Other(OtherError(inner)) => match inner.downcast_ref::<Self>() {
+                Some(reason) => reason.clone(),
+                None if matches!(
+                    inner.downcast_ref(),
+                    Some(webpki::Error::NameConstraintViolation)
+                ) =>
+                {
+                    Self::NameConstraintViolation
+                }
+                None => Self::Other(inner.to_string()),
+            },
+            other => Self::Other(other.to_string()),
+        }
+    }
+
+    /// Classifies an unsupported signature by its algorithm identifier.
+    fn from_algorithm(identifier: &[u8]) -> Self {
+        let contains = |oid: &[u8]| identifier.windows(oid.len()).any(|part| part == oid);
+        if let Some((_, name)) = WEAK_ALGORITHMS.iter().find(|(oid, _)| contains(oid)) {
+            return Self::WeakSignature((*name).to_owned());
+        }
+        let bytes: String = identifier.iter().map(|byte| format!("{byte:02x}")).collect();
+        Self::Other(format!("its signature is of a kind that is not known ({bytes})"))
+    }
+
+    /// Classifies a verifier error with the help of the chain, because the verifier does not report
+    /// which certificate has expired.
+    pub(crate) fn from_chain(
+        error: &CertificateError,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Self {
+        let reason = Self::from_rustls(error);
+        let is_valid = |one: &X509Certificate<'_>| {
+            let at = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+            let validity = one.validity();
+            (validity.not_before.timestamp()..=validity.not_after.timestamp()).contains(&at)
+        };
+        let Ok((_, own)) = parse_x509_certificate(end_entity) else { return reason };
+        if reason != Self::OutsideValidity || !is_valid(&own) {
+            return reason;
+        }
+        let parsed = intermediates.iter().filter_map(|one| parse_x509_certificate(one).ok());
+        let expired = parsed.map(|(_, one)| one).find(|one| !is_valid(one));
+        let name =
+            expired.map_or_else(|| own.issuer().to_string(), |one| one.subject().to_string());
+        Self::CaOutsideValidity(name)
+    }
+
+    /// Wraps this error in a verifier error, from which [`Self::from_rustls`] recovers it.
+    pub(crate) fn into_rustls(self) -> rustls::Error {
+        CertificateError::Other(OtherError(Arc::new(self))).into()
+    }
+
+    /// Returns advice for the administrator.
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::Untrusted(_) => {
+                "Give the certificate (PEM) of the authority that signed the controller's certificate."
+            }
+            Self::NameMismatch => {
+                "List the controller by the DNS name that is in its certificate, not by its address."
+            }
+            Self::NoSubjectAltName => {
+                "Give the controller a certificate with its DNS name as subject alternative name, such as one by the template Kerberos Authentication."
+            }
+            Self::OutsideValidity => {
+                "Check the clock of this node; if it is right, the controller needs a new certificate."
+            }
+            Self::CaOutsideValidity(_) => {
+                "Renew the certificate of that authority, then those of the controllers, and give the authority's new certificate here."
+            }
+            Self::WeakSignature(_) => {
+                "Let the authority sign with SHA-256: on it run `certutil -setreg ca\\csp\\CNGHashAlgorithm SHA256`, restart its service (`Restart-Service certsvc`) and renew the certificates of the controllers. Until then a controller's own certificate can be agreed to by its fingerprint."
+            }
+            Self::Revoked => "Give the controller a new certificate.",
+            Self::WrongKeyUsage => {
+                "Give the controller a certificate for servers, such as one by the template Domain Controller Authentication or Kerberos Authentication."
+            }
+            Self::NameConstraintViolation => {
+                "Have it signed by an authority for this domain, or renew that authority's certificate with the domain among its permitted names."
+            }
+            Self::Other(_) => "Give the controller a new certificate from the company's authority.",
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

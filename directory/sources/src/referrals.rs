@@ -1,0 +1,128 @@
+//! Collects the referrals that searches return. Referrals are never followed: to synchronise those
+//! accounts, the administrator adds the other server as a source.
+
+use std::collections::BTreeSet;
+
+use crate::error::sanitize_message;
+
+/// The Active Directory partitions that contain no accounts (MS-ADTS §6.1.1.1). Every search from
+/// the domain root returns referrals to them.
+const SYSTEM_PARTITIONS: [&str; 3] =
+    ["cn=configuration,", "dc=domaindnszones,", "dc=forestdnszones,"];
+const MAX_REPORTED: usize = 20;
+
+/// The search result references (RFC 4511 §4.5.3) seen so far, as warning messages.
+#[derive(Debug, Default)]
+pub(crate) struct Referrals(BTreeSet<String>);
+
+impl Referrals {
+    /// Records one reference. All of its URLs name the same subtree, so only the first is used.
+    pub(crate) fn record(&mut self, urls: &[String]) {
+        let warning = urls.first().and_then(|url| describe(url));
+        if let Some(warning) = warning.filter(|_| self.0.len() < MAX_REPORTED) {
+            self.0.insert(warning);
+        }
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.0.iter().cloned().collect()
+    }
+}
+
+fn describe(url: &str) -> Option<String> {
+    let target = LdapUrl::parse(url);
+    let lower = target.dn.to_lowercase();
+    if SYSTEM_PARTITIONS.iter().any(|part| lower.starts_with(part)) {
+        return None;
+    }
+    if target.host.is_empty() && target.dn.is_empty() {
+        return None;
+    }
+    Some(match dn_to_domain(&target.dn) {
+        Some(domain) => {
+            format!("{domain} is a domain of its own: add it as a source to have its people")
+        }
+        None if target.dn.is_empty() => {
+            format!(
+                "a part of the directory is at {}: add that as a source to have its people",
+                target.host
+            )
+        }
+        None => {
+            format!("{} is at {}: add that as a source to have its people", target.dn, target.host)
+        }
+    })
+}
+
+/// The host and DN of an LDAP URL (RFC 4516 §2).
+struct LdapUrl {
+    host: String,
+    dn: String,
+}
+
+impl LdapUrl {
+    fn parse(url: &str) -> Self {
+        let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+        let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let dn = path.split('?').next().unwrap_or_default();
+        Self { host: sanitize_message(host), dn: sanitize_message(&percent_decode(dn)) }
+    }
+}
+
+fn percent_decode(text: &str) -> String {
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
+    while let Some((&first, after)) = rest.split_first() {
+        let digits = after.first_chunk::<2>().and_then(|two| std::str::from_utf8(two).ok());
+        let byte = digits.filter(|_| first == b'%').and_then(|d| u8::from_str_radix(d, 16).ok());
+        bytes.push(byte.unwrap_or(first));
+        rest = after.get(if byte.is_some() { 2 } else { 0 }..).unwrap_or_default();
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Converts `DC=ad,DC=example,DC=test` to `ad.example.test`. Returns `None` if the DN does not name
+/// a domain.
+pub(crate) fn dn_to_domain(dn: &str) -> Option<String> {
+    let labels: Option<Vec<&str>> = dn
+        .split(',')
+        .map(|part| part.trim().split_once('=').filter(|(k, _)| k.eq_ignore_ascii_case("dc")))
+        .map(|part| part.map(|(_, label)| label))
+        .collect();
+    labels.map(|labels| labels.join(".").to_lowercase()).filter(|name| !name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn referrals_are_reported_except_for_system_partitions() {
+        let mut referrals = Referrals::default();
+        for url in [
+            "ldap://ad.example.test/CN=Configuration,DC=ad,DC=example,DC=test",
+            "ldap://DomainDnsZones.ad.example.test/DC=DomainDnsZones,DC=ad,DC=example,DC=test",
+            "ldap://ForestDnsZones.ad.example.test/DC=ForestDnsZones,DC=ad,DC=example,DC=test",
+            "ldap://child.ad.example.test/DC=child,DC=ad,DC=example,DC=test",
+            "ldap://child.ad.example.test/DC=child,DC=ad,DC=example,DC=test??base",
+            "ldap://od2.example.test:389/ou=K%C3%B6ln%2Cdc=example,dc=test??sub",
+            "ldaps://od3.example.test",
+            "",
+        ] {
+            referrals.record(&[url.to_owned(), "ldap://another".to_owned()]);
+        }
+        let want = [
+            "a part of the directory is at od3.example.test: add that as a source to have its people",
+            "child.ad.example.test is a domain of its own: add it as a source to have its people",
+            "ou=Köln,dc=example,dc=test is at od2.example.test:389: add that as a source to have its people",
+        ];
+        assert_eq!(referrals.warnings(), want);
+    }
+
+    #[test]
+    fn domain_is_derived_from_dc_components() {
+        assert_eq!(dn_to_domain("DC=AD,DC=example,DC=test").as_deref(), Some("ad.example.test"));
+        assert_eq!(dn_to_domain("O=x"), None);
+        assert_eq!(dn_to_domain(""), None);
+    }
+}

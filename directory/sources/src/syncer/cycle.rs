@@ -1,0 +1,472 @@
+//! One sync cycle: decides how much to read, reads it, then plans and proposes the changes.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use posthouse_directory::{
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountOriginView, SourceSpec,
+    new_id,
+};
+use tokio::time::Instant;
+
+use super::{SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing};
+use crate::{
+    SourceError,
+    options::EffectiveOptions,
+    plan::{
+        self, KnownAccounts, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
+        WithheldRemovals,
+    },
+    reader::{ListedEntry, MappedEntries, MemberName, SourceReader, SyncStart},
+};
+
+/// The interval of full syncs, which catch any missed change.
+const FULL_SYNC_INTERVAL: Duration = Duration::from_hours(24);
+/// The maximum number of entries that are fetched individually after a key listing. With more, a
+/// full sync runs instead.
+const MAX_REFETCH: usize = 1_000;
+const MAX_WARNINGS: usize = 100;
+
+/// How much of the source a sync reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SyncMode {
+    Full,
+    Incremental { since: u64, listing: bool },
+    Skip,
+}
+
+impl SyncerInner {
+    /// Reads the source and proposes the changes. No account change is proposed until all entries
+    /// have been read.
+    pub(super) async fn sync_source(
+        self: &Arc<Self>,
+        spec: &SourceSpec,
+        password: &str,
+        state: &mut SyncState,
+    ) -> Result<SourceStatus, SourceError> {
+        let started = Instant::now();
+        let options = EffectiveOptions::load(&self.directory, spec.id, spec.kind)?;
+        let preferred = state.controller.as_ref();
+        let mut reader = SourceReader::open(spec, &options, password, preferred).await?;
+        state.controller = Some(reader.controller().clone());
+        let mut status = SourceStatus {
+            controller: reader.controller().to_string(),
+            withheld: state.withheld,
+            warnings: state.warnings.clone(),
+            ..SourceStatus::default()
+        };
+        let start = reader.sync_start(spec.watermark.as_deref()).await?;
+        // Once a lagging server has caught up, a full sync picks up the changes that it lacked.
+        let caught_up =
+            state.failover_at.is_some_and(|since| since.elapsed() >= MAX_REPLICATION_LAG);
+        let mode = match caught_up {
+            true => SyncMode::Full,
+            false => state.choose_mode(start, options.is_selective()),
+        };
+        if mode == SyncMode::Skip {
+            return Ok(status);
+        }
+        if reader.server_changed() {
+            state.failover_at = Some(Instant::now());
+        }
+        let selective = options.is_selective();
+        let known = self.directory.accounts_of(spec.id);
+        reader.set_known_keys(listing::account_keys(&known));
+        let (mut result, mut warnings) =
+            read_entries(&mut reader, mode, state, (&known, selective)).await?;
+        drop(known);
+        let mode = if result.is_full { SyncMode::Full } else { mode };
+        status.full = mode == SyncMode::Full;
+        let mut config = self.plan_config(spec, &options, &reader, state);
+        let mut plan = self.plan(&config, spec, &result);
+        let names =
+            if status.full { Vec::new() } else { self.new_or_renamed_members(&config, &plan) };
+        if !names.is_empty() {
+            let groups = reader.read_groups_of(&names).await?;
+            merge(&mut result, groups);
+            plan = self.plan(&config, spec, &result);
+        }
+        if !plan.keys_to_verify.is_empty() {
+            let deleted = self
+                .verify_deleted(spec, &options, password, &mut reader, &plan.keys_to_verify)
+                .await;
+            if !deleted.is_empty() {
+                config.verified_deleted = deleted;
+                plan = self.plan(&config, spec, &result);
+            }
+        }
+        // A competitor may have competitors of its own for its other addresses. Each account is
+        // requested once, so the loop ends.
+        let mut requested = HashSet::new();
+        loop {
+            let mut competitors = std::mem::take(&mut plan.competitors);
+            competitors.retain(|competitor| requested.insert(competitor.key.clone()));
+            if competitors.is_empty() {
+                break;
+            }
+            merge(&mut result, reader.read_accounts(&competitors).await?);
+            result.refetched.append(&mut competitors);
+            plan = self.plan(&config, spec, &result);
+        }
+        warnings.extend(reader.referral_warnings());
+        warnings.append(&mut plan.warnings);
+        warnings.truncate(MAX_WARNINGS);
+        // An incremental sync cannot tell which accounts are no longer selected, so withheld
+        // removals remain until the next full sync.
+        let has_pending_removals = state.withheld.is_some() || state.removals_confirmed;
+        let still_withheld = state.withheld.filter(|_| !status.full && options.is_selective());
+        state.withheld = plan.withheld.or(still_withheld);
+        status.withheld = state.withheld;
+        status.problem = state.withheld.map(confirmation_message).unwrap_or_default();
+        status.changed = plan.changed.len();
+        status.disabled = plan.disables.len();
+        if status.full {
+            state.warnings.clone_from(&warnings);
+            status.warnings.clear();
+        }
+        status.warnings.append(&mut warnings);
+        let refetched = std::mem::take(&mut result.refetched);
+        // Free these early: for a large directory they use as much memory as the accounts
+        // themselves.
+        drop((result, config));
+        let unresolved = std::mem::take(&mut plan.unresolved);
+        let has_new_accounts = !plan.new.is_empty();
+        let fetched_individually = if status.full { &[][..] } else { &refetched[..] };
+        self.propose(spec, &mut reader, (mode, fetched_individually), plan, &status.problem)
+            .await?;
+        self.record_ignored(spec.id, &refetched, &mut state.ignored);
+        state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
+        state.always_full = status.full && reader.watermark().is_none();
+        if status.full {
+            state.last_full = Some(Instant::now());
+            state.full_duration = started.elapsed();
+            state.needs_full_sync = false;
+            state.failover_at.take_if(|since| since.elapsed() >= MAX_REPLICATION_LAG);
+        }
+        // This flag is cleared only after the write, because unwritten changes must be detected
+        // again.
+        state.needs_listing =
+            matches!(mode, SyncMode::Incremental { listing: false, .. }) || state.has_refetches();
+        if has_pending_removals && state.withheld.is_none() {
+            // The new accounts that were withheld together with the removals can now be created.
+            state.ignored.clear();
+            state.needs_listing = true;
+        }
+        state.removals_confirmed = false;
+        Ok(status)
+    }
+
+    async fn propose(
+        self: &Arc<Self>,
+        spec: &SourceSpec,
+        reader: &mut SourceReader,
+        (mode, refetched): (SyncMode, &[ListedEntry]),
+        plan: SyncPlan,
+        problem: &str,
+    ) -> Result<(), SourceError> {
+        if !plan.disables.is_empty() {
+            let count = plan.disables.len();
+            tracing::warn!(target: "operation", source = spec.name, count, "accounts have left the directory");
+        }
+        let watermark = reader.watermark();
+        let mut proposer = BatchProposer::new(&self.directory, spec);
+        let mut mail: HashMap<_, _> = plan.mail.into_iter().map(|m| (m.account, m)).collect();
+        for account in plan.changed.drain() {
+            let mail = mail.remove(&account.id);
+            proposer.upsert(account, mail).await?;
+        }
+        for mail in mail.into_values() {
+            proposer.update_mail(mail).await?;
+        }
+        for (id, cause) in plan.disables {
+            proposer.disable(id, cause).await?;
+        }
+        proposer.flush().await?;
+        let since = match mode {
+            SyncMode::Incremental { since, .. } => Some(since),
+            SyncMode::Full | SyncMode::Skip => None,
+        };
+        proposer.sync_photos(reader, (since, refetched), &plan.mapped).await?;
+        proposer.finish(watermark, problem.to_owned()).await
+    }
+
+    fn plan_config(
+        &self,
+        spec: &SourceSpec,
+        options: &EffectiveOptions,
+        reader: &SourceReader,
+        state: &SyncState,
+    ) -> PlanConfig {
+        let domains = self.directory.domains();
+        let names = domains
+            .iter()
+            .flat_map(|d| std::iter::once(d.name.clone()).chain(d.aliases.iter().cloned()));
+        PlanConfig {
+            source: spec.id,
+            domain: spec.domain,
+            directory_domain: spec.directory_domain.clone(),
+            realm: options.realm(&spec.directory_domain),
+            netbios: reader.netbios().to_owned(),
+            selected: options.selected_keys(),
+            verified_deleted: HashSet::new(),
+            mail_domains: names.collect(),
+            domain_aliases: domains
+                .iter()
+                .flat_map(|d| d.aliases.iter().map(|alias| (alias.clone(), d.name.clone())))
+                .collect(),
+            store: None,
+            removal_threshold_percent: spec.removal_threshold_percent,
+            removals_confirmed: state.removals_confirmed,
+            since_failover: state
+                .failover_at
+                .map(|since| since.elapsed())
+                .filter(|ago| *ago < MAX_REPLICATION_LAG),
+            mail_attributes: options.supports_mail_attributes(),
+            now: self.directory.environment().clock.now(),
+        }
+    }
+
+    /// Returns the new and renamed accounts. Unchanged groups may already list them as members.
+    fn new_or_renamed_members(&self, config: &PlanConfig, plan: &SyncPlan) -> Vec<MemberName> {
+        let renamed = |account: &Account| {
+            config.netbios.is_empty()
+                && self.directory.account(account.id).is_some_and(|before| {
+                    before.origin != account.origin || before.name != account.name
+                })
+        };
+        plan.changed
+            .iter()
+            .filter(|account| plan.new.contains(&account.id) || renamed(account))
+            .filter_map(|account| match account.origin {
+                AccountOrigin::Mapped { dn, key, .. } => Some(MemberName {
+                    dn,
+                    key,
+                    login: match account.kind {
+                        AccountKind::User(_) => account.name,
+                        _ => String::new(),
+                    },
+                }),
+                AccountOrigin::Local => None,
+            })
+            .collect()
+    }
+
+    fn plan(&self, config: &PlanConfig, spec: &SourceSpec, result: &ReadResult) -> SyncPlan {
+        let collisions = self.directory.collisions().into_iter();
+        let previous = KnownAccounts {
+            accounts: self.directory.accounts_of(spec.id),
+            source_mail: self.directory.all_source_attributes(),
+            extra_addresses: self.directory.all_extra_addresses(),
+            collisions: collisions
+                .map(|collision| (collision.account, collision.problems))
+                .collect(),
+        };
+        plan::plan_sync(config, &previous, result, &mut || AccountId(new_id()))
+    }
+}
+
+impl SyncState {
+    /// Records the accounts with unresolved mail references. When new accounts have appeared, the
+    /// previously recorded ones are queued to be read again.
+    fn record_unresolved(
+        &mut self,
+        keys: Vec<Vec<u8>>,
+        has_new_accounts: bool,
+        is_full: bool,
+        read: &[ListedEntry],
+    ) {
+        if is_full {
+            self.unresolved.clear();
+            self.to_refetch.clear();
+        }
+        for one in read {
+            self.to_refetch.remove(&one.key);
+        }
+        if has_new_accounts {
+            self.to_refetch.extend(self.unresolved.drain());
+        }
+        self.unresolved.extend(keys);
+    }
+
+    fn has_refetches(&self) -> bool {
+        !self.to_refetch.is_empty()
+    }
+
+    /// Returns the accounts to read again because their mail references may now resolve.
+    fn accounts_to_refetch(&mut self, known: &[AccountEntry]) -> Vec<ListedEntry> {
+        if self.to_refetch.is_empty() {
+            return Vec::new();
+        }
+        let mut dns: HashMap<Vec<u8>, String> = HashMap::new();
+        for view in known.iter().map(AccountEntry::view).filter(|view| !plan::is_removed(view)) {
+            if let AccountOriginView::Mapped { key, dn, .. } = view.origin
+                && self.to_refetch.contains(key)
+            {
+                dns.insert(key.to_vec(), dn.to_owned());
+            }
+        }
+        self.to_refetch.retain(|key| dns.contains_key(key));
+        let all = dns.into_iter().map(|(key, dn)| ListedEntry { key, dn });
+        all.take(MAX_REFETCH / 2).collect()
+    }
+
+    /// Decides how much to read. If `selective` is set, only a full sync determines which accounts
+    /// are mapped.
+    fn choose_mode(&mut self, start: SyncStart, selective: bool) -> SyncMode {
+        let (since, unchanged) = match start {
+            SyncStart::Full => return SyncMode::Full,
+            SyncStart::After(since) => (since, false),
+            SyncStart::Unchanged(since) => (since, true),
+        };
+        let last_full = *self.last_full.get_or_insert_with(Instant::now);
+        if last_full.elapsed() > FULL_SYNC_INTERVAL {
+            return SyncMode::Full;
+        }
+        let has_pending_removals = self.withheld.is_some() || self.removals_confirmed;
+        let listing = has_pending_removals || self.time_until_listing().is_zero();
+        let is_full =
+            selective && (self.removals_confirmed || self.time_until_full_sync().is_zero());
+        let due = (self.needs_listing && listing) || (self.needs_full_sync && is_full);
+        if unchanged && !has_pending_removals && !due && self.last_listing.is_some() {
+            return SyncMode::Skip;
+        }
+        self.needs_listing = true;
+        self.needs_full_sync = selective;
+        match is_full {
+            true => SyncMode::Full,
+            false => SyncMode::Incremental { since, listing },
+        }
+    }
+}
+
+async fn read_entries(
+    reader: &mut SourceReader,
+    mode: SyncMode,
+    state: &mut SyncState,
+    (known, selective): (&[AccountEntry], bool),
+) -> Result<(ReadResult, Vec<String>), SourceError> {
+    let mut result = ReadResult::default();
+    let mut entries = match mode {
+        SyncMode::Incremental { since, .. } => {
+            result.deleted = reader.deleted_keys(since).await?;
+            reader.read_changed(since).await?
+        }
+        SyncMode::Full | SyncMode::Skip => reader.read_all().await?,
+    };
+    match mode {
+        SyncMode::Incremental { listing: false, .. } => {}
+        SyncMode::Incremental { .. } => {
+            let started = Instant::now();
+            let mut listing =
+                listing::list_and_compare(reader, known, &state.ignored, selective).await?;
+            state.listing_duration = started.elapsed();
+            // The incremental query has already returned most of the new entries.
+            let changed_keys: HashSet<Vec<u8>> =
+                entries.mapped.iter().map(|entry| entry.key).collect();
+            listing.to_fetch.retain(|one| !changed_keys.contains(&one.key));
+            listing.to_fetch.extend(state.accounts_to_refetch(known));
+            match listing.to_fetch.len() {
+                0 => {}
+                1..=MAX_REFETCH => {
+                    let fetched = reader.read_accounts(&listing.to_fetch).await?;
+                    entries.append(fetched);
+                }
+                _ => {
+                    entries = reader.read_all().await?;
+                    result.is_full = true;
+                }
+            }
+            result.refetched = listing.to_fetch;
+            result.listed_keys = Some(listing.keys);
+            state.last_listing = Some(Instant::now());
+        }
+        SyncMode::Full | SyncMode::Skip => {
+            result.is_full = true;
+            state.last_listing = Some(Instant::now());
+        }
+    }
+    if result.is_full {
+        state.ignored.clear();
+    }
+    result.entries = entries.mapped;
+    Ok((result, entries.warnings))
+}
+
+fn merge(result: &mut ReadResult, more: MappedEntries) {
+    let have: HashSet<Vec<u8>> = result.entries.iter().map(|entry| entry.key).collect();
+    for entry in more.mapped.drain().filter(|entry| !have.contains(&entry.key)) {
+        // This cannot fail, because the entry has already been packed once.
+        let _ = result.entries.push(&entry);
+    }
+}
+
+fn confirmation_message(withheld: WithheldRemovals) -> String {
+    format!(
+        "{} of {} accounts are missing in the directory. None of them was disabled: they can still sign on. If they have really left, \
+         confirm it; if not, check the base, the filter and the rights of the account for reading.",
+        withheld.missing, withheld.total
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const WITHOUT_LISTING: SyncMode = SyncMode::Incremental { since: 7, listing: false };
+    const WITH_LISTING: SyncMode = SyncMode::Incremental { since: 7, listing: true };
+
+    /// Returns the state after a full sync that ended `ago` seconds ago and took `duration`
+    /// seconds.
+    fn synced_state(ago: u64, duration: u64) -> SyncState {
+        let then = Instant::now().checked_sub(Duration::from_secs(ago));
+        let full_duration = Duration::from_secs(duration);
+        SyncState { last_full: then, last_listing: then, full_duration, ..SyncState::default() }
+    }
+
+    #[test]
+    fn deferred_listing_runs_without_further_changes() {
+        let mut state = synced_state(1, 600);
+        assert_eq!(state.choose_mode(SyncStart::Unchanged(7), false), SyncMode::Skip);
+        assert_eq!(
+            state.choose_mode(SyncStart::After(7), false),
+            WITHOUT_LISTING,
+            "somebody may be gone"
+        );
+        assert!(
+            state.next_delay(Duration::from_secs(30), Duration::ZERO) < Duration::from_secs(10)
+        );
+        assert_eq!(state.choose_mode(SyncStart::Unchanged(7), false), SyncMode::Skip, "not yet");
+        state.last_listing = synced_state(10, 0).last_listing;
+        for _ in 0..2 {
+            assert_eq!(
+                state.choose_mode(SyncStart::Unchanged(7), false),
+                WITH_LISTING,
+                "until it succeeds"
+            );
+        }
+        state.needs_listing = false;
+        assert_eq!(state.choose_mode(SyncStart::Unchanged(7), false), SyncMode::Skip);
+    }
+
+    #[test]
+    fn selective_source_syncs_incrementally_between_full_syncs() {
+        let mut state = synced_state(30, 10);
+        assert_eq!(state.choose_mode(SyncStart::After(7), true), WITH_LISTING);
+        state.needs_listing = false;
+        assert_eq!(state.choose_mode(SyncStart::Unchanged(7), true), SyncMode::Skip);
+        state.last_full = synced_state(200, 0).last_full;
+        assert_eq!(
+            state.choose_mode(SyncStart::Unchanged(7), true),
+            SyncMode::Full,
+            "who is chosen now?"
+        );
+        assert_eq!(
+            synced_state(30, 1).choose_mode(SyncStart::After(7), true),
+            SyncMode::Full,
+            "that is quick"
+        );
+    }
+}

@@ -1,0 +1,85 @@
+//! Verifies removals before many accounts are disabled. Each account is looked up by its key, on
+//! another server if there is one.
+
+use std::collections::HashSet;
+
+use posthouse_directory::{AccountEntry, AccountOriginView, AccountStateView, SourceSpec};
+
+use super::SyncerInner;
+use crate::{SourceError, options::EffectiveOptions, reader::SourceReader};
+
+/// The maximum number of accounts to verify. More removals need the administrator's confirmation.
+const MAX_VERIFIED: usize = 1_000;
+/// The number of existing accounts that are looked up as a control. A server that does not find
+/// them all is not trusted.
+const CONTROL_SAMPLE_SIZE: usize = 50;
+
+impl SyncerInner {
+    /// Returns the `missing` accounts that have certainly been deleted. The lookup ignores the
+    /// search base and the filter, so a mistake in either removes nobody. A server that has lost
+    /// data, or may not show it, also fails on the control sample.
+    pub(super) async fn verify_deleted(
+        &self,
+        spec: &SourceSpec,
+        options: &EffectiveOptions,
+        password: &str,
+        reader: &mut SourceReader,
+        missing: &[Vec<u8>],
+    ) -> HashSet<Vec<u8>> {
+        let sample = self.control_sample(spec, missing);
+        if missing.len() > MAX_VERIFIED || sample.is_empty() {
+            return HashSet::new();
+        }
+        let keys: Vec<&[u8]> = missing.iter().chain(&sample).map(Vec::as_slice).collect();
+        let found = match SourceReader::open_another(spec, options, password, reader).await {
+            Ok(Some(mut another)) => another.existing_keys(&keys).await,
+            // This is the same database as in the previous sync, so it can verify the deletions
+            // itself.
+            Ok(None) | Err(_) if reader.is_same_database() => reader.existing_keys(&keys).await,
+            Ok(None) => return HashSet::new(),
+            Err(error) => Err(error),
+        };
+        confirmed_deletions(found, missing, &sample, &spec.name)
+    }
+
+    /// Returns the keys of existing accounts, sampled evenly from the whole list.
+    fn control_sample(&self, spec: &SourceSpec, missing: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let missing: HashSet<&[u8]> = missing.iter().map(Vec::as_slice).collect();
+        let accounts = self.directory.accounts_of(spec.id);
+        let key = |entry: &AccountEntry| {
+            let account = entry.view();
+            match (account.origin, account.state) {
+                (AccountOriginView::Mapped { key, .. }, AccountStateView::Enabled)
+                    if !missing.contains(key) =>
+                {
+                    Some(key.to_vec())
+                }
+                _ => None,
+            }
+        };
+        let keys: Vec<_> = accounts.iter().filter_map(key).collect();
+        let step = keys.len().div_ceil(CONTROL_SAMPLE_SIZE).max(1);
+        keys.into_iter().step_by(step).collect()
+    }
+}
+
+fn confirmed_deletions(
+    found: Result<HashSet<Vec<u8>>, SourceError>,
+    missing: &[Vec<u8>],
+    sample: &[Vec<u8>],
+    source: &str,
+) -> HashSet<Vec<u8>> {
+    match found {
+        Ok(found) if sample.iter().all(|key| found.contains(key)) => {
+            missing.iter().filter(|key| !found.contains(*key)).cloned().collect()
+        }
+        Ok(_) => {
+            tracing::warn!(target: "warning", source, "a controller lacks accounts that another has: nobody is disabled by what it says");
+            HashSet::new()
+        }
+        Err(error) => {
+            tracing::warn!(target: "warning", source, %error, "missing accounts could not be looked for");
+            HashSet::new()
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Per-domain Bayes statistics: how often each token occurred in ham and in spam.
+
+use posthouse_cluster::MachineError;
+use serde::{Deserialize, Serialize};
+
+use crate::{Directory, DomainId, machine::read_bayes_table};
+
+/// A message that a user has classified as spam or ham. The command carries the tokens, because
+/// nodes running different releases could tokenise the text differently.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrainingSample {
+    /// The domain whose statistics are trained.
+    pub domain: DomainId,
+    /// The message's identifier, so that it counts only once and a reclassification undoes the
+    /// earlier training.
+    pub message: [u8; 16],
+    pub is_spam: bool,
+    /// The version of the tokeniser and hash function.
+    pub version: u8,
+    /// The bucket of each token. Each is below [`BayesTable::BUCKETS`].
+    #[serde(rename = "words")]
+    pub tokens: Vec<u32>,
+}
+
+impl TrainingSample {
+    /// The maximum number of tokens in one sample.
+    pub const MAX_TOKENS: usize = 1_000;
+    /// The maximum number of samples in one change.
+    pub const MAX: usize = 50;
+}
+
+/// The Bayes statistics of one domain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BayesTable {
+    /// The numbers of ham and spam messages trained.
+    pub messages: [u32; 2],
+    /// For each bucket, the numbers of ham and spam messages in which it occurred.
+    pub counts: Box<[[u16; 2]]>,
+}
+
+impl BayesTable {
+    /// The number of hash buckets.
+    pub const BUCKETS: usize = 1 << 18;
+}
+
+impl Default for BayesTable {
+    fn default() -> Self {
+        Self { messages: [0; 2], counts: vec![[0; 2]; Self::BUCKETS].into_boxed_slice() }
+    }
+}
+
+impl Directory {
+    /// Returns the Bayes statistics of a domain, or `None` if it has not been trained.
+    pub async fn bayes_table(&self, domain: DomainId) -> Result<Option<BayesTable>, MachineError> {
+        self.readers().read(move |db| read_bayes_table(db, domain)).await
+    }
+}

@@ -1,0 +1,57 @@
+use crate::{
+    BayesTable, Change, ChangeRefusedError, DomainId, TrainingSample,
+    machine::{bayes::write_row, read_bayes_table},
+    testing::{DOMAIN, OTHER, TestDirectory},
+};
+
+fn sample(message: u8, is_spam: bool, tokens: &[u32]) -> TrainingSample {
+    TrainingSample {
+        domain: DOMAIN,
+        message: [message; 16],
+        is_spam,
+        version: 1,
+        tokens: tokens.to_vec(),
+    }
+}
+
+fn counts(
+    fixture: &mut TestDirectory,
+    domain: DomainId,
+    bucket: usize,
+) -> Option<([u32; 2], [u16; 2])> {
+    let table = read_bayes_table(fixture.machine.db.connection(), domain).unwrap()?;
+    Some((table.messages, table.counts[bucket]))
+}
+
+#[test]
+fn message_counts_once_and_reclassification_undoes_training() {
+    let mut fixture = TestDirectory::new();
+    assert_eq!(counts(&mut fixture, DOMAIN, 5), None);
+    for (sample, want) in [
+        (sample(1, false, &[5, 5, 70_000]), ([1, 0], [1, 0])),
+        (sample(1, false, &[5, 70_000]), ([1, 0], [1, 0])),
+        (sample(2, false, &[5]), ([2, 0], [2, 0])),
+        (sample(1, true, &[5, 70_000]), ([1, 1], [1, 1])),
+        // With another tokeniser version, the earlier training is not undone.
+        (TrainingSample { version: 2, ..sample(1, false, &[6]) }, ([2, 1], [1, 1])),
+        (sample(3, true, &[u32::MAX, BayesTable::BUCKETS as u32]), ([2, 2], [1, 1])),
+    ] {
+        fixture.run(Change::Train(vec![sample.clone()])).unwrap();
+        assert_eq!(counts(&mut fixture, DOMAIN, 5), Some(want), "{sample:?}");
+    }
+    assert_eq!(counts(&mut fixture, OTHER, 5), None);
+    let many = vec![sample(9, true, &[1]); TrainingSample::MAX + 1];
+    assert!(matches!(fixture.run(Change::Train(many)), Err(ChangeRefusedError::Invalid(_))));
+}
+
+#[test]
+fn saturated_bucket_halves_all_counts() {
+    let mut fixture = TestDirectory::new();
+    fixture.run(Change::Train(vec![sample(1, true, &[7, 9])])).unwrap();
+    let full = [u16::MAX.to_le_bytes(), u16::MAX.to_le_bytes()].concat().repeat(1_024);
+    let db = fixture.machine.db.connection();
+    write_row(db, DOMAIN.0.as_bytes(), 0, &full).unwrap();
+    fixture.run(Change::Train(vec![sample(2, true, &[7])])).unwrap();
+    assert_eq!(counts(&mut fixture, DOMAIN, 7), Some(([0, 1], [32_767, 32_768])));
+    assert_eq!(counts(&mut fixture, DOMAIN, 9), Some(([0, 1], [32_767, 32_767])));
+}

@@ -1,0 +1,93 @@
+//! Retained mailboxes, which are the mailboxes of removed users.
+//!
+//! Each has two documents in [`DocumentSpace::RetainedMailbox`]: its metadata, and the id of its
+//! store, which only the state machine changes. [`Directory::store_of`] returns that store, so a
+//! retained mailbox is read and moved like any other.
+
+use posthouse_cluster::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::{AccountId, Change, Directory, DocumentSpace, DomainId, Rights, StoreId};
+
+/// The metadata of a removed user's mailbox. It is almost empty for a mailbox that an older release
+/// left behind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RetainedMailbox {
+    /// The user's former name, without the domain.
+    pub name: String,
+    pub display_name: String,
+    pub domain: Option<DomainId>,
+    /// All former addresses in lower case, with the primary address first.
+    pub addresses: Vec<String>,
+    /// The user's former rights. An administrator with fewer rights cannot open the mailbox.
+    pub rights: Rights,
+    /// The time at which the user was removed.
+    pub removed: Option<Timestamp>,
+    /// For an orphaned mailbox found in a store, the address inferred from its messages.
+    pub guess: String,
+}
+
+/// Returns the key of the document that holds the store id.
+pub(crate) fn store_key(id: AccountId) -> Vec<u8> {
+    [id.0.as_bytes().as_slice(), b"store"].concat()
+}
+
+impl RetainedMailbox {
+    /// The minimum cluster level for retained mailboxes.
+    pub const LEVEL: u32 = 12;
+
+    fn put(&self, id: AccountId) -> Change {
+        let (space, key) = (DocumentSpace::RetainedMailbox, id.0.as_bytes().to_vec());
+        Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
+    }
+
+    /// Returns the change that removes a user and retains the mailbox.
+    pub fn remove_user(&self, id: AccountId) -> Change {
+        Change::All(vec![self.put(id), Change::RemoveAccount(id)])
+    }
+
+    /// Returns the change that registers an orphaned mailbox found in `store`.
+    pub fn register_orphan(&self, id: AccountId, store: StoreId) -> Change {
+        let (space, value) = (DocumentSpace::RetainedMailbox, Some(store.0.to_string()));
+        Change::All(vec![self.put(id), Change::PutDocument { space, key: store_key(id), value }])
+    }
+
+    /// Returns the change that drops the record of a retained mailbox after it has been erased or
+    /// reassigned. If a user with the same id is created earlier in the same atomic change, that
+    /// user gets the mailbox.
+    pub fn release(id: AccountId) -> Change {
+        Change::PutDocument {
+            space: DocumentSpace::RetainedMailbox,
+            key: id.0.as_bytes().to_vec(),
+            value: None,
+        }
+    }
+
+    /// Returns a name for display, which is never empty.
+    pub fn label(&self, id: AccountId) -> String {
+        let known =
+            self.addresses.first().into_iter().chain([&self.guess]).find(|one| !one.is_empty());
+        known.cloned().unwrap_or_else(|| id.0.to_string())
+    }
+}
+
+impl Directory {
+    /// Finds a retained mailbox by the id of its former account.
+    pub fn retained_mailbox(&self, id: AccountId) -> Option<RetainedMailbox> {
+        serde_json::from_str(&self.document(DocumentSpace::RetainedMailbox, id.0.as_bytes())?).ok()
+    }
+
+    /// Returns all retained mailboxes, sorted by id.
+    pub fn retained_mailboxes(&self) -> Vec<(AccountId, RetainedMailbox)> {
+        let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
+            Some((AccountId(Uuid::from_slice(&key).ok()?), serde_json::from_str(&text).ok()?))
+        };
+        self.documents(DocumentSpace::RetainedMailbox, &[]).into_iter().filter_map(read).collect()
+    }
+
+    pub(crate) fn retained_mailbox_store(&self, id: AccountId) -> Option<StoreId> {
+        self.document(DocumentSpace::RetainedMailbox, &store_key(id))?.parse().ok().map(StoreId)
+    }
+}

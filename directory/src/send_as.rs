@@ -1,0 +1,26 @@
+//! The Send As permission of groups.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{AccountId, Change, DocumentSpace};
+
+/// Defines who may send with a group's address. It is stored as a separate document so that the
+/// wire format of accounts does not change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SendAs {
+    /// Whether the group's direct and nested members may send as the group.
+    pub members: bool,
+}
+
+impl SendAs {
+    /// Returns the change that grants or revokes the permission. Requires level 7.
+    pub fn set(self, group: AccountId) -> Change {
+        let value = (self != Self::default()).then(|| serde_json::to_string(&self).ok()).flatten();
+        Change::PutDocument {
+            space: DocumentSpace::SendAs,
+            key: group.0.as_bytes().to_vec(),
+            value,
+        }
+    }
+}

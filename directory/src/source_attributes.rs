@@ -1,0 +1,146 @@
+//! Mail attributes that an external directory defines in addition to the account itself. Exchange
+//! stores these in Active Directory.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{AccountId, Change, DocumentSpace, Sid};
+
+/// The mail attributes that the source defines for a mapped account. They are stored as a separate
+/// document so that the wire format of accounts does not change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SourceAttributes {
+    /// Whether the source hides the account from its address book.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hidden: bool,
+    /// A short name for searches, if it differs from the login name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nickname: String,
+    #[serde(skip_serializing_if = "is_default")]
+    #[serde(rename = "writers")]
+    pub sender_restrictions: SenderRestrictions,
+    /// The forwarding configured in the source.
+    #[serde(skip_serializing_if = "is_default")]
+    pub forward: Option<Forward>,
+    /// The users and groups that can open the account as a shared mailbox.
+    #[serde(skip_serializing_if = "is_default")]
+    pub delegates: Vec<AccountId>,
+    /// The `objectSid` of an Active Directory user. Kerberos and NTLM logins are mapped by it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sid: Option<Sid>,
+    /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub outranked: Vec<String>,
+}
+
+/// Restrictions on who may send mail to an account. The default allows everyone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SenderRestrictions {
+    /// Whether senders must have authenticated with this cluster.
+    #[serde(skip_serializing_if = "is_default")]
+    #[serde(rename = "inside")]
+    pub authenticated_only: bool,
+    /// If set, only these users and the members of these groups may send. An empty list allows
+    /// nobody.
+    #[serde(skip_serializing_if = "is_default")]
+    pub only: Option<Vec<AccountId>>,
+    /// These users and the members of these groups may not send.
+    #[serde(skip_serializing_if = "is_default")]
+    pub never: Vec<AccountId>,
+}
+
+/// The forwarding of an account's mail.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Forward {
+    pub to: ForwardTo,
+    /// Whether the account's own mailbox also receives a copy.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub copy: bool,
+}
+
+/// The destination of forwarded mail.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ForwardTo {
+    /// A user, contact or group in this directory.
+    Account(AccountId),
+    Address(String),
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+fn put_document<T: Serialize + Default + PartialEq>(
+    space: DocumentSpace,
+    account: AccountId,
+    value: &T,
+) -> Change {
+    let text = (!is_default(value)).then(|| serde_json::to_string(value).ok()).flatten();
+    Change::PutDocument { space, key: account.0.as_bytes().to_vec(), value: text }
+}
+
+impl SourceAttributes {
+    /// Returns the change that stores these attributes. Requires level 8.
+    pub fn set(&self, account: AccountId) -> Change {
+        put_document(DocumentSpace::SourceAttributes, account, self)
+    }
+}
+
+impl SenderRestrictions {
+    /// Returns the change that overrides the source's restrictions, or reverts to them for `None`.
+    /// Requires level 8.
+    pub fn set(account: AccountId, restrictions: Option<&Self>) -> Change {
+        let value = restrictions.and_then(|restrictions| serde_json::to_string(restrictions).ok());
+        Change::PutDocument {
+            space: DocumentSpace::SenderRestrictions,
+            key: account.0.as_bytes().to_vec(),
+            value,
+        }
+    }
+
+    /// Returns whether everyone may send to the account.
+    pub fn is_unrestricted(&self) -> bool {
+        is_default(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn stored_json_format_is_stable() {
+        let id = AccountId(Uuid::from_u128(7));
+        let uuid = id.0;
+        let all = SourceAttributes {
+            hidden: true,
+            nickname: "chief".into(),
+            sender_restrictions: SenderRestrictions {
+                authenticated_only: true,
+                only: Some(vec![]),
+                never: vec![id],
+            },
+            forward: Some(Forward { to: ForwardTo::Account(id), copy: true }),
+            delegates: vec![id],
+            sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
+            outranked: vec!["boss@b.test".into()],
+        };
+        let text = format!(
+            r#"{{"hidden":true,"nickname":"chief","writers":{{"inside":true,"only":[],"never":["{uuid}"]}},"forward":{{"to":{{"account":"{uuid}"}},"copy":true}},"delegates":["{uuid}"],"sid":"S-1-5-18","outranked":["boss@b.test"]}}"#
+        );
+        assert_eq!(serde_json::from_str::<SourceAttributes>(&text).unwrap(), all);
+        assert_eq!(serde_json::to_string(&all).unwrap(), text);
+        let address = r#"{"forward":{"to":{"address":"a@b.test"}},"later":1}"#;
+        let read: SourceAttributes = serde_json::from_str(address).unwrap();
+        let to = ForwardTo::Address("a@b.test".into());
+        assert_eq!(read.forward, Some(Forward { to, copy: false }));
+        let nothing = SourceAttributes::default().set(id);
+        assert!(matches!(nothing, Change::PutDocument { value: None, .. }));
+        let open = SenderRestrictions::set(id, Some(&SenderRestrictions::default()));
+        assert!(matches!(open, Change::PutDocument { value: Some(_), .. }), "open is a decision");
+    }
+}

@@ -1,0 +1,128 @@
+//! Text search in JSCalendar and JSContact records.
+
+use serde_json::Value;
+
+use crate::{collation::case_fold, vcard::Card};
+
+/// The number of characters of each card field that are searched. All cards of an address book are
+/// held in memory for the search.
+const MAX_FIELD_CHARS: usize = 2_000;
+
+/// The terms of a search. All of them must occur, in any order and in any case.
+#[derive(Clone, Debug)]
+pub struct SearchTerms(Vec<String>);
+
+impl SearchTerms {
+    /// The maximum number of terms. Further terms are ignored.
+    const MAX_TERMS: usize = 20;
+
+    /// Splits a query into terms. A quoted phrase is one term.
+    pub fn new(text: &str) -> Self {
+        let text = case_fold(text);
+        let words = text.split('"').enumerate().flat_map(|(at, piece)| match at % 2 {
+            0 => piece.split_whitespace().collect(),
+            _ => vec![piece],
+        });
+        Self(words.take(Self::MAX_TERMS).map(str::to_owned).collect())
+    }
+
+    /// Returns whether all terms occur in `texts`.
+    pub fn matches<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> bool {
+        self.matches_folded(&case_fold(&texts.into_iter().collect::<Vec<_>>().join("\n")))
+    }
+
+    fn matches_folded(&self, folded: &str) -> bool {
+        self.0.iter().all(|word| folded.contains(word.as_str()))
+    }
+}
+
+/// A searchable field of a card.
+#[derive(Clone, Copy, Debug)]
+pub enum CardField {
+    /// Names and nicknames.
+    Name,
+    /// Email addresses.
+    Email,
+    /// Telephone numbers.
+    Phone,
+    /// Company, department and job title.
+    Organization,
+    /// Notes, keywords and postal addresses.
+    Note,
+}
+
+/// The searchable content of a card.
+#[derive(Clone, Debug)]
+pub struct CardSearchText {
+    pub uid: String,
+    pub kind: String,
+    /// The UIDs of a group's members.
+    pub members: Vec<String>,
+    /// One line for each [`CardField`], with tabs between its values.
+    text: String,
+}
+
+impl CardSearchText {
+    /// Builds the search text. The first value of the first [`CardField`] is the display name.
+    pub fn new(uid: String, kind: &str, members: Vec<String>, fields: [Vec<&str>; 5]) -> Self {
+        let line = |texts: Vec<&str>| {
+            texts.join("\t").replace('\n', " ").chars().take(MAX_FIELD_CHARS).collect::<String>()
+        };
+        Self { uid, kind: kind.to_owned(), members, text: case_fold(&fields.map(line).join("\n")) }
+    }
+
+    pub fn from_card(card: &Card<'_>) -> Self {
+        fn texts<'v>(value: &'v Value, found: &mut Vec<&'v str>) {
+            match value {
+                Value::String(text) => found.push(text),
+                Value::Array(all) => all.iter().for_each(|one| texts(one, found)),
+                Value::Object(all) => {
+                    all.iter()
+                        .filter(|(name, _)| *name != "kind")
+                        .for_each(|(_, one)| texts(one, found));
+                }
+                _ => {}
+            }
+        }
+        let card = super::card_to_json(card);
+        let texts_of = |names: &[&str]| {
+            let mut found = Vec::new();
+            names.iter().for_each(|name| texts(&card[*name], &mut found));
+            found
+        };
+        let keys = |name: &str| card[name].as_object().into_iter().flat_map(|all| all.keys());
+        let fields = [
+            card["name"]["full"]
+                .as_str()
+                .into_iter()
+                .chain(texts_of(&["name", "nicknames"]))
+                .collect(),
+            texts_of(&["emails"]),
+            texts_of(&["phones"]),
+            texts_of(&["organizations", "titles"]),
+            texts_of(&["notes", "addresses"])
+                .into_iter()
+                .chain(keys("keywords").map(String::as_str))
+                .collect(),
+        ];
+        let [uid, kind] = ["uid", "kind"].map(|name| card[name].as_str().unwrap_or_default());
+        Self::new(uid.to_owned(), kind, keys("members").cloned().collect(), fields)
+    }
+
+    /// Returns the key by which cards are sorted.
+    pub fn sort_key(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns whether the terms occur in `field`, or in the whole card if `field` is `None`.
+    pub fn matches(&self, field: Option<CardField>, terms: &SearchTerms) -> bool {
+        match field {
+            None => terms.matches_folded(&self.text),
+            Some(field) => self
+                .text
+                .split('\n')
+                .nth(field as usize)
+                .is_some_and(|line| terms.matches_folded(line)),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Parses the `users.cfg` of Kerio Connect, which consists of lists of items with variables.
+
+use std::collections::HashMap;
+
+use super::{ImportedAccounts, ImportedList, ImportedUser, qualify};
+use crate::xml::Element;
+
+fn values<'a>(item: &'a Element, name: &'a str) -> impl Iterator<Item = &'a str> {
+    let matching = item
+        .children_named("variable")
+        .filter(move |variable| variable.name.eq_ignore_ascii_case(name));
+    matching.map(|variable| variable.text.trim()).filter(|text| !text.is_empty())
+}
+
+fn value<'a>(item: &'a Element, names: &[&'a str]) -> &'a str {
+    names.iter().find_map(|name| values(item, name).next()).unwrap_or_default()
+}
+
+/// Returns the qualified name and the addresses of an item.
+fn name_and_addresses(item: &Element) -> (String, Vec<String>) {
+    let domain = value(item, &["Domain"]);
+    (
+        qualify(value(item, &["Name", "Lhs"]), domain),
+        values(item, "MailAddress").map(|one| qualify(one, domain)).collect(),
+    )
+}
+
+pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
+    let root = Element::parse(text)?;
+    let items = |name: &'static str| {
+        root.children_named("list")
+            .filter(move |list| list.name == name)
+            .flat_map(|list| list.children_named("listitem"))
+    };
+    let mut accounts = ImportedAccounts::default();
+    // Users refer to their groups by either name or GUID.
+    let mut groups = HashMap::new();
+    for item in items("Group") {
+        let ((name, addresses), domain) = (name_and_addresses(item), value(item, &["Domain"]));
+        for known in [name.clone(), qualify(value(item, &["Guid"]), domain)] {
+            groups.insert(known, accounts.lists.len());
+        }
+        let (display_name, description) =
+            (value(item, &["Name"]).to_owned(), value(item, &["Description"]).to_owned());
+        accounts.lists.push(ImportedList {
+            is_group: true,
+            name,
+            display_name,
+            description,
+            addresses,
+            members: Vec::new(),
+        });
+    }
+    for item in items("User") {
+        let ((name, mut addresses), domain) = (name_and_addresses(item), value(item, &["Domain"]));
+        addresses.retain(|address| *address != name);
+        for group in values(item, "Groups") {
+            if let Some(list) =
+                groups.get(&qualify(group, domain)).and_then(|at| accounts.lists.get_mut(*at))
+            {
+                list.members.push(name.clone());
+            }
+        }
+        if !matches!(value(item, &["ForwardMode"]), "" | "0") {
+            accounts
+                .warnings
+                .push(format!("{name} has mail forwarded there: set that again here."));
+        }
+        accounts.users.push(ImportedUser {
+            name,
+            addresses,
+            display_name: value(item, &["Fullname"]).to_owned(),
+            description: value(item, &["Description"]).to_owned(),
+            is_disabled: value(item, &["Account_enabled"]) == "0",
+            ..ImportedUser::default()
+        });
+    }
+    for item in items("Alias") {
+        let target =
+            qualify(value(item, &["Rhs", "Target", "MailAddress"]), value(item, &["Domain"]));
+        let description = value(item, &["Description"]).to_owned();
+        accounts.lists.push(ImportedList {
+            name: name_and_addresses(item).0,
+            description,
+            members: vec![target],
+            ..ImportedList::default()
+        });
+    }
+    if accounts.users.is_empty() && accounts.lists.is_empty() {
+        return Err("this is XML, but not the users.cfg of Kerio Connect: it has no users, groups or aliases".into());
+    }
+    Ok(accounts)
+}

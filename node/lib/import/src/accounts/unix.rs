@@ -1,0 +1,136 @@
+//! Parses line-oriented files: `name:password:uid:gid:full name:…`, `alias: target, target` and
+//! `alias@domain target, target`.
+
+use super::{ImportedAccounts, ImportedList, ImportedUser};
+
+/// Returns the logical lines without comments. A line that begins with whitespace continues the
+/// previous one.
+fn logical_lines(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for line in
+        text.lines().filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with('#'))
+    {
+        match lines.last_mut() {
+            Some(last) if line.starts_with([' ', '\t']) => last.push_str(line.trim_end()),
+            _ => lines.push(line.trim().to_owned()),
+        }
+    }
+    lines
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || ";,|\":".contains(c))
+}
+
+/// Parses the text if its first line and most other lines have one of the formats. The header line
+/// of a CSV table does not.
+pub(super) fn parse(text: &str) -> Option<ImportedAccounts> {
+    let lines = logical_lines(text);
+    let fit = |fits: fn(&str) -> bool| {
+        lines.first().is_some_and(|first| fits(first))
+            && lines.iter().filter(|line| fits(line)).count() * 4 > lines.len() * 3
+    };
+    let mut accounts = ImportedAccounts::default();
+    let mut unparsed = Vec::new();
+    if fit(|line| parse_user(line).is_some()) {
+        for (at, line) in lines.iter().enumerate() {
+            match parse_user(line) {
+                Some(user) => accounts.users.extend(user),
+                None => unparsed.push(at + 1),
+            }
+        }
+    } else if fit(|line| parse_alias(line).is_some()) {
+        for (at, line) in lines.iter().enumerate() {
+            match parse_alias(line) {
+                Some(list) => accounts.lists.extend(list),
+                None => unparsed.push(at + 1),
+            }
+        }
+    } else {
+        return None;
+    }
+    // Entries are reported only by number, because they may contain passwords.
+    accounts.warnings.extend(
+        unparsed
+            .iter()
+            .take(20)
+            .map(|at| format!("Entry {at} of the file cannot be read and is left out.")),
+    );
+    Some(accounts)
+}
+
+/// Parses a passwd line. Returns `Some(None)` for a system account.
+fn parse_user(line: &str) -> Option<Option<ImportedUser>> {
+    let fields: Vec<&str> = line.split(':').collect();
+    let [name, password, rest @ ..] = &fields[..] else { return None };
+    let has_ids = rest.len() >= 2
+        && rest[..2].iter().all(|id| id.bytes().all(|byte| byte.is_ascii_alphanumeric()));
+    if !is_name(name)
+        || password.starts_with([' ', '\t'])
+        || !(has_ids || password.starts_with(['{', '$']))
+    {
+        return None;
+    }
+    let is_system = *password == "x"
+        && rest
+            .first()
+            .and_then(|id| id.parse().ok())
+            .is_some_and(|id: u32| !(1000..65_534).contains(&id));
+    let (scheme, secret) = password.split_once('}').unwrap_or_default();
+    let is_plain = ["{PLAIN", "{CLEAR", "{CLEARTEXT"].contains(&scheme.to_uppercase().as_str());
+    Some((!is_system).then(|| {
+        ImportedUser {
+            name: name.to_lowercase(),
+            display_name: rest
+                .get(2)
+                .and_then(|gecos| gecos.split(',').next())
+                .unwrap_or_default()
+                .to_owned(),
+            password: Some(secret.to_owned()).filter(|secret| is_plain && !secret.is_empty()),
+            is_disabled: rest
+                .iter()
+                .skip(5)
+                .flat_map(|extra| extra.split(' '))
+                .any(|word| word.starts_with("nologin")),
+            ..ImportedUser::default()
+        }
+    }))
+}
+
+/// Parses an alias line. Returns `Some(None)` for a line that only declares a domain or a mailbox.
+fn parse_alias(line: &str) -> Option<Option<ImportedList>> {
+    let line = line.split(" #").next().unwrap_or_default();
+    let (name, targets) = match line.split_once(':').filter(|(name, _)| is_name(name.trim_end())) {
+        Some((name, targets)) => (name.trim_end(), targets),
+        None => match line.split_once([' ', '\t']).filter(|(name, _)| is_name(name))? {
+            (name, targets) if name.contains('@') => (name, targets),
+            (domain, word)
+                if domain.trim_end_matches('.').contains('.')
+                    && is_name(word.trim())
+                    && !word.contains('@') =>
+            {
+                return Some(None);
+            }
+            _ => return None,
+        },
+    };
+    let name =
+        if name.starts_with('@') { format!("*{name}") } else { name.to_owned() }.to_lowercase();
+    // A pipe command may contain spaces.
+    let parts = targets.split(',').map(|part| part.trim().trim_matches('"')).flat_map(|part| {
+        match part.starts_with('|') {
+            true => vec![part],
+            false => part.split_whitespace().collect(),
+        }
+    });
+    let members: Vec<String> =
+        parts.map(|part| part.trim_start_matches('\\').to_lowercase()).collect();
+    if members.is_empty() {
+        return None;
+    }
+    Some((members != [name.clone()]).then(|| ImportedList {
+        name,
+        members,
+        ..ImportedList::default()
+    }))
+}

@@ -1,0 +1,51 @@
+//! Obtains an OAuth access token with the client credentials grant (RFC 6749 §4.4). Each connection
+//! requests its own token, because a token lasts an hour and a run may last longer.
+
+use bytes::Bytes;
+use posthouse_remote_storage::http::{HttpClient, Request, header};
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+use super::connection::to_source_error;
+use crate::SourceError;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TokenResponse {
+    access_token: Zeroizing<String>,
+    error: String,
+}
+
+fn form_encode(text: &str) -> String {
+    let one = |byte: u8| match byte.is_ascii_alphanumeric() {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(one).collect()
+}
+
+pub(super) async fn request_token(
+    url: &str,
+    [client, scope, secret]: [&str; 3],
+) -> Result<Zeroizing<String>, SourceError> {
+    let [client, scope, secret] = [client, scope, secret].map(form_encode);
+    let form = format!(
+        "grant_type=client_credentials&client_id={client}&scope={scope}&client_secret={secret}"
+    );
+    let request = Request::post(url)
+        .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+        .body(Bytes::from(form))
+        .map_err(|error| SourceError::Permanent(format!("{url}: {error}")))?;
+    let response =
+        HttpClient::new(url, None).map_err(to_source_error)?.send(request, 1 << 20).await;
+    let response = response.map_err(to_source_error)?;
+    let granted: TokenResponse = serde_json::from_slice(response.body()).unwrap_or_default();
+    let (status, error) = (response.status(), granted.error.chars().take(60).collect::<String>());
+    match status.as_u16() {
+        200 if !granted.access_token.is_empty() => Ok(granted.access_token),
+        429 | 500.. => Err(SourceError::Transient(format!("{url} answers {status}"))),
+        _ => Err(SourceError::Permanent(format!(
+            "{url} gives no token ({status}, {error}): check tenant, application and secret"
+        ))),
+    }
+}

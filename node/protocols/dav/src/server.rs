@@ -1,0 +1,192 @@
+//! Serves DAV requests from the mailbox store, and enforces access control.
+//!
+//! The listener and authentication are outside this crate. A request either carries an [`Identity`]
+//! or receives an authentication challenge.
+
+mod address_list;
+mod availability;
+mod collections;
+mod error;
+mod mounts;
+mod objects;
+mod post;
+mod principals;
+mod properties;
+mod propfind;
+mod published;
+mod report;
+mod view;
+mod viewer;
+mod workers;
+
+use std::{ops::Deref, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    body::{Body, Bytes, to_bytes},
+    extract::{Request, State},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
+    response::{IntoResponse, Response},
+    routing::any,
+};
+use posthouse_auth::Identity;
+use posthouse_calendar::CalendarService;
+use posthouse_store::Request as StoreRequest;
+
+use crate::codec::{DavHeaders, DavPath, MAX_BODY_SIZE};
+use error::DavError;
+use viewer::Viewer;
+
+/// The maximum time until a response starts.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
+/// The value of the `DAV` header (RFC 4791 §5.1, RFC 6352 §6.1, RFC 6638 §2). DAVx5 relies on it
+/// during principal discovery.
+const COMPLIANCE_CLASSES: &str = "1, 3, access-control, calendar-access, calendar-auto-schedule, \
+                       addressbook, extended-mkcol, calendarserver-sharing";
+const ALLOWED_METHODS: &str = "OPTIONS, GET, HEAD, PUT, DELETE, POST, COPY, MOVE, PROPFIND, PROPPATCH, \
+                       MKCOL, MKCALENDAR, REPORT";
+
+/// The dependencies of the DAV server.
+pub struct DavContext {
+    /// The calendar service, which also provides the directory and the stores.
+    pub service: Arc<CalendarService>,
+    pub shared: DavState,
+}
+
+impl Deref for DavContext {
+    type Target = Arc<CalendarService>;
+
+    fn deref(&self) -> &Arc<CalendarService> {
+        &self.service
+    }
+}
+
+/// The state that all requests share.
+#[derive(Default)]
+pub struct DavState {
+    folder_cache: mounts::SharedFolderCache,
+    downloads: published::DownloadPermits,
+}
+
+/// A parsed request.
+struct DavRequest {
+    viewer: Viewer,
+    path: DavPath,
+    /// The URI that the client requested, if it is outside `/dav/`.
+    original_uri: Option<Uri>,
+    headers: DavHeaders,
+    /// The media type of the body.
+    content_type: String,
+    body: Bytes,
+}
+
+/// Returns the router for `/dav/` and the well-known URIs. A caller that forwards a request from
+/// another path must put the original [`Uri`] into the request's extensions.
+pub fn router(context: Arc<DavContext>) -> Router {
+    Router::new()
+        .route("/.well-known/caldav", any(redirect_well_known))
+        .route("/.well-known/carddav", any(redirect_well_known))
+        .route("/dav", any(handle_request))
+        .route("/dav/", any(handle_request))
+        .route("/dav/{*path}", any(handle_request))
+        .with_state(context)
+}
+
+/// Redirects without authentication, because some clients otherwise abandon discovery.
+async fn redirect_well_known() -> Response {
+    (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, "/dav/")]).into_response()
+}
+
+async fn handle_request(State(context): State<Arc<DavContext>>, request: Request) -> Response {
+    let result = tokio::time::timeout(RESPONSE_TIMEOUT, context.handle(request)).await;
+    let mut response = match result {
+        Ok(Ok(response)) => response,
+        Ok(Err(error)) => error.into_response(),
+        Err(_) => DavError::Transient("it takes too long".to_owned()).into_response(),
+    };
+    response.headers_mut().insert("dav", HeaderValue::from_static(COMPLIANCE_CLASSES));
+    response
+}
+
+fn parse_path(uri: &Uri) -> Result<DavPath, DavError> {
+    DavPath::parse(uri.path()).map_err(|bad| match bad {
+        crate::codec::PathError::NotFound => DavError::Status(404),
+        crate::codec::PathError::InvalidName => DavError::Status(400),
+    })
+}
+
+fn parse_headers(headers: &HeaderMap) -> Result<DavHeaders, DavError> {
+    Ok(DavHeaders::parse(headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())))?)
+}
+
+fn media_type(headers: &HeaderMap) -> String {
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    let kind = kind.unwrap_or_default().split(';').next().unwrap_or_default();
+    kind.trim().to_ascii_lowercase()
+}
+
+impl DavContext {
+    async fn handle(self: &Arc<Self>, request: Request) -> Result<Response, DavError> {
+        let (parts, body) = request.into_parts();
+        if parts.method == Method::OPTIONS {
+            let allowed = [(header::ALLOW, ALLOWED_METHODS)];
+            return Ok((StatusCode::OK, allowed).into_response());
+        }
+        if let Some(rest) = parts.uri.path().strip_prefix(published::PATH_PREFIX) {
+            return self.get_published(&parts.method, rest, &parse_headers(&parts.headers)?).await;
+        }
+        let identity = parts.extensions.get::<Identity>().ok_or(DavError::Unauthenticated)?;
+        if self.stores.level() < StoreRequest::OBJECTS_LEVEL {
+            let text = "some nodes run a program that knows no calendars: update them all";
+            return Err(DavError::Transient(text.to_owned()));
+        }
+        let headers = parse_headers(&parts.headers)?;
+        let method = parts.method.as_str();
+        let limit = match method {
+            "PUT" => posthouse_groupware::MAX_SIZE,
+            _ => MAX_BODY_SIZE,
+        };
+        let path = parse_path(&parts.uri)?;
+        // Other users' homes are reported as missing. Shared folders appear in the viewer's own
+        // home.
+        if path.owner().is_some_and(|owner| owner != identity.account.id.0) {
+            return Err(DavError::Status(404));
+        }
+        let dav_request = DavRequest {
+            viewer: Viewer::new(identity),
+            path,
+            original_uri: parts.extensions.get::<Uri>().cloned(),
+            headers,
+            content_type: media_type(&parts.headers),
+            body: read_body(&parts.headers, body, limit).await?,
+        };
+        match method {
+            "PROPFIND" => self.propfind(dav_request).await,
+            "PROPPATCH" => self.proppatch(dav_request).await,
+            "REPORT" => self.report(dav_request).await,
+            "GET" | "HEAD" => self.get(dav_request).await,
+            "PUT" => self.put(dav_request).await,
+            "DELETE" => self.delete(dav_request).await,
+            "MKCALENDAR" | "MKCOL" => self.mkcol(dav_request, method == "MKCALENDAR").await,
+            "MOVE" | "COPY" => self.copy_or_move(dav_request, method == "COPY").await,
+            "POST" => self.post(dav_request).await,
+            _ => Err(DavError::Status(405)),
+        }
+    }
+}
+
+/// Reads the whole body. If `Content-Length` exceeds the limit, the request is rejected before the
+/// body is read.
+async fn read_body(headers: &HeaderMap, body: Body, limit: usize) -> Result<Bytes, DavError> {
+    let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
+    if length.and_then(|length| length.parse::<usize>().ok()).is_some_and(|length| length > limit) {
+        return Err(DavError::RequestTooLarge);
+    }
+    to_bytes(body, limit).await.map_err(|_| DavError::RequestTooLarge)
+}
+
+/// Builds a 207 Multi-Status response.
+fn multistatus(body: Vec<u8>) -> Response {
+    let kind = [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
+    (StatusCode::MULTI_STATUS, kind, body).into_response()
+}

@@ -1,0 +1,105 @@
+//! Mounts other accounts' folders in the viewer's home: those of other users, shared mailboxes and
+//! resources, and public folders.
+
+use std::collections::HashMap;
+
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use posthouse_directory::{Account, AccountId, MailboxAccess, Share};
+use posthouse_store::ObjectFolder;
+
+use super::{DavContext, error::DavError, view::CollectionView, viewer::Viewer};
+
+/// The maximum number of mailboxes that one request queries concurrently.
+pub(super) const MAX_CONCURRENT_MAILBOXES: usize = 16;
+
+/// The last known folders of other accounts, by owner and viewer.
+#[derive(Default)]
+pub(super) struct SharedFolderCache(Mutex<HashMap<(AccountId, AccountId), Vec<ObjectFolder>>>);
+
+impl SharedFolderCache {
+    /// The maximum number of cached pairs of owner and viewer.
+    const MAX_ENTRIES: usize = 10_000;
+
+    fn insert(&self, key: (AccountId, AccountId), folders: &[ObjectFolder]) {
+        let mut all = self.0.lock();
+        if all.len() >= Self::MAX_ENTRIES {
+            all.clear();
+        }
+        all.insert(key, folders.to_vec());
+    }
+
+    fn get(&self, key: (AccountId, AccountId)) -> Vec<ObjectFolder> {
+        self.0.lock().get(&key).cloned().unwrap_or_default()
+    }
+
+    fn contains(&self, key: (AccountId, AccountId), folder: u64) -> bool {
+        self.0.lock().get(&key).is_some_and(|all| all.iter().any(|one| one.id.0 == folder))
+    }
+}
+
+impl DavContext {
+    /// Returns all shared folders to which the viewer is subscribed.
+    pub(super) async fn mounts(&self, viewer: &Viewer) -> Vec<CollectionView> {
+        let views_of = |opened: MailboxAccess| async move {
+            let Some(owner) = self.directory.account(opened.owner) else { return Vec::new() };
+            let folders = match self.load_shared_folders(&owner, viewer).await {
+                Ok(folders) => folders,
+                // The cached folders are used because clients delete collections that are missing
+                // from a listing.
+                Err(_) => self.shared.folder_cache.get((owner.id, viewer.account.id)),
+            };
+            let is_subscribed = |folder: &&ObjectFolder| {
+                opened.is_subscribed(folder.id.0) && opened.is_subscribed(Share::ALL)
+            };
+            let mounted =
+                |folder| self.mount_view(&viewer.account, (&owner, &opened), folder, &folders);
+            folders.iter().filter(is_subscribed).filter_map(mounted).collect()
+        };
+        let opened = self.directory.shared_with(viewer.account.id);
+        stream::iter(opened).map(views_of).buffered(MAX_CONCURRENT_MAILBOXES).concat().await
+    }
+
+    async fn load_shared_folders(
+        &self,
+        owner: &Account,
+        viewer: &Viewer,
+    ) -> Result<Vec<ObjectFolder>, DavError> {
+        let folders = self.service.shared_folders(owner, &viewer.account).await?;
+        self.shared.folder_cache.insert((owner.id, viewer.account.id), &folders);
+        Ok(folders)
+    }
+
+    /// Returns a shared folder by its ID, whether or not the viewer is subscribed to it.
+    pub(super) async fn mount(
+        &self,
+        viewer: &Viewer,
+        folder_id: u64,
+    ) -> Result<Option<CollectionView>, DavError> {
+        let mut all = self.directory.shared_with(viewer.account.id);
+        all.retain(|opened| opened.access(folder_id).is_some());
+        // The ID does not identify the owner, so the most likely owners are tried first.
+        all.sort_by_cached_key(|opened| {
+            !opened.has_explicit_share(folder_id)
+                && !self.shared.folder_cache.contains((opened.owner, viewer.account.id), folder_id)
+        });
+        let mut outcome = Ok(None);
+        for opened in all {
+            let Some(owner) = self.directory.account(opened.owner) else { continue };
+            match self.load_shared_folders(&owner, viewer).await {
+                Ok(folders) => {
+                    if let Some(folder) = folders.iter().find(|folder| folder.id.0 == folder_id) {
+                        return Ok(self.mount_view(
+                            &viewer.account,
+                            (&owner, &opened),
+                            folder,
+                            &folders,
+                        ));
+                    }
+                }
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
+    }
+}

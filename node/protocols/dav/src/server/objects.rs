@@ -1,0 +1,338 @@
+//! Handles GET, PUT, DELETE, COPY and MOVE for events, tasks and contacts.
+
+use std::sync::Arc;
+
+use axum::{
+    body::Bytes,
+    http::{HeaderName, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use posthouse_calendar::{
+    CalendarError, MAX_ATTEMPTS, NotifyScope, PreparedPut, PutRequest, PutResult, are_cheap,
+};
+use posthouse_directory::ShareAccess;
+use posthouse_groupware::{Calendar, ics_file, sharing};
+use posthouse_store::{
+    Object, ObjectChange, ObjectMetadata, ObjectSelector, Precondition, Property, Refusal, Request,
+    Response as StoreResponse,
+};
+
+use super::{
+    DavContext, DavRequest,
+    error::DavError,
+    properties::{
+        content_etag, content_type, etag, format_schedule_tag, modified_seconds, schedule_tag,
+    },
+    propfind::is_address_list,
+    view::{CollectionView, DavCollection},
+};
+use crate::codec::{
+    DavPath, FailedCondition, HomeKind, http_date,
+    name::{CALDAV, CARDDAV, cal},
+};
+
+const SCHEDULE_TAG: HeaderName = HeaderName::from_static("schedule-tag");
+
+/// Builds the response to a PUT. No ETag is sent if the stored data differs from the request body
+/// (RFC 4791 §5.3.4).
+fn put_response(view: &CollectionView, stored: PutResult) -> Response {
+    let status = if stored.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
+    let mut response = status.into_response();
+    let tag = stored.body.map(|body| content_etag(view, body));
+    let schedule = Some(format_schedule_tag(stored.id, stored.schedule_modseq));
+    for (name, tag) in [(header::ETAG, tag), (SCHEDULE_TAG, schedule)] {
+        if let Some(Ok(tag)) = tag.map(|tag| tag.parse()) {
+            response.headers_mut().insert(name, tag);
+        }
+    }
+    response
+}
+
+impl DavContext {
+    pub(super) async fn get(self: &Arc<Self>, request: DavRequest) -> Result<Response, DavError> {
+        let DavRequest { viewer, path, headers, .. } = request;
+        match &path {
+            DavPath::Object(home, slug, name) if is_address_list(*home, slug) => {
+                let card = self.address_list_card(&viewer, name)?;
+                let kind = content_type(posthouse_store::ObjectKind::Contact);
+                let fixed = [(header::CONTENT_TYPE, kind.to_owned()), (header::ETAG, card.etag())];
+                Ok((fixed, card.text).into_response())
+            }
+            DavPath::Object(home, slug, name) => {
+                let view = self.find_collection(&viewer, *home, slug).await?;
+                let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
+                let tag = etag(&view, &object);
+                headers.preconditions.check(Some(&tag), None, true).map_err(DavError::Status)?;
+                let fixed = [
+                    (header::CONTENT_TYPE, content_type(object.row.facts.kind).to_owned()),
+                    (header::ETAG, tag),
+                    (header::LAST_MODIFIED, http_date(modified_seconds(&object))),
+                    (SCHEDULE_TAG, schedule_tag(&object)),
+                ];
+                let is_cheap = view.access.is_none() || are_cheap([&object]);
+                let text =
+                    self.compute(is_cheap, move |_| Ok(view.visible_content(&object))).await?;
+                Ok((fixed, text).into_response())
+            }
+            DavPath::Collection(home, slug) => {
+                let view = self.find_collection(&viewer, *home, slug).await?;
+                self.export(&view).await
+            }
+            _ => Err(DavError::Status(405)),
+        }
+    }
+
+    /// Exports a folder as one file.
+    pub(super) async fn export(
+        self: &Arc<Self>,
+        view: &CollectionView,
+    ) -> Result<Response, DavError> {
+        if view.folder.size > ics_file::MAX_FILE_SIZE as u64 {
+            return Err(DavError::ResponseTooLarge);
+        }
+        let state = (view.clone(), Vec::new());
+        let seen = self.fold_objects(
+            view,
+            (ObjectSelector::All, true),
+            state,
+            |_, (view, texts), object| {
+                texts.push(view.visible_content(&object));
+                Ok(())
+            },
+        );
+        let (view, texts) = seen.await?;
+        let join = move |context: &Self| {
+            if view.home_kind() == HomeKind::AddressBooks {
+                let kind = [(header::CONTENT_TYPE, "text/vcard; charset=utf-8")];
+                return Ok((kind, texts.concat()).into_response());
+            }
+            let calendars: Vec<Calendar<'_>> =
+                texts.iter().filter_map(|text| Calendar::parse(text).ok()).collect();
+            let name = view.folder.property(Property::NAME).unwrap_or(&view.slug);
+            let file = ics_file::join(&calendars, name, &context.time_zones(&view), context.now());
+            Ok(([(header::CONTENT_TYPE, "text/calendar; charset=utf-8")], file).into_response())
+        };
+        self.compute(false, join).await
+    }
+
+    pub(super) async fn put(self: &Arc<Self>, request: DavRequest) -> Result<Response, DavError> {
+        let DavPath::Object(home, slug, name) = &request.path else {
+            return Err(DavError::Status(405));
+        };
+        if is_address_list(*home, slug) {
+            return Err(DavError::Status(403));
+        }
+        for attempt in 0..MAX_ATTEMPTS {
+            let view = self.find_collection(&request.viewer, *home, slug).await?;
+            view.require(ShareAccess::Write)?;
+            let is_resource_calendar = self.is_resource_calendar(&view);
+            // With `If-None-Match: *`, the read is skipped and the store checks that the object is
+            // new.
+            let existing = match attempt == 0
+                && request.headers.preconditions.is_create_only()
+                && !is_resource_calendar
+            {
+                true => None,
+                false => self.fetch_object(&view, name).await?,
+            };
+            let tags = existing.as_ref().map(|object| (etag(&view, object), schedule_tag(object)));
+            let (tag, schedule) = tags.as_ref().map(|(a, b)| (a.as_str(), b.as_str())).unzip();
+            request.headers.preconditions.check(tag, schedule, false).map_err(DavError::Status)?;
+            let put = PutRequest {
+                name: name.clone(),
+                existing,
+                text: request.body.clone(),
+                send_messages: true,
+            };
+            match self.put_object(&request.viewer.account, &view, put).await {
+                // A concurrent write has won, so the scheduling effects must be computed again.
+                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
+                Err(error) => return Err(view.to_dav_error(error)),
+                Ok(stored) => return Ok(put_response(&view, stored)),
+            }
+        }
+        Err(CalendarError::contended().into())
+    }
+
+    pub(super) async fn delete(
+        self: &Arc<Self>,
+        request: DavRequest,
+    ) -> Result<Response, DavError> {
+        match &request.path {
+            DavPath::Collection(home, slug) if !is_address_list(*home, slug) => {
+                let view = self.find_collection(&request.viewer, *home, slug).await?;
+                let tag = view.sync_token();
+                request
+                    .headers
+                    .preconditions
+                    .check(Some(&tag), None, false)
+                    .map_err(DavError::Status)?;
+                self.delete_folder(&request.viewer.account, &view).await?;
+            }
+            DavPath::Object(home, slug, name) if !is_address_list(*home, slug) => {
+                let view = self.find_collection(&request.viewer, *home, slug).await?;
+                view.require(ShareAccess::Write)?;
+                self.delete_object(&request, &view, name).await?;
+            }
+            _ => return Err(DavError::Status(403)),
+        }
+        Ok(StatusCode::NO_CONTENT.into_response())
+    }
+
+    async fn delete_object(
+        self: &Arc<Self>,
+        request: &DavRequest,
+        view: &CollectionView,
+        name: &str,
+    ) -> Result<(), DavError> {
+        for _ in 0..MAX_ATTEMPTS {
+            let object = self.fetch_object(view, name).await?.ok_or(DavError::Status(404))?;
+            let (tag, schedule) = (etag(view, &object), schedule_tag(&object));
+            let precondition = &request.headers.preconditions;
+            precondition.check(Some(&tag), Some(&schedule), false).map_err(DavError::Status)?;
+            let notify = if request.headers.schedule_reply {
+                NotifyScope::All
+            } else {
+                NotifyScope::AttendeesOnly
+            };
+            match self.service.remove_object(&request.viewer.account, view, &object, notify).await {
+                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
+                outcome => return outcome.map_err(|error| view.to_dav_error(error)),
+            }
+        }
+        Err(CalendarError::contended().into())
+    }
+
+    /// Handles MOVE and COPY.
+    pub(super) async fn copy_or_move(
+        self: &Arc<Self>,
+        request: DavRequest,
+        is_copy: bool,
+    ) -> Result<Response, DavError> {
+        let DavPath::Object(home, slug, name) = &request.path else {
+            return Err(DavError::Status(403));
+        };
+        let destination = request.headers.destination.as_deref().ok_or(DavError::Status(400))?;
+        let target_path = match DavPath::parse(destination) {
+            Ok(DavPath::Object(home, slug, name)) => (home, slug, name),
+            _ => return Err(DavError::Status(403)),
+        };
+        if is_address_list(target_path.0, &target_path.1) || target_path.0.kind != home.kind {
+            return Err(DavError::Status(403));
+        }
+        let view = self.find_collection(&request.viewer, *home, slug).await?;
+        let target = self.find_collection(&request.viewer, target_path.0, &target_path.1).await?;
+        view.require(ShareAccess::Read)?;
+        target.require(ShareAccess::Write)?;
+        let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
+        let tag = etag(&view, &object);
+        request.headers.preconditions.check(Some(&tag), None, false).map_err(DavError::Status)?;
+        view.require_modifiable(&object)?;
+        if !target.folder.accepts(object.row.facts.kind) {
+            return Err(CalendarError::UnsupportedKind.into());
+        }
+        if !is_copy {
+            view.require(ShareAccess::Write)?;
+        }
+        let is_booking = self.is_resource_calendar(&target) && view.folder.id != target.folder.id;
+        let is_new = if !is_copy && view.owner == target.owner && !is_booking {
+            let existing = self.fetch_object(&target, &target_path.2).await?;
+            check_replaceable(&target, existing.as_ref(), &object, request.headers.overwrite)?;
+            let change = ObjectChange::Move {
+                folder: view.folder.id,
+                name: name.clone(),
+                to: target.folder.id,
+                new_name: target_path.2,
+                replace: request.headers.overwrite,
+                precondition: Precondition::Body(object.body),
+            };
+            match self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await? {
+                StoreResponse::Stored { is_new, .. } => is_new,
+                _ => false,
+            }
+        } else {
+            self.copy_object(&object, (&view, &target), &target_path.2, (&request, is_copy)).await?
+        };
+        Ok(if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response())
+    }
+
+    /// Copies an object, or moves it by copying and deleting, as a move to another account's folder
+    /// requires.
+    async fn copy_object(
+        self: &Arc<Self>,
+        object: &Object,
+        (view, target): (&CollectionView, &CollectionView),
+        name: &str,
+        (request, is_copy): (&DavRequest, bool),
+    ) -> Result<bool, DavError> {
+        let (from, is_shared, original) = (view.clone(), target.access.is_some(), object.clone());
+        let copy = move |_: &Self| {
+            let text = from.visible_content(&original);
+            let stripped = is_shared.then(|| Calendar::parse(&text).ok()).flatten();
+            let stripped = stripped.map(|calendar| Bytes::from(sharing::without_alarms(&calendar)));
+            Ok(stripped.unwrap_or(text))
+        };
+        let text = self.compute(are_cheap([object]), copy).await?;
+        let existing = self.fetch_object(target, name).await?;
+        check_replaceable(target, existing.as_ref(), object, request.headers.overwrite)?;
+        let prepared = PreparedPut {
+            text,
+            is_rewritten: false,
+            facts: object.row.facts.clone(),
+            keeps_schedule_tag: true,
+            mail: Vec::new(),
+        };
+        let mut precondition = existing
+            .as_ref()
+            .map_or(Precondition::NotExists, |existing| Precondition::Body(existing.body));
+        if self.is_resource_calendar(target) {
+            self.check_booking(target, (name, &prepared.text, &prepared.facts)).await?;
+            precondition = Precondition::Folder(target.folder.modseq);
+        }
+        let mail = match is_copy {
+            true => Vec::new(),
+            // The attendees do not know the new owner, so the move counts as a removal.
+            false => self.removal_messages(view, object, request.headers.schedule_reply).await?,
+        };
+        self.check_may_send(&request.viewer.account, view, &mail)
+            .await
+            .map_err(|error| view.to_dav_error(error))?;
+        let is_new = self
+            .commit_put(target, name, prepared, precondition)
+            .await
+            .map_err(|error| target.to_dav_error(error))?
+            .is_new;
+        if !is_copy {
+            let (folder, precondition) = (view.folder.id, Precondition::Body(object.body));
+            let change =
+                ObjectChange::Remove { folder, name: object.row.name.clone(), precondition, mail };
+            self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
+        }
+        Ok(is_new)
+    }
+}
+
+/// Checks that COPY or MOVE may overwrite the destination. A different meeting is never
+/// overwritten, because its participants would not be notified.
+fn check_replaceable(
+    target: &CollectionView,
+    existing: Option<&Object>,
+    object: &Object,
+    overwrite: bool,
+) -> Result<(), DavError> {
+    let Some(existing) = existing else { return Ok(()) };
+    target.require_modifiable(existing)?;
+    if !overwrite {
+        return Err(DavError::Status(412));
+    }
+    let facts = &existing.row.facts;
+    if facts.flags & ObjectMetadata::MEETING != 0 && facts.ident != object.row.facts.ident {
+        let href = target.object_href(&existing.row.name);
+        return Err(FailedCondition::WithHrefs(cal::NO_UID_CONFLICT, vec![href]).into());
+    }
+    Ok(())
+}
+
+/// The properties that carry object data in reports.
+pub(super) const DATA_PROPERTIES: [(&str, &str); 2] =
+    [(CALDAV, "calendar-data"), (CARDDAV, "address-data")];

@@ -1,0 +1,207 @@
+//! Handles PROPFIND.
+
+use std::{collections::HashSet, sync::Arc};
+
+use axum::response::Response;
+use posthouse_directory::AccountId;
+use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse};
+
+use super::{
+    DavContext, DavRequest,
+    address_list::{self, DirectoryCard},
+    error::DavError,
+    multistatus,
+    properties::DavResource,
+    report::{ResponseBuilder, check_response_size},
+    view::CollectionView,
+    viewer::Viewer,
+};
+use crate::codec::{
+    DavPath, Depth, Home, HomeKind, Multistatus, Propfind, RequestedProperties, name::dav,
+};
+
+impl DavContext {
+    /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.
+    /// The objects include their content if `which` requests it.
+    pub(super) async fn fold_objects<S: Send + 'static>(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        which: (ObjectSelector, bool),
+        state: S,
+        visit: impl Fn(&Self, &mut S, Object) -> Result<(), DavError> + Clone + Send + 'static,
+    ) -> Result<S, DavError> {
+        let context = self.clone();
+        self.service
+            .fold_objects(view, which, state, move |_, state, object| {
+                visit(&context, state, object)
+            })
+            .await
+    }
+
+    /// Maps the resource names that the viewer sees to the names in the store.
+    pub(super) async fn stored_names(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        names: Vec<String>,
+    ) -> Result<Vec<String>, DavError> {
+        if view.masking_key.is_none() {
+            return Ok(names);
+        }
+        let state = (view.clone(), names.into_iter().collect::<HashSet<_>>(), Vec::new());
+        let found =
+            self.fold_objects(view, (ObjectSelector::All, false), state, |_, state, object| {
+                let (view, requested, found) = state;
+                if requested.contains(&view.visible_name(&object.row.name)) {
+                    found.push(object.row.name);
+                }
+                Ok(())
+            });
+        Ok(found.await?.2)
+    }
+
+    /// Returns the object with the resource name that the viewer sees.
+    pub(super) async fn fetch_object(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        name: &str,
+    ) -> Result<Option<Object>, DavError> {
+        let which = ObjectSelector::Names(self.stored_names(view, vec![name.to_owned()]).await?);
+        Ok(self.fetch_batch(view, (which, true), String::new()).await?.0.pop())
+    }
+
+    /// Loads the usage and quota of the viewer's mailbox, if a quota property is requested.
+    async fn load_quota(&self, viewer: &mut Viewer, requested: &Propfind) -> Result<(), DavError> {
+        let (Propfind::Properties(names) | Propfind::All(names)) = requested else { return Ok(()) };
+        let quota = [dav::QUOTA_USED_BYTES, dav::QUOTA_AVAILABLE_BYTES];
+        if names.iter().any(|name| quota.contains(&name.parts()))
+            && let StoreResponse::Quota { usage, quota } =
+                self.stores.request(Request::Quota { mailbox: viewer.mailbox() }).await?
+        {
+            viewer.quota = Some((usage.bytes, quota.bytes));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn propfind(
+        self: &Arc<Self>,
+        request: DavRequest,
+    ) -> Result<Response, DavError> {
+        let DavRequest { mut viewer, path, original_uri, headers, body, .. } = request;
+        let requested = self.parse_body(&body, Propfind::parse).await?;
+        self.load_quota(&mut viewer, &requested).await?;
+        // `Depth: infinity` is treated as depth 1. Such a request usually targets a single folder.
+        let with_members = !matches!(headers.depth, Some(Depth::Zero));
+        let mut response = Multistatus::new(headers.minimal);
+        let mut add = |path: &DavPath, resource: &DavResource<'_>| {
+            let href =
+                original_uri.as_ref().map_or_else(|| path.to_string(), |uri| uri.path().to_owned());
+            response.add_properties(&href, &self.property_results(&viewer, resource, &requested));
+        };
+        match &path {
+            DavPath::Root => add(&path, &DavResource::Root),
+            DavPath::Principals => add(&path, &DavResource::Principals),
+            DavPath::Principal(id) => {
+                let principal = self.find_principal(&viewer, *id).ok_or(DavError::Status(404))?;
+                add(&path, &DavResource::Principal(&principal));
+            }
+            DavPath::Home(home) => {
+                add(&path, &DavResource::Home(*home));
+                if with_members {
+                    self.list_home(&viewer, *home, &mut add).await?;
+                }
+            }
+            DavPath::Inbox(_) | DavPath::Outbox(_) => {
+                let is_inbox = matches!(path, DavPath::Inbox(_));
+                add(&path, &if is_inbox { DavResource::Inbox } else { DavResource::Outbox });
+            }
+            DavPath::InboxItem(..) => return Err(DavError::Status(404)),
+            DavPath::Collection(home, slug) if is_address_list(*home, slug) => {
+                let book = self.address_list(&viewer.account).await?;
+                add(&path, &DavResource::AddressList(&book.token));
+                if with_members {
+                    let home = *home;
+                    let all = move |context: &Self| {
+                        for card in &book.cards {
+                            let results = context.property_results(
+                                &viewer,
+                                &DavResource::AddressListCard(card),
+                                &requested,
+                            );
+                            response
+                                .add_properties(&address_list::href(home, &card.name), &results);
+                            check_response_size(&response)?;
+                        }
+                        Ok(response)
+                    };
+                    response = self.compute(false, all).await?;
+                }
+            }
+            DavPath::Collection(home, slug) => {
+                let view = self.find_collection(&viewer, *home, slug).await?;
+                add(&path, &DavResource::Folder(&view));
+                if with_members {
+                    let requested = RequestedProperties::new(requested);
+                    let builder = ResponseBuilder {
+                        response,
+                        ..self.response_builder(&viewer, &view, requested, false)
+                    };
+                    let add = |context: &Self, builder: &mut ResponseBuilder, object: Object| {
+                        builder.add_object(context, &object, None)
+                    };
+                    response = self
+                        .fold_objects(&view, (ObjectSelector::All, false), builder, add)
+                        .await?
+                        .response;
+                }
+            }
+            DavPath::Object(home, slug, name) if is_address_list(*home, slug) => {
+                let card = self.address_list_card(&viewer, name)?;
+                add(&path, &DavResource::AddressListCard(&card));
+            }
+            DavPath::Object(home, slug, name) => {
+                let view = self.find_collection(&viewer, *home, slug).await?;
+                let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
+                add(&path, &DavResource::Object(&view, &object));
+            }
+        }
+        Ok(multistatus(response.finish()))
+    }
+
+    async fn list_home(
+        self: &Arc<Self>,
+        viewer: &Viewer,
+        home: Home,
+        add: &mut impl FnMut(&DavPath, &DavResource<'_>),
+    ) -> Result<(), DavError> {
+        for view in self.list_collections(viewer, home.kind).await? {
+            add(&DavPath::Collection(home, view.slug.clone()), &DavResource::Folder(&view));
+        }
+        match home.kind {
+            HomeKind::Calendars => {
+                add(&DavPath::Inbox(home.owner), &DavResource::Inbox);
+                add(&DavPath::Outbox(home.owner), &DavResource::Outbox);
+            }
+            HomeKind::AddressBooks => {
+                let book = self.address_list(&viewer.account).await?;
+                let path = DavPath::Collection(home, address_list::SLUG.to_owned());
+                add(&path, &DavResource::AddressList(&book.token));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn address_list_card(
+        &self,
+        viewer: &Viewer,
+        name: &str,
+    ) -> Result<DirectoryCard, DavError> {
+        let id = name.strip_suffix(".vcf").and_then(|id| id.parse().ok());
+        let found = id.and_then(|id| self.directory_card(&viewer.account, AccountId(id)));
+        found.filter(|card| card.name == name).ok_or(DavError::Status(404))
+    }
+}
+
+/// Returns whether a collection is the global address list.
+pub(super) fn is_address_list(home: Home, slug: &str) -> bool {
+    home.kind == HomeKind::AddressBooks && slug == address_list::SLUG
+}

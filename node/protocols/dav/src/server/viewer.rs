@@ -1,0 +1,40 @@
+//! The authenticated user of a request.
+
+use std::sync::Arc;
+
+use posthouse_auth::Identity;
+use posthouse_directory::Account;
+use posthouse_store::MailboxId;
+use uuid::Uuid;
+
+use crate::codec::{DavPath, Home, HomeKind};
+
+/// The user who makes the request.
+#[derive(Clone)]
+pub(super) struct Viewer {
+    pub(super) account: Arc<Account>,
+    /// The mailbox's used bytes and limit. They are loaded only if a quota property is requested.
+    pub(super) quota: Option<(u64, Option<u64>)>,
+}
+
+impl Viewer {
+    pub(super) fn new(identity: &Identity) -> Self {
+        Self { account: identity.account.clone(), quota: None }
+    }
+
+    pub(super) fn id(&self) -> Uuid {
+        self.account.id.0
+    }
+
+    pub(super) fn mailbox(&self) -> MailboxId {
+        MailboxId(self.id())
+    }
+
+    pub(super) fn home(&self, kind: HomeKind) -> Home {
+        Home { kind, owner: self.id() }
+    }
+
+    pub(super) fn principal(&self) -> String {
+        DavPath::Principal(self.id()).to_string()
+    }
+}

@@ -1,0 +1,117 @@
+//! The data that the web UI needs before it renders. It is embedded in each page to save a request.
+
+use std::sync::Arc;
+
+use axum::{
+    Extension, Json,
+    extract::State,
+    http::{HeaderMap, Uri},
+};
+use posthouse_auth::DeviceKind;
+use posthouse_directory::{Appearance, DocumentSpace, key};
+use serde::Serialize;
+use serde_json::{Value, json};
+use utoipa::ToSchema;
+
+use super::{logos, negotiate, session};
+use crate::{Caller, HttpContext, Peer, headers};
+
+/// The initial data of the web UI.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Start)]
+pub(crate) struct BootstrapData {
+    /// The server version; empty for unauthenticated clients.
+    release: String,
+    /// The appearance and permissions of the user's domain, or else of the host name.
+    /// Unauthenticated clients get only what the sign-in page shows.
+    appearance: Value,
+    /// The signed-in caller.
+    session: Option<session::WhoAmI>,
+    /// The user's webmail preferences.
+    preferences: Value,
+    /// Whether single sign-on is available to this client.
+    tickets: bool,
+}
+
+impl BootstrapData {
+    pub(crate) fn new(
+        context: &HttpContext,
+        caller: Option<&Caller>,
+        peer: &Peer,
+        host: Option<&str>,
+    ) -> Self {
+        let directory = &context.directory;
+        let user = caller.and_then(|caller| Some((caller.account.as_deref()?, caller.computer)));
+        let domain_of_host = || {
+            let host = host?.trim_end_matches('.').to_ascii_lowercase();
+            directory.find_appearance(&host, |one| one.hosts.contains(&host))?
+        };
+        let appearance = match user.map(|(account, _)| account.domain).or_else(domain_of_host) {
+            Some(domain) => directory.appearance(domain),
+            None => directory.configured_appearance(None),
+        };
+        let stored = user.and_then(|(one, _)| {
+            directory.document(DocumentSpace::Preferences, one.id.0.as_bytes())
+        });
+        Self {
+            release: caller.map(|_| context.version.clone()).unwrap_or_default(),
+            appearance: appearance_json(context, &appearance, user.map(|(_, computer)| computer)),
+            session: caller.map(|caller| session::view(context, caller)),
+            preferences: stored
+                .and_then(|text| serde_json::from_str(&text).ok())
+                .unwrap_or_default(),
+            tickets: negotiate::is_offered(context, peer),
+        }
+    }
+}
+
+/// Serialises the appearance settings, omitting unset values. `computer` is `None` for an
+/// unauthenticated client.
+fn appearance_json(
+    context: &HttpContext,
+    appearance: &Appearance,
+    computer: Option<DeviceKind>,
+) -> Value {
+    let mut fields = vec![
+        ("name", json!(appearance.name)),
+        ("colour", json!(appearance.colour)),
+        ("logo", json!(appearance.logo.as_deref().map(logos::url))),
+        ("links", json!(appearance.links)),
+        ("notice", json!(appearance.notice)),
+        ("language", json!(appearance.language)),
+    ];
+    if let Some(computer) = computer {
+        let remote_images = context.directory.flag(key::WEB_REMOTE_IMAGES);
+        let allow = json!({
+            "rules": appearance.allow.rules(),
+            "forwardOutside": appearance.allow.forward_outside(),
+            "remotePictures": appearance.allow.remote_pictures() && remote_images,
+            "offline": appearance.allow.offline() && computer != DeviceKind::Public,
+        });
+        fields.extend([
+            ("allow", allow),
+            ("conversations", json!(appearance.conversations)),
+            ("maxAttachmentBytes", json!(appearance.max_attachment_bytes)),
+            ("signature", json!(appearance.signature)),
+        ]);
+    }
+    fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
+}
+
+/// Returns the initial data of the web UI. The UI requests it after signing in, and when it was
+/// opened by a link on another site, because such a request carries no cookie.
+#[utoipa::path(get, path = "/start", tag = "session", responses((status = 200, body = BootstrapData)))]
+pub(crate) async fn start(
+    State(context): State<Arc<HttpContext>>,
+    caller: Option<Extension<Caller>>,
+    peer: Peer,
+    uri: Uri,
+    request_headers: HeaderMap,
+) -> Json<BootstrapData> {
+    Json(BootstrapData::new(
+        &context,
+        caller.as_deref(),
+        &peer,
+        headers::host(&uri, &request_headers).as_deref(),
+    ))
+}

@@ -1,0 +1,47 @@
+//! The CalDAV and CardDAV URLs of calendars and address books.
+
+use posthouse_directory::AccountId;
+use posthouse_store::{FolderId, FolderUse};
+
+/// Returns the URL of a folder in the home collection of `viewer`.
+pub(super) fn dav_url(host: &str, purpose: FolderUse, viewer: AccountId, slug: &str) -> String {
+    let service = if purpose == FolderUse::Contacts { "card" } else { "cal" };
+    format!("https://{host}/dav/{service}/{}/{}/", viewer.0, percent_encode(slug))
+}
+
+/// Returns the last path segment of a folder that another account has shared.
+pub(super) fn shared_slug(folder: FolderId) -> String {
+    format!("shared-{}", folder.0)
+}
+
+/// Percent-encodes every byte except the unreserved characters, which no client rewrites.
+fn percent_encode(part: &str) -> String {
+    let encode = |byte: u8| match byte {
+        b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
+            char::from(byte).to_string()
+        }
+        _ => format!("%{byte:02X}"),
+    };
+    part.bytes().map(encode).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn urls_match_those_advertised_to_clients() {
+        let viewer = AccountId(Uuid::from_u128(0xab));
+        let id = "00000000-0000-0000-0000-0000000000ab";
+        for (purpose, slug, expected) in [
+            (FolderUse::Calendar, "calendar".to_owned(), format!("cal/{id}/calendar/")),
+            (FolderUse::Notes, "a b/ü".to_owned(), format!("cal/{id}/a%20b%2F%C3%BC/")),
+            (FolderUse::Contacts, shared_slug(FolderId(7)), format!("card/{id}/shared-7/")),
+        ] {
+            let found = dav_url("mail.example.test", purpose, viewer, &slug);
+            assert_eq!(found, format!("https://mail.example.test/dav/{expected}"));
+        }
+    }
+}

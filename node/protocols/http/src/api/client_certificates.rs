@@ -1,0 +1,303 @@
+//! Client certificates (SASL EXTERNAL) and the CAs that are trusted to issue them.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_auth::{CredentialId, RegisteredCertificate, Registrar, TrustedCa};
+use posthouse_directory::{AccountId, key};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use super::{
+    accounts,
+    credentials::{self, ReauthenticationInput},
+};
+use crate::{
+    Caller, HttpContext, Input, Peer, Problem,
+    problem::{Params, PathParams},
+};
+
+/// A client certificate with which a user signs in.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct CertificateView {
+    /// The ID of the registration.
+    id: Uuid,
+    /// The label.
+    label: String,
+    /// The certificate's subject.
+    subject: String,
+    /// The SHA-256 fingerprint.
+    fingerprint: String,
+    /// When the certificate was registered, in milliseconds since the Unix epoch.
+    registered: u64,
+    /// When the certificate expires; null if an older version of the server registered it.
+    ends: Option<u64>,
+}
+
+impl CertificateView {
+    fn from_registration((id, stored): (CredentialId, RegisteredCertificate)) -> Self {
+        let fingerprint = stored.fingerprint();
+        let RegisteredCertificate { label, subject, registered, ends, .. } = stored;
+        Self { id: id.0, label, subject, fingerprint, registered, ends }
+    }
+}
+
+/// A certificate to register.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct CertificateInput {
+    /// The certificate in PEM format.
+    certificate: String,
+    /// A label for the certificate.
+    #[serde(default)]
+    label: String,
+}
+
+/// Identifies a certificate.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct CertificateParams {
+    /// The ID of the registration.
+    certificate: Uuid,
+}
+
+/// Lists the certificates that are registered for a user.
+#[utoipa::path(get, path = "/users/{id}/certificates", tag = "sign-on", params(("id" = Uuid, Path)),
+    responses((status = 200, body = [CertificateView])))]
+pub(crate) async fn list_certificates(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<Vec<CertificateView>>, Problem> {
+    let account = accounts::find(&context, &caller, "user", id)?;
+    let registered = context.auth.certificates(account.id);
+    Ok(Json(registered.into_iter().map(CertificateView::from_registration).collect()))
+}
+
+/// Registers a client certificate. Anyone who has its private key can then sign in as the user.
+#[utoipa::path(post, path = "/users/{id}/certificates", tag = "sign-on", params(("id" = Uuid, Path)),
+    request_body = CertificateInput, responses((status = 204, description = "Registered")))]
+pub(crate) async fn register_certificate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<CertificateInput>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    let pem = input.certificate.as_bytes();
+    let auth = &context.auth;
+    let (actor, by) = (caller.actor.clone(), Registrar::Administrator);
+    auth.register_certificate(actor, account.id, pem, &input.label, by).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Removes a user's client certificate and ends the sessions that were started with it.
+#[utoipa::path(delete, path = "/users/{id}/certificates", tag = "sign-on",
+    params(("id" = Uuid, Path), CertificateParams), responses((status = 204, description = "Taken back")))]
+pub(crate) async fn remove_certificate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(params): Params<CertificateParams>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    remove(&context, &caller, account.id, &params).await
+}
+
+async fn remove(
+    context: &HttpContext,
+    caller: &Caller,
+    account: AccountId,
+    params: &CertificateParams,
+) -> Result<StatusCode, Problem> {
+    let certificate = CredentialId(params.certificate);
+    if context.auth.remove_certificate(caller.actor.clone(), account, certificate).await? {
+        Ok(StatusCode::NO_CONTENT)
+    } else {
+        Err(Problem::not_found("certificate"))
+    }
+}
+
+/// The caller's certificates.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct OwnCertificates {
+    /// Whether mail clients are asked for a certificate. If not, users cannot sign in with one.
+    asked: bool,
+    /// The registered certificates.
+    certificates: Vec<CertificateView>,
+}
+
+/// A certificate to register for the caller.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct OwnCertificateInput {
+    /// The certificate in PEM format.
+    certificate: String,
+    /// A label for the certificate.
+    #[serde(default)]
+    label: String,
+    /// Password of the account.
+    #[schema(format = Password)]
+    password: String,
+    /// Code of the second factor, or a recovery code.
+    #[serde(default)]
+    code: String,
+}
+
+fn is_requested(context: &HttpContext) -> bool {
+    context.directory.setting(key::CLIENT_CERTIFICATES).as_deref() == Some("true")
+}
+
+/// Lists the caller's client certificates.
+#[utoipa::path(get, path = "/session/certificates", tag = "sign-on",
+    responses((status = 200, body = OwnCertificates)))]
+pub(crate) async fn own_certificates(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<OwnCertificates>, Problem> {
+    let registered = context.auth.certificates(credentials::caller_account(&caller)?.id);
+    let certificates = registered.into_iter().map(CertificateView::from_registration).collect();
+    Ok(Json(OwnCertificates { asked: is_requested(&context), certificates }))
+}
+
+/// Registers a client certificate that names the caller. The password and any second-factor code
+/// are required, so that an unattended browser is not sufficient.
+#[utoipa::path(post, path = "/session/certificates", tag = "sign-on",
+    request_body = OwnCertificateInput, responses((status = 204, description = "Registered")))]
+pub(crate) async fn register_own_certificate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    Input(input): Input<OwnCertificateInput>,
+) -> Result<StatusCode, Problem> {
+    let OwnCertificateInput { certificate, label, password, code } = input;
+    let account = credentials::reauthenticate(
+        &context,
+        &caller,
+        &peer,
+        &ReauthenticationInput { password, code },
+    )
+    .await?;
+    let (auth, pem) = (&context.auth, certificate.as_bytes());
+    let (actor, by) = (caller.actor.clone(), Registrar::Owner);
+    auth.register_certificate(actor, account.id, pem, &label, by).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Removes one of the caller's client certificates and ends the sessions that were started with it.
+#[utoipa::path(delete, path = "/session/certificates", tag = "sign-on", params(CertificateParams),
+    responses((status = 204, description = "Taken back")))]
+pub(crate) async fn remove_own_certificate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(params): Params<CertificateParams>,
+) -> Result<StatusCode, Problem> {
+    let account = credentials::caller_account(&caller)?;
+    remove(&context, &caller, account.id, &params).await
+}
+
+/// The trusted CAs and the registered client certificates.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ClientCertificates {
+    /// Whether mail clients are asked for a certificate (setting `auth.certificates.ask`).
+    asked: bool,
+    /// The CAs whose certificates are trusted to identify users.
+    authorities: Vec<TrustedAuthorityView>,
+    /// Up to 200 registered certificates, earliest expiry first.
+    registered: Vec<UserCertificate>,
+    /// The total number of registered certificates.
+    total: usize,
+}
+
+/// A CA that is trusted to issue client certificates.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct TrustedAuthorityView {
+    /// The CA's subject.
+    subject: String,
+    /// The SHA-256 fingerprint.
+    fingerprint: String,
+    /// When the CA certificate expires, in milliseconds since the Unix epoch.
+    ends: u64,
+}
+
+/// A client certificate and its user.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct UserCertificate {
+    /// The user ID.
+    user: Uuid,
+    /// The user's address or name.
+    user_name: String,
+    /// The certificate.
+    certificate: CertificateView,
+}
+
+/// The CAs to trust.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct AuthorityInput {
+    /// One or more certificates in PEM format.
+    certificate: String,
+}
+
+/// Identifies a CA.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct CaParams {
+    /// The SHA-256 fingerprint, as shown in the list.
+    fingerprint: String,
+}
+
+/// The maximum number of registered certificates in a response.
+const MAX_LISTED: usize = 200;
+
+/// Lists the trusted CAs and the client certificates registered for users.
+#[utoipa::path(get, path = "/client-certificates", tag = "sign-on",
+    responses((status = 200, body = ClientCertificates)))]
+pub(crate) async fn client_certificates(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<ClientCertificates> {
+    let authority = |one: TrustedCa| {
+        let TrustedCa { subject, fingerprint, not_after } = one;
+        TrustedAuthorityView { subject, fingerprint, ends: not_after }
+    };
+    let mut all = context.auth.all_certificates();
+    let total = all.len();
+    all.sort_by_key(|(_, stored)| stored.ends.unwrap_or(u64::MAX));
+    let view = |((account, id), stored)| {
+        let found = context.directory.account(account)?;
+        let user_name = context.directory.address_of(&found).unwrap_or_else(|| found.name.clone());
+        let certificate = CertificateView::from_registration((id, stored));
+        Some(UserCertificate { user: account.0, user_name, certificate })
+    };
+    Json(ClientCertificates {
+        asked: is_requested(&context),
+        authorities: context.auth.trusted_cas().into_iter().map(authority).collect(),
+        registered: all.into_iter().take(MAX_LISTED).filter_map(view).collect(),
+        total,
+    })
+}
+
+/// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
+#[utoipa::path(post, path = "/client-certificates/authorities", tag = "sign-on",
+    request_body = AuthorityInput, responses((status = 204, description = "Believed")))]
+pub(crate) async fn trust_authority(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<AuthorityInput>,
+) -> Result<StatusCode, Problem> {
+    context.auth.trust_cas(caller.actor, &input.certificate).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Stops trusting a CA.
+#[utoipa::path(delete, path = "/client-certificates/authorities", tag = "sign-on", params(CaParams),
+    responses((status = 204, description = "Not believed")))]
+pub(crate) async fn distrust_authority(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(params): Params<CaParams>,
+) -> Result<StatusCode, Problem> {
+    match context.auth.distrust_ca(caller.actor, &params.fingerprint).await? {
+        true => Ok(StatusCode::NO_CONTENT),
+        false => Err(Problem::not_found("authority")),
+    }
+}

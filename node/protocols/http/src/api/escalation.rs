@@ -1,0 +1,124 @@
+//! Guards against privilege escalation by domain administrators. They must not use the accounts
+//! that they manage to receive the mail of higher administrators, or to grant rights in other
+//! domains.
+
+use std::collections::HashSet;
+
+use posthouse_directory::{Account, AccountId, AccountKind, DomainId, MailLimits, Rights, SendAs};
+
+use super::accounts::{ancestor_groups, effective_rights};
+use crate::{Caller, HttpContext, Problem};
+
+/// Rejects a name or address at which a higher administrator receives mail. Aliases take precedence
+/// over users, and a group receives mail alongside a user with the same address.
+pub(super) fn check_no_mail_interception(
+    context: &HttpContext,
+    caller: &Caller,
+    account: &Account,
+) -> Result<(), Problem> {
+    if caller.domain_scope().is_none() {
+        return Ok(());
+    }
+    let domains = context.directory.domains();
+    let own = domains.iter().find(|domain| domain.id == account.domain);
+    let host = own.map_or("", |domain| domain.name.as_str());
+    let name = matches!(account.kind, AccountKind::User(_) | AccountKind::Alias(_))
+        .then_some(&account.name);
+    for address in account.addresses.iter().chain(name) {
+        let address = match address.contains('@') {
+            true => address.clone(),
+            false => format!("{address}@{host}"),
+        };
+        for owner in context.directory.accounts_by_address(&address) {
+            let rights = || effective_rights(context, &owner);
+            if owner.id != account.id && caller.check_can_modify(&owner, rights()).is_err() {
+                let text = format!("{address} is the address of an administrator above you");
+                return Err(Problem::forbidden(&text));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a group change that would give rights or limits to an account of another domain, either
+/// from the group itself or from a group that contains it.
+pub(super) fn check_no_cross_domain_grant(
+    context: &HttpContext,
+    caller: &Caller,
+    before: Option<&Account>,
+    after: &Account,
+) -> Result<(), Problem> {
+    let Some(own) = caller.domain_scope() else { return Ok(()) };
+    let (ancestors, _) = ancestor_groups(context, after.id);
+    let ancestor_confers = ancestors
+        .into_iter()
+        .filter(|group| *group != after.id)
+        .filter_map(|group| context.directory.account(group))
+        .any(|group| confers_privileges(context, &group));
+    let affected = |group: &Account| match ancestor_confers || confers_privileges(context, group) {
+        true => cross_domain_members(context, own, group),
+        false => HashSet::new(),
+    };
+    let affected_before = before.map(affected).unwrap_or_default();
+    match affected(after).is_subset(&affected_before) {
+        true => Ok(()),
+        false => Err(cross_domain_members_error()),
+    }
+}
+
+/// Fails if the group has members in another domain. It guards changes to what the group confers on
+/// its members.
+pub(super) fn check_no_cross_domain_members(
+    context: &HttpContext,
+    caller: &Caller,
+    group: &Account,
+) -> Result<(), Problem> {
+    let Some(own) = caller.domain_scope() else { return Ok(()) };
+    match cross_domain_members(context, own, group).is_empty() {
+        true => Ok(()),
+        false => Err(cross_domain_members_error()),
+    }
+}
+
+fn cross_domain_members_error() -> Problem {
+    Problem::forbidden(
+        "members of another domain are in this group: administrators of one domain cannot give them rights or limits",
+    )
+}
+
+/// Returns whether the group confers rights, mail limits or send-as permission on its members.
+fn confers_privileges(context: &HttpContext, group: &Account) -> bool {
+    let rights = match &group.kind {
+        AccountKind::Group(info) => info.rights,
+        _ => Rights::None,
+    };
+    rights > Rights::None
+        || context.directory.own_mail_limits(group.id) != MailLimits::default()
+        || context.directory.send_as(group.id) != SendAs::default()
+}
+
+/// Returns the direct and nested members that belong to other domains.
+fn cross_domain_members(
+    context: &HttpContext,
+    own: DomainId,
+    group: &Account,
+) -> HashSet<AccountId> {
+    let (mut seen, mut foreign) = (HashSet::new(), HashSet::new());
+    let mut pending = match &group.kind {
+        AccountKind::Group(info) => info.members.clone(),
+        _ => Vec::new(),
+    };
+    while let Some(id) = pending.pop() {
+        if !seen.insert(id) {
+            continue;
+        }
+        if let Some(entry) = context.directory.entry(id) {
+            let member = entry.view();
+            if member.domain != own {
+                foreign.insert(id);
+            }
+            pending.extend(member.members());
+        }
+    }
+    foreign
+}

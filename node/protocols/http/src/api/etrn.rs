@@ -1,0 +1,179 @@
+//! ETRN polling of servers that queue mail for local domains.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{EtrnServer, name};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::relay::{RelayInput, RelayView, apply_audited};
+use crate::{Caller, HttpContext, Input, Problem, RelayTest, problem::PathParams, validate};
+
+/// A server that is polled with ETRN, and its schedule.
+#[derive(Serialize, ToSchema)]
+#[schema(as = PickupView)]
+pub(crate) struct EtrnServerView {
+    /// The ID of the entry.
+    id: Uuid,
+    /// The server.
+    server: RelayView,
+    /// The domains whose queued mail is requested.
+    domains: Vec<String>,
+    /// The polling interval in minutes.
+    every: u32,
+    /// The name of the time range in which the server is polled; empty for always.
+    during: String,
+    /// A description for administrators.
+    description: String,
+    /// Whether polling is disabled.
+    disabled: bool,
+}
+
+/// A server to poll with ETRN.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = PickupInput)]
+pub(crate) struct EtrnServerInput {
+    /// The server.
+    server: RelayInput,
+    /// The domains whose queued mail is requested.
+    domains: Vec<String>,
+    /// The polling interval in minutes.
+    #[serde(default = "often")]
+    every: u32,
+    /// The name of the time range in which the server is polled; empty for always.
+    #[serde(default)]
+    during: String,
+    /// A description for administrators.
+    #[serde(default)]
+    description: String,
+    /// Whether polling is disabled.
+    #[serde(default)]
+    disabled: bool,
+}
+
+fn often() -> u32 {
+    15
+}
+
+fn view((id, etrn): (Uuid, EtrnServer)) -> EtrnServerView {
+    let EtrnServer { server, domains, interval_minutes, during, description, disabled } = etrn;
+    EtrnServerView {
+        id,
+        server: server.into(),
+        domains,
+        every: interval_minutes,
+        during,
+        description,
+        disabled,
+    }
+}
+
+impl EtrnServerInput {
+    fn validate(
+        self,
+        context: &HttpContext,
+        before: Option<EtrnServer>,
+    ) -> Result<EtrnServer, Problem> {
+        let server = self.server.relay(context, before.map(|before| before.server))?;
+        let server = server.ok_or_else(|| Problem::invalid("host", "which server is asked?"))?;
+        let mut domains = Vec::new();
+        for text in self.domains.iter().map(|text| text.trim()).filter(|text| !text.is_empty()) {
+            domains.push(name::domain(text).ok_or_else(|| {
+                Problem::invalid("domains", format!("{text:?} is no domain such as example.com"))
+            })?);
+        }
+        if !(1..=EtrnServer::MAX_DOMAINS).contains(&domains.len()) {
+            let text = format!(
+                "name the domains whose mail waits there, {} at most",
+                EtrnServer::MAX_DOMAINS
+            );
+            return Err(Problem::invalid("domains", text));
+        }
+        if !(1..=24 * 60).contains(&self.every) {
+            return Err(Problem::invalid("every", "between 1 and 1440 minutes"));
+        }
+        let during = self.during.trim().to_lowercase();
+        if !during.is_empty() && context.directory.time_range(&during).is_none() {
+            return Err(Problem::invalid("during", format!("there are no times called {during}"))
+                .remedy("Give them a name on the page Networks and times first.".to_owned()));
+        }
+        let description = validate::line("description", &self.description)?;
+        let (interval_minutes, disabled) = (self.every, self.disabled);
+        Ok(EtrnServer { server, domains, interval_minutes, during, description, disabled })
+    }
+}
+
+async fn put(
+    context: &HttpContext,
+    caller: Caller,
+    id: Uuid,
+    input: EtrnServerInput,
+) -> Result<Json<EtrnServerView>, Problem> {
+    let etrn = input.validate(context, context.directory.etrn_server(id))?;
+    let text = format!("mail of {} waits at {}", etrn.domains.join(", "), etrn.server.host);
+    apply_audited(context, caller, EtrnServer::set(id, Some(&etrn)), text).await?;
+    Ok(Json(view((id, etrn))))
+}
+
+fn find(context: &HttpContext, id: Uuid) -> Result<EtrnServer, Problem> {
+    context.directory.etrn_server(id).ok_or_else(|| Problem::not_found("server where mail waits"))
+}
+
+/// Lists the servers that are polled with ETRN.
+#[utoipa::path(get, path = "/pickups", operation_id = "list_pickups", tag = "mail", responses((status = 200, body = [EtrnServerView])))]
+pub(crate) async fn list_etrn_servers(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<EtrnServerView>> {
+    Json(context.directory.etrn_servers().into_iter().map(view).collect())
+}
+
+/// Adds a server to poll regularly with ETRN.
+#[utoipa::path(post, path = "/pickups", operation_id = "create_pickup", tag = "mail", request_body = EtrnServerInput,
+    responses((status = 201, body = EtrnServerView)))]
+pub(crate) async fn create_etrn_server(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<EtrnServerInput>,
+) -> Result<(StatusCode, Json<EtrnServerView>), Problem> {
+    let id = posthouse_directory::new_id();
+    Ok((StatusCode::CREATED, put(&context, caller, id, input).await?))
+}
+
+/// Updates an ETRN server and its schedule.
+#[utoipa::path(put, path = "/pickups/{id}", operation_id = "update_pickup", tag = "mail", params(("id" = Uuid, Path)),
+    request_body = EtrnServerInput, responses((status = 200, body = EtrnServerView)))]
+pub(crate) async fn update_etrn_server(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<EtrnServerInput>,
+) -> Result<Json<EtrnServerView>, Problem> {
+    find(&context, id)?;
+    put(&context, caller, id, input).await
+}
+
+/// Removes an ETRN server.
+#[utoipa::path(delete, path = "/pickups/{id}", operation_id = "remove_pickup", tag = "mail", params(("id" = Uuid, Path)),
+    responses((status = 204)))]
+pub(crate) async fn remove_etrn_server(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<StatusCode, Problem> {
+    let text = format!("{} is not asked for mail any more", find(&context, id)?.server.host);
+    apply_audited(&context, caller, EtrnServer::set(id, None), text).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Polls an ETRN server now and returns the SMTP transcript.
+#[utoipa::path(post, path = "/pickups/{id}/ask", operation_id = "ask_pickup", tag = "mail", params(("id" = Uuid, Path)),
+    responses((status = 200, body = RelayTest)))]
+pub(crate) async fn poll_etrn_server(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<RelayTest>, Problem> {
+    Ok(Json(context.mail.poll_etrn(find(&context, id)?).await))
+}

@@ -1,0 +1,126 @@
+//! Parses files other than user tables: the configuration or output of other servers, and tables of
+//! groups or aliases.
+
+use posthouse_import::accounts::{self, ImportedAccounts, ImportedList};
+use serde_json::Value;
+
+use super::{
+    columns::{Column, normalise_title},
+    csv, lists,
+    table::{ImportTable, MAX_HEADER_SEARCH_ROWS, UserRow, addresses},
+};
+
+const GROUP_ADDRESS: &[&str] =
+    &["groupemail", "groupprimaryemail", "groupaddress", "primarysmtpaddress", "email", "mail"];
+const GROUP_NAME: &[&str] = &["groupname", "group", "displayname", "name"];
+const MEMBERS: &[&str] = &["members", "memberemail", "memberaddress", "mitglieder"];
+const ALIAS: &[&str] = &["alias", "address", "source"];
+const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
+
+/// Parses a file in one of these formats. Returns `None` for any other file.
+pub(super) fn read(text: &str) -> Option<Result<ImportTable, String>> {
+    let parsed = if has_titles(text) { None } else { accounts::parse(text) };
+    Some(parsed.or_else(|| parse_list_table(text))?.map(table))
+}
+
+/// Returns whether one of the first lines is a header row. A heading above that row can make a
+/// table look like XML or an aliases file.
+fn has_titles(text: &str) -> bool {
+    let (text, named) = csv::normalise(text);
+    let is_titles = |record: &csv::Record| {
+        let known = record.fields.iter().filter(|cell| Column::from_title(cell) != Column::Unknown);
+        known.count() > 1 && !record.fields.iter().any(|cell| cell.contains([':', '@', '<']))
+    };
+    named.into_iter().chain(csv::SEPARATORS).any(|separator| {
+        csv::parse(&text, separator, MAX_HEADER_SEARCH_ROWS)
+            .is_ok_and(|first| first.iter().any(is_titles))
+    })
+}
+
+/// Converts parsed accounts to a table. Rows are numbered in the order in which they must be
+/// created.
+fn table(people: ImportedAccounts) -> ImportTable {
+    let mut notes = people.warnings;
+    let user = |(line, user): (usize, accounts::ImportedUser)| {
+        if user.is_disabled {
+            notes.push(format!("{} is disabled there, and gets no password here.", user.name));
+        }
+        UserRow {
+            line,
+            password: user.password.filter(|_| !user.is_disabled),
+            is_disabled: user.is_disabled,
+            name: user.name,
+            display_name: user.display_name,
+            description: user.description,
+            addresses: user.addresses,
+            person: user
+                .attributes
+                .into_iter()
+                .map(|(field, text)| (field.to_owned(), Value::String(text)))
+                .collect(),
+            ..UserRow::default()
+        }
+    };
+    let users: Vec<_> = (1..).zip(people.users).map(user).collect();
+    let lists = (users.len() + 1..).zip(lists::sort_by_dependency(people.lists)).collect();
+    ImportTable { users, lists, notes, ..ImportTable::default() }
+}
+
+/// Parses a table with a column of group members or alias targets. A list occupies one row, or one
+/// row per member.
+fn parse_list_table(text: &str) -> Option<Result<ImportedAccounts, String>> {
+    let (text, named) = csv::normalise(text);
+    named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
+        // Comments such as PowerShell's `#TYPE` line can precede the header row.
+        let first = csv::parse(&text, separator, MAX_HEADER_SEARCH_ROWS).ok()?;
+        let is_title = |cell: &String| {
+            let known = [MEMBERS, TARGETS].concat().contains(&normalise_title(cell).as_str());
+            known || Column::from_title(cell) != Column::Unknown
+        };
+        let head = first.iter().position(|record| record.fields.iter().any(is_title))?;
+        let is_of_users = |cell: &String| {
+            let of_people = |field| ["given_name", "surname"].contains(&field);
+            let column = Column::from_title(cell);
+            matches!(column, Column::Password | Column::AlternateLogin) || of_people(column.field())
+        };
+        if first[head].fields.iter().any(is_of_users) {
+            return None;
+        }
+        let titles: Vec<_> =
+            first[head].fields.iter().map(|title| normalise_title(title)).collect();
+        let column = |known: &[&str]| {
+            known.iter().find_map(|one| titles.iter().position(|title| title == one))
+        };
+        let (is_group, members, address, name) = match (column(MEMBERS), column(TARGETS)) {
+            (Some(members), _) => (true, members, column(GROUP_ADDRESS), column(GROUP_NAME)),
+            (None, Some(targets)) => (false, targets, None, column(ALIAS)),
+            (None, None) => return None,
+        };
+        address.or(name)?;
+        let (extra_addresses, description) =
+            (column(&["emailaddresses", "proxyaddresses"]), column(&["description"]));
+        let list = |record: &csv::Record| {
+            let cell = |at: Option<usize>| {
+                at.and_then(|at| record.fields.get(at)).map_or("", String::as_str)
+            };
+            let mut all =
+                addresses(&format!("{},{}", cell(address), cell(extra_addresses)).to_lowercase());
+            let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
+            all.sort();
+            all.dedup();
+            ImportedList {
+                is_group,
+                name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
+                display_name: if is_group { cell(name).to_owned() } else { String::new() },
+                description: cell(description).to_owned(),
+                addresses: all,
+                members: addresses(&cell(Some(members)).to_lowercase()),
+            }
+        };
+        let records = csv::parse(&text, separator, usize::MAX);
+        Some(records.map(|all| ImportedAccounts {
+            lists: accounts::merge_lists(all.iter().skip(head + 1).map(list).collect()),
+            ..ImportedAccounts::default()
+        }))
+    })
+}

@@ -1,0 +1,115 @@
+//! Failed logins with their diagnoses. Each node records its own, and this module merges them.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use axum::{Json, extract::State};
+use posthouse_auth::{Authenticator, FailureRecord};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::{HttpContext, Problem, problem::Params, validate};
+
+/// The failures to list.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Filter {
+    /// Matches only this login name or principal.
+    name: Option<String>,
+    /// The maximum number of failures, up to 500.
+    #[serde(default = "Filter::default_limit")]
+    limit: usize,
+}
+
+impl Filter {
+    const MAX: usize = 500;
+
+    const fn default_limit() -> usize {
+        100
+    }
+}
+
+/// A failed sign-in, as reported between nodes and to administrators.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FailureView {
+    /// The host name of the node on which the sign-in failed.
+    node: String,
+    /// The time of the failure, in milliseconds since the Unix epoch.
+    at: u64,
+    /// The service.
+    service: String,
+    /// The client's IP address.
+    address: String,
+    /// The authentication mechanism.
+    mechanism: String,
+    /// Name or principal that was tried.
+    name: String,
+    /// The reason for the failure.
+    reason: String,
+    /// The cause codes as listed in the guide, such as `wrong-password`.
+    codes: Vec<String>,
+    /// The diagnostic findings, one sentence each.
+    findings: Vec<String>,
+    /// The suggested remedies, one sentence each.
+    remedies: Vec<String>,
+}
+
+impl FailureView {
+    /// Returns the newest failures recorded on the node `host`, optionally only those of `name`.
+    /// `limit` is capped.
+    pub fn newest(auth: &Authenticator, host: &str, name: Option<&str>, limit: usize) -> Vec<Self> {
+        let records = auth.failures(name, limit.min(Filter::MAX)).into_iter();
+        records.map(|record| Self::from_record(record, host)).collect()
+    }
+
+    fn from_record(record: FailureRecord, host: &str) -> Self {
+        Self {
+            node: host.to_owned(),
+            at: record.at.0,
+            service: record.service,
+            address: record.address.to_string(),
+            mechanism: record.mechanism,
+            name: record.name,
+            reason: record.reason.to_string(),
+            codes: record.codes,
+            findings: record.findings,
+            remedies: record.remedies,
+        }
+    }
+}
+
+/// The failed sign-ins of all nodes.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct FailureList {
+    /// The failures, newest first.
+    pub items: Vec<FailureView>,
+    /// The host names of nodes that did not report their failures, because they are unreachable or
+    /// run an older version.
+    pub silent: Vec<String>,
+}
+
+/// Returns up to `limit` failures, newest first, from this node and all others that respond
+/// promptly.
+pub(crate) async fn from_all_nodes(
+    context: &HttpContext,
+    name: Option<&str>,
+    limit: usize,
+) -> FailureList {
+    let mut all = context.cluster.failures(name.map(str::to_owned), limit).await;
+    all.items.extend(FailureView::newest(&context.auth, &context.host, name, limit));
+    all.items.sort_by_key(|failure| Reverse(failure.at));
+    all.items.truncate(limit);
+    all
+}
+
+/// Lists the newest failed sign-ins of all nodes, with causes and remedies.
+#[utoipa::path(get, path = "/failures", tag = "kerberos", params(Filter),
+    responses((status = 200, body = FailureList)))]
+pub(crate) async fn list_failures(
+    State(context): State<Arc<HttpContext>>,
+    Params(filter): Params<Filter>,
+) -> Result<Json<FailureList>, Problem> {
+    let name = filter.name.map(|name| validate::line("name", &name)).transpose()?;
+    let name = name.as_deref().filter(|name| !name.is_empty());
+    let limit = filter.limit.min(Filter::MAX);
+    Ok(Json(from_all_nodes(&context, name, limit).await))
+}

@@ -1,0 +1,275 @@
+//! Filter configuration: allow and block lists, the administrator's mail rules and users' own
+//! rules.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use posthouse_directory::{Account, Actor, Change};
+use posthouse_filter::rules::{
+    self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{accounts, domains, networks};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+
+/// The administrator's rules for inbound external mail.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MailRules {
+    /// The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
+    /// junk or rejects it.
+    rules: Vec<MailRule>,
+}
+
+/// A user's mail rules.
+#[derive(Serialize, ToSchema)]
+#[schema(as = SortingView)]
+pub(crate) struct UserRulesView {
+    /// The rules and the out-of-office reply; empty if a hand-written script is active.
+    rules: UserRules,
+    /// The name of the active script if the web UI did not generate it or it was edited by hand;
+    /// otherwise empty.
+    by_hand: String,
+    /// The text of that script.
+    text: String,
+}
+
+async fn set_senders(
+    context: &HttpContext,
+    actor: Actor,
+    (owner, suffix): (Uuid, String),
+    list: SenderList,
+) -> Result<Json<SenderList>, Problem> {
+    let list = list
+        .normalize(|name| context.directory.network_group(name).is_some())
+        .map_err(|(field, error)| Problem::invalid(field, &error))?;
+    let text = format!(
+        "lists of senders{suffix}: {} allowed, {} blocked",
+        list.allow.len(),
+        list.block.len()
+    );
+    let changes = vec![rules::set_sender_list(owner, &list), Change::Audit(text)];
+    context.directory.change(actor, Change::All(changes)).await?;
+    Ok(Json(list))
+}
+
+fn caller_account(caller: &Caller) -> Result<&Account, Problem> {
+    caller.account.as_deref().ok_or_else(|| Problem::forbidden("the command line has no mailbox"))
+}
+
+/// Returns the global allow and block lists.
+#[utoipa::path(get, path = "/senders", tag = "mail", responses((status = 200, body = SenderList)))]
+pub(crate) async fn get_senders(State(context): State<Arc<HttpContext>>) -> Json<SenderList> {
+    Json(rules::sender_list(&context.directory, Uuid::nil()))
+}
+
+/// Sets the global allow and block lists.
+#[utoipa::path(put, path = "/senders", tag = "mail", request_body = SenderList,
+    responses((status = 200, body = SenderList)))]
+pub(crate) async fn put_senders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(list): Input<SenderList>,
+) -> Result<Json<SenderList>, Problem> {
+    set_senders(&context, caller.actor, (Uuid::nil(), String::new()), list).await
+}
+
+/// Returns the allow and block lists of a domain.
+#[utoipa::path(get, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
+    responses((status = 200, body = SenderList)))]
+pub(crate) async fn get_domain_senders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<SenderList>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    Ok(Json(rules::sender_list(&context.directory, domain.id.0)))
+}
+
+/// Sets the allow and block lists of a domain.
+#[utoipa::path(put, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
+    request_body = SenderList, responses((status = 200, body = SenderList)))]
+pub(crate) async fn put_domain_senders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(list): Input<SenderList>,
+) -> Result<Json<SenderList>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    let suffix = (domain.id.0, format!(" of {}", domain.name));
+    set_senders(&context, caller.actor, suffix, list).await
+}
+
+/// Returns the caller's allow and block lists.
+#[utoipa::path(get, path = "/session/senders", tag = "session", responses((status = 200, body = SenderList)))]
+pub(crate) async fn own_senders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<SenderList>, Problem> {
+    Ok(Json(rules::sender_list(&context.directory, caller_account(&caller)?.id.0)))
+}
+
+/// Sets the caller's allow and block lists.
+#[utoipa::path(put, path = "/session/senders", tag = "session", request_body = SenderList,
+    responses((status = 200, body = SenderList)))]
+pub(crate) async fn put_own_senders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(list): Input<SenderList>,
+) -> Result<Json<SenderList>, Problem> {
+    let account = caller_account(&caller)?;
+    let suffix = (account.id.0, format!(" of {}", accounts::qualified_name(&context, account)));
+    set_senders(&context, caller.actor.clone(), suffix, list).await
+}
+
+/// Returns the administrator's rules for inbound external mail.
+#[utoipa::path(get, path = "/mail-rules", tag = "mail", responses((status = 200, body = MailRules)))]
+pub(crate) async fn get_mail_rules(State(context): State<Arc<HttpContext>>) -> Json<MailRules> {
+    Json(MailRules { rules: rules::mail_rules(&context.directory) })
+}
+
+/// Replaces the administrator's rules for inbound external mail.
+#[utoipa::path(put, path = "/mail-rules", tag = "mail", request_body = MailRules,
+    responses((status = 200, body = MailRules)))]
+pub(crate) async fn put_mail_rules(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(MailRules { rules }): Input<MailRules>,
+) -> Result<Json<MailRules>, Problem> {
+    if rules.len() > MAX_RULES {
+        return Err(Problem::invalid("rules", format!("at most {MAX_RULES} rules")));
+    }
+    if let Some(problem) = rules.iter().find_map(MailRule::validation_error) {
+        return Err(Problem::invalid("rules", &problem));
+    }
+    for condition in rules.iter().flat_map(|rule| &rule.conditions) {
+        let text = &condition.text;
+        if condition.tests_field("client") {
+            networks::check(&context, text).map_err(|problem| problem.field("rules"))?;
+        }
+        if condition.tests_field("group")
+            && context.directory.accounts_by_address(text.trim()).is_empty()
+        {
+            return Err(Problem::invalid(
+                "rules",
+                format!("no group or user has the address {text:?}"),
+            ));
+        }
+    }
+    let names: Vec<&str> = rules.iter().map(|rule| rule.name.as_str()).take(20).collect();
+    let text = format!("rules for mail from outside: {}", names.join(", "));
+    let changes = vec![rules::set_mail_rules(&rules), Change::Audit(text)];
+    context.directory.change(caller.actor, Change::All(changes)).await?;
+    Ok(Json(MailRules { rules }))
+}
+
+fn rules_view(context: &HttpContext, account: &Account) -> Json<UserRulesView> {
+    let all = rules::scripts(&context.directory, account.id.0);
+    let generated = all.iter().find(|script| script.name == WEB_UI_SCRIPT);
+    let rules = generated.and_then(|script| UserRules::from_script(&script.text));
+    let custom = all.iter().find(|script| {
+        script.active
+            && (script.name != WEB_UI_SCRIPT || UserRules::from_script(&script.text).is_none())
+    });
+    let (by_hand, text) =
+        custom.map(|script| (script.name.clone(), script.text.clone())).unwrap_or_default();
+    Json(UserRulesView { rules: rules.unwrap_or_default(), by_hand, text })
+}
+
+/// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
+/// kept.
+async fn set_user_rules(
+    context: &HttpContext,
+    actor: Actor,
+    account: &Account,
+    wanted: UserRules,
+) -> Result<Json<UserRulesView>, Problem> {
+    let owner = account.id.0;
+    let is_empty = wanted == UserRules::default();
+    let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;
+    if let Some(reason) = rules::policy_violation(&context.directory, account.id, &text) {
+        return Err(Problem::invalid("rules", reason));
+    }
+    let all = rules::scripts(&context.directory, owner);
+    let others = all.iter().filter(|script| script.active && script.name != WEB_UI_SCRIPT);
+    let mut changes: Vec<Change> =
+        others.map(|script| StoredScript { active: false, ..script.clone() }.put(owner)).collect();
+    let before = all.iter().find(|script| script.name == WEB_UI_SCRIPT);
+    let by_hand =
+        before.filter(|one| UserRules::from_script(&one.text).is_none() && !one.text.is_empty());
+    if (before.is_none() || by_hand.is_some()) && all.len() >= MAX_SCRIPTS {
+        let text = format!(
+            "there are {MAX_SCRIPTS} scripts already, and none that was written by hand is overwritten"
+        );
+        let remedy = "Remove one with the program that you write scripts with.";
+        return Err(Problem::invalid("rules", text).remedy(remedy));
+    }
+    if let Some(script) = by_hand {
+        let mut names = (1..=MAX_SCRIPTS).map(|number| match number {
+            1 => format!("{WEB_UI_SCRIPT} (by hand)"),
+            _ => format!("{WEB_UI_SCRIPT} (by hand, {number})"),
+        });
+        let name = names.find(|name| all.iter().all(|script| script.name != *name));
+        let name = name.ok_or_else(|| Problem::internal("no name is free for a script"))?;
+        changes.push(StoredScript { name, active: false, ..script.clone() }.put(owner));
+    }
+    let forwards = wanted.forwarding_addresses();
+    let script = StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active: !is_empty };
+    changes.push(script.put(owner));
+    if !forwards.is_empty() {
+        let suffix = accounts::qualified_name(context, account);
+        let text = format!("mail rules of {suffix} pass mail on to {}", forwards.join(", "));
+        tracing::info!(target: "security", ?actor, "{text}");
+        changes.push(Change::Audit(text));
+    }
+    context.directory.change(actor, Change::All(changes)).await?;
+    Ok(rules_view(context, account))
+}
+
+/// Returns the caller's mail rules and out-of-office reply.
+#[utoipa::path(get, path = "/session/rules", tag = "session", responses((status = 200, body = UserRulesView)))]
+pub(crate) async fn own_rules(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<UserRulesView>, Problem> {
+    Ok(rules_view(&context, caller_account(&caller)?))
+}
+
+/// Sets the caller's mail rules and out-of-office reply.
+#[utoipa::path(put, path = "/session/rules", tag = "session", request_body = UserRules,
+    responses((status = 200, body = UserRulesView)))]
+pub(crate) async fn put_own_rules(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(rules): Input<UserRules>,
+) -> Result<Json<UserRulesView>, Problem> {
+    set_user_rules(&context, caller.actor.clone(), caller_account(&caller)?, rules).await
+}
+
+/// Returns a user's mail rules and out-of-office reply.
+#[utoipa::path(get, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
+    responses((status = 200, body = UserRulesView)))]
+pub(crate) async fn user_rules(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<UserRulesView>, Problem> {
+    Ok(rules_view(&context, &*accounts::find(&context, &caller, "user", id)?))
+}
+
+/// Sets a user's mail rules and out-of-office reply, for example for a user who forgot to set one.
+#[utoipa::path(put, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
+    request_body = UserRules, responses((status = 200, body = UserRulesView)))]
+pub(crate) async fn put_user_rules(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(rules): Input<UserRules>,
+) -> Result<Json<UserRulesView>, Problem> {
+    let account = accounts::find(&context, &caller, "user", id)?;
+    caller.check_can_modify(&account, accounts::effective_rights(&context, &account))?;
+    set_user_rules(&context, caller.actor.clone(), &account, rules).await
+}

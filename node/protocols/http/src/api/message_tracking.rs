@@ -1,0 +1,188 @@
+//! Message tracking, mail statistics, reports, logs and DNS record checks.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use posthouse_directory::Change;
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use super::domains;
+use crate::{
+    Caller, Correction, DnsRecordView, HttpContext, Input, LogLines, LogSearch, MailCount,
+    MailReport, MessageList, MessageSearch, Problem,
+    problem::{Params, PathParams},
+    validate,
+};
+
+/// The maximum number of messages in a response.
+const MAX_MESSAGES: usize = 500;
+const MILLIS_PER_DAY: u64 = 24 * 3_600_000;
+
+/// The messages to list.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(default)]
+pub(crate) struct MessageFilter {
+    /// An address, `@` followed by a domain, a host's IP address or a message ID from the logs;
+    /// empty for all messages.
+    text: String,
+    /// Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
+    /// `corrected`, `delivered`, `sent`, `deferred` or `failed`.
+    what: Option<String>,
+    /// Matches only messages that were delivered to the Junk folder.
+    junk: bool,
+    /// The start of the period, in milliseconds since the Unix epoch.
+    since: u64,
+    /// The end of the period (exclusive); 0 means now.
+    before: u64,
+    /// The maximum number of messages, up to 500.
+    limit: usize,
+}
+
+impl Default for MessageFilter {
+    fn default() -> Self {
+        Self { text: String::new(), what: None, junk: false, since: 0, before: 0, limit: 50 }
+    }
+}
+
+/// The period to cover.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Days {
+    /// The number of days up to and including today, at most 400.
+    #[serde(default = "Days::usual")]
+    days: u64,
+}
+
+impl Days {
+    const fn usual() -> u64 {
+        30
+    }
+}
+
+/// Mail statistics.
+#[derive(serde::Serialize, ToSchema)]
+pub(crate) struct MailCounts {
+    /// The counts per day and event, from all nodes that responded.
+    items: Vec<MailCount>,
+}
+
+/// Reports received from other servers.
+#[derive(serde::Serialize, ToSchema)]
+pub(crate) struct MailReports {
+    /// The totals per domain and source.
+    items: Vec<MailReport>,
+}
+
+/// The DNS records that a domain needs.
+#[derive(serde::Serialize, ToSchema)]
+pub(crate) struct DnsRecords {
+    /// The records, each with its current value in DNS.
+    items: Vec<DnsRecordView>,
+}
+
+/// Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
+/// and why.
+#[utoipa::path(get, path = "/messages", tag = "mail", params(MessageFilter),
+    responses((status = 200, body = MessageList)))]
+pub(crate) async fn list_messages(
+    State(context): State<Arc<HttpContext>>,
+    Params(filter): Params<MessageFilter>,
+) -> Result<Json<MessageList>, Problem> {
+    let MessageFilter { text, what, junk, since, before, limit } = filter;
+    let (text, limit) = (validate::line("text", &text)?, limit.clamp(1, MAX_MESSAGES));
+    let known = [
+        "accepted",
+        "refused",
+        "postponed",
+        "sorted",
+        "discarded",
+        "corrected",
+        "delivered",
+        "sent",
+        "deferred",
+        "failed",
+    ];
+    let what = what.filter(|what| !what.is_empty());
+    if what.as_deref().is_some_and(|what| !known.contains(&what)) {
+        return Err(Problem::invalid("what", "this is none of the things that happen to messages"));
+    }
+    let search = MessageSearch { text, what, junk, since, before, limit };
+    Ok(Json(context.mail.messages(search).await))
+}
+
+/// Returns the daily numbers of received, sent, rejected and spam messages.
+#[utoipa::path(get, path = "/messages/counts", tag = "mail", params(Days),
+    responses((status = 200, body = MailCounts)))]
+pub(crate) async fn mail_counts(
+    State(context): State<Arc<HttpContext>>,
+    Params(Days { days }): Params<Days>,
+) -> Json<MailCounts> {
+    let today = context.env.clock.now().0 / MILLIS_PER_DAY;
+    let since = (today + 1).saturating_sub(days.clamp(1, 400));
+    Json(MailCounts { items: context.mail.counts(since).await })
+}
+
+/// Returns what other servers report about the local domains: which hosts send mail in their name,
+/// and whether connections were encrypted.
+#[utoipa::path(get, path = "/reports", tag = "mail", params(Days),
+    responses((status = 200, body = MailReports)))]
+pub(crate) async fn mail_reports(
+    State(context): State<Arc<HttpContext>>,
+    Params(Days { days }): Params<Days>,
+) -> Json<MailReports> {
+    let now = context.env.clock.now().seconds();
+    let since = now.saturating_sub(days.clamp(1, 400) * 24 * 3600);
+    Json(MailReports { items: context.mail.reports(since).await })
+}
+
+/// The correct classification of a message.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = MessageOpinion)]
+pub(crate) struct SpamTrainingInput {
+    /// True for spam that was missed, false for legitimate mail that was classified as spam.
+    spam: bool,
+}
+
+/// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
+#[utoipa::path(post, path = "/messages/{id}/wrong", tag = "mail", params(("id" = String, Path)),
+    request_body = SpamTrainingInput, responses((status = 200, body = Correction)))]
+pub(crate) async fn correct_message(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<String>,
+    Input(SpamTrainingInput { spam }): Input<SpamTrainingInput>,
+) -> Result<Json<Correction>, Problem> {
+    let id = validate::line("id", &id)?.to_lowercase();
+    let correction = context.mail.correct(id.clone(), spam).await;
+    let correction = correction.ok_or_else(|| Problem::not_found("message"))?;
+    if correction.problem.is_empty() {
+        let text = format!("message {id} is learnt as {}", if spam { "spam" } else { "wanted" });
+        context.directory.change(caller.actor, Change::Audit(text)).await?;
+    }
+    Ok(Json(correction))
+}
+
+/// Returns the newest log lines of all nodes.
+#[utoipa::path(get, path = "/logs", tag = "status", params(LogSearch), responses((status = 200, body = LogLines)))]
+pub(crate) async fn list_log(
+    State(context): State<Arc<HttpContext>>,
+    Params(search): Params<LogSearch>,
+) -> Json<LogLines> {
+    Json(context.mail.log(LogSearch { limit: search.limit.min(2_000), ..search }).await)
+}
+
+/// Returns the DNS records that a domain needs, compared with their current values.
+#[utoipa::path(get, path = "/domains/{id}/records", tag = "domains", params(("id" = Uuid, Path)),
+    responses((status = 200, body = DnsRecords)))]
+pub(crate) async fn domain_records(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<DnsRecords>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    Ok(Json(DnsRecords { items: context.mail.records(domain.id).await }))
+}

@@ -1,0 +1,281 @@
+//! The users of a migration, their runs and their cutover.
+
+use std::{collections::HashSet, sync::Arc};
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{Account, AccountId, Change, DomainId};
+use posthouse_migration::{MigrationJob, MigrationReport, MigrationUser, NewMigrationUser};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+use zeroize::Zeroizing;
+
+use super::{domains, migrations::migrations};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+
+/// A user in a migration.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Mover)]
+pub(crate) struct MigrationUserView {
+    #[serde(flatten)]
+    person: MigrationUser,
+    /// The local address.
+    address: String,
+    /// The display name.
+    name: String,
+    /// The local domain.
+    domain: Uuid,
+    /// Whether incoming mail is forwarded to the old server.
+    mail_goes_there: bool,
+}
+
+/// The users of a migration.
+#[derive(Serialize, ToSchema)]
+#[schema(as = MoverList)]
+pub(crate) struct MigrationUserList {
+    /// The users, sorted by address.
+    items: Vec<MigrationUserView>,
+}
+
+/// A user to migrate.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = MoverInput)]
+pub(crate) struct MigrationUserInput {
+    /// The local user: ID, name or address.
+    user: String,
+    /// The login name on the old server. If omitted, it is unchanged or defaults to the local
+    /// address.
+    #[serde(default)]
+    login: String,
+    /// The user's password on the old server. If omitted, it is unchanged; an empty string removes
+    /// it.
+    #[schema(value_type = Option<String>)]
+    password: Option<Zeroizing<String>>,
+}
+
+/// Users to add or update.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = MoversInput)]
+pub(crate) struct MigrationUsersInput {
+    /// Individual users.
+    #[serde(default)]
+    people: Vec<MigrationUserInput>,
+    /// Also adds all users of this domain.
+    domain: Option<Uuid>,
+    /// Whether the users of `domain` sign in to the old server with their names rather than their
+    /// addresses.
+    #[serde(default)]
+    short_names: bool,
+}
+
+/// A run to start.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = MoversRun)]
+pub(crate) struct MigrationRunInput {
+    /// The kind of run.
+    job: MigrationJob,
+    /// The users to process. The default is all users.
+    users: Option<Vec<Uuid>>,
+}
+
+/// The users to switch over. If neither `users` nor `domain` is given, all users are switched.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schema(as = MoversSwitch)]
+pub(crate) struct MigrationCutoverInput {
+    /// Switches these users.
+    users: Option<Vec<Uuid>>,
+    /// Switches all users of this domain.
+    domain: Option<Uuid>,
+    /// Switches the users back to the old server.
+    back: bool,
+}
+
+/// An owner of files at a migration source.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct FoundOwner {
+    /// The name at the source.
+    login: String,
+    /// The owner's directories and files.
+    paths: Vec<String>,
+    /// The local user with this name or address.
+    user: Option<String>,
+}
+
+/// The owners of files at the sources of a migration.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct FoundOwners {
+    /// The owners, sorted by name.
+    items: Vec<FoundOwner>,
+    /// The locations that could not be read.
+    problems: Vec<String>,
+}
+
+fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
+    let directory = &context.directory;
+    let found = match name.parse() {
+        Ok(id) => directory.account(AccountId(id)),
+        Err(_) => directory.address_owner(name).or_else(|| directory.user_by_login(name)),
+    };
+    found.filter(|account| directory.store_of(account.id).is_some())
+}
+
+fn address(context: &HttpContext, account: &Account) -> String {
+    context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
+}
+
+fn user_list(context: &HttpContext, id: Uuid) -> Result<Json<MigrationUserList>, Problem> {
+    let view = |person: MigrationUser| {
+        let account = context.directory.account(AccountId(person.account))?;
+        Some(MigrationUserView {
+            person,
+            address: address(context, &account),
+            name: account.display_name.clone(),
+            domain: account.domain.0,
+            mail_goes_there: context.directory.old_server_address(account.id).is_some(),
+        })
+    };
+    let mut items: Vec<MigrationUserView> =
+        migrations(context).users(id)?.into_iter().filter_map(view).collect();
+    items.sort_by(|a, b| a.address.cmp(&b.address));
+    Ok(Json(MigrationUserList { items }))
+}
+
+/// Lists the users of a migration with their progress.
+#[utoipa::path(get, path = "/migrations/{id}/people", operation_id = "list_movers", tag = "migrations", params(("id" = Uuid, Path)),
+    responses((status = 200, body = MigrationUserList)))]
+pub(crate) async fn list_migration_users(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<MigrationUserList>, Problem> {
+    user_list(&context, id)
+}
+
+/// Adds users to a migration, or updates their login names and passwords for the old server.
+#[utoipa::path(post, path = "/migrations/{id}/people", operation_id = "add_movers", tag = "migrations", params(("id" = Uuid, Path)),
+    request_body = MigrationUsersInput, responses((status = 200, body = MigrationUserList)))]
+pub(crate) async fn add_migration_users(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<MigrationUsersInput>,
+) -> Result<Json<MigrationUserList>, Problem> {
+    let migrations = migrations(&context);
+    let mut people = Vec::new();
+    for MigrationUserInput { user, login, password } in input.people {
+        let account = find_user(&context, user.trim()).ok_or_else(|| {
+            // Do not quote the name, because it may be a password if the table's columns are
+            // swapped.
+            Problem::invalid(
+                "people",
+                format!("person {} of the list is no user here", people.len() + 1),
+            )
+            .remedy("Make or import the user first. Nobody was added.")
+        })?;
+        people.push(NewMigrationUser {
+            account: account.id.0,
+            login: login.trim().to_owned(),
+            password,
+        });
+    }
+    if let Some(domain) = input.domain {
+        let domain = domains::find(&context, &caller, domain)?.id;
+        let mut known: HashSet<Uuid> =
+            migrations.users(id)?.iter().map(|one| one.account).collect();
+        known.extend(people.iter().map(|one| one.account));
+        let is_new = |user: &Account| {
+            user.domain == domain
+                && !known.contains(&user.id.0)
+                && context.directory.store_of(user.id).is_some()
+        };
+        people.extend(context.directory.users().filter(is_new).map(|user| NewMigrationUser {
+            account: user.id.0,
+            login: if input.short_names { user.name } else { String::new() },
+            password: None,
+        }));
+    }
+    migrations.set_users(caller.actor, id, people).await?;
+    user_list(&context, id)
+}
+
+/// Removes a user from a migration. Migrated data is kept.
+#[utoipa::path(delete, path = "/migrations/{id}/people/{user}", operation_id = "remove_mover", tag = "migrations",
+    params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 204)))]
+pub(crate) async fn remove_migration_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams((id, user)): PathParams<(Uuid, Uuid)>,
+) -> Result<StatusCode, Problem> {
+    migrations(&context).remove_users(caller.actor, id, &[user]).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Returns the folders of a user's last run and the items that were not migrated. The report
+/// contains subjects, so the access is recorded in the audit log.
+#[utoipa::path(get, path = "/migrations/{id}/people/{user}/report", operation_id = "mover_report", tag = "migrations",
+    params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 200, body = MigrationReport)))]
+pub(crate) async fn migration_user_report(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams((id, user)): PathParams<(Uuid, Uuid)>,
+) -> Result<Json<MigrationReport>, Problem> {
+    let report = migrations(&context).report(id, user).await?;
+    let account = context.directory.account(AccountId(user)).ok_or(Problem::not_found("user"))?;
+    let line = format!("read the report on the move of {}", address(&context, &account));
+    context.directory.change(caller.actor, Change::Audit(line)).await?;
+    Ok(Json(report))
+}
+
+/// Lists the owners of files at the sources of a migration. IMAP servers cannot list their users.
+#[utoipa::path(get, path = "/migrations/{id}/found", operation_id = "find_movers", tag = "migrations", params(("id" = Uuid, Path)),
+    responses((status = 200, body = FoundOwners)))]
+pub(crate) async fn discover_migration_users(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<FoundOwners>, Problem> {
+    let owners = migrations(&context).file_owners(id).await?;
+    let items = owners.items.into_iter().map(|owner| {
+        let user = find_user(&context, &owner.name).map(|user| address(&context, &user));
+        FoundOwner { login: owner.name, paths: owner.paths, user }
+    });
+    let problems =
+        owners.problems.iter().map(|it| format!("{}: {}", it.subject, it.reason)).collect();
+    Ok(Json(FoundOwners { items: items.collect(), problems }))
+}
+
+/// Requests one run. The users are shown as waiting or working until it ends.
+#[utoipa::path(post, path = "/migrations/{id}/runs", operation_id = "run_movers", tag = "migrations", params(("id" = Uuid, Path)),
+    request_body = MigrationRunInput, responses((status = 200, body = MigrationUserList)))]
+pub(crate) async fn run_migration(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<MigrationRunInput>,
+) -> Result<Json<MigrationUserList>, Problem> {
+    migrations(&context).request_run(caller.actor, id, input.job, input.users.as_deref()).await?;
+    user_list(&context, id)
+}
+
+/// Switches users over to this server. Their mail is then delivered locally, and a final run
+/// starts.
+#[utoipa::path(post, path = "/migrations/{id}/switch", operation_id = "switch_movers", tag = "migrations", params(("id" = Uuid, Path)),
+    request_body = MigrationCutoverInput, responses((status = 200, body = MigrationUserList)))]
+pub(crate) async fn cut_over_migration_users(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<MigrationCutoverInput>,
+) -> Result<Json<MigrationUserList>, Problem> {
+    let mut users = input.users;
+    if let Some(domain) = input.domain {
+        let DomainId(domain) = domains::find(&context, &caller, domain)?.id;
+        let in_domain =
+            user_list(&context, id)?.0.items.into_iter().filter(|one| one.domain == domain);
+        users.get_or_insert_default().extend(in_domain.map(|one| one.person.account));
+    }
+    migrations(&context).set_cutover(caller.actor, id, users.as_deref(), !input.back).await?;
+    user_list(&context, id)
+}

@@ -1,0 +1,132 @@
+//! Endpoints for recoverable items and for the mailbox audit log, which records moves and
+//! deletions.
+
+mod operations;
+mod types;
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use uuid::Uuid;
+
+use self::{
+    operations::RecoverableItems,
+    types::{
+        ItemSelectionInput, MailboxAuditList, MailboxAuditParams, RecoverableFolderList,
+        RecoverableItemList, RecoverableItemQuery, RecoveryResultView,
+    },
+};
+use crate::{
+    Caller, HttpContext, Input, Peer, Problem,
+    problem::{Params, PathParams},
+};
+
+/// Lists the recoverable items in the caller's mailbox.
+#[utoipa::path(get, path = "/session/bin", operation_id = "own_bin", tag = "session", params(RecoverableItemQuery),
+    responses((status = 200, body = RecoverableItemList)))]
+pub(crate) async fn own_recoverable_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    Params(query): Params<RecoverableItemQuery>,
+) -> Result<Json<RecoverableItemList>, Problem> {
+    Ok(Json(RecoverableItems::for_owner(&context, &caller, &peer)?.items(query).await?))
+}
+
+/// Lists the folders of the caller's mailbox that have recoverable items.
+#[utoipa::path(get, path = "/session/bin/folders", operation_id = "own_bin_folders", tag = "session",
+    responses((status = 200, body = RecoverableFolderList)))]
+pub(crate) async fn own_recoverable_folders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+) -> Result<Json<RecoverableFolderList>, Problem> {
+    Ok(Json(RecoverableItems::for_owner(&context, &caller, &peer)?.folders().await?))
+}
+
+/// Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
+/// fit. The request can safely be repeated.
+#[utoipa::path(post, path = "/session/bin/recover", operation_id = "own_bin_recover", tag = "session",
+    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
+pub(crate) async fn recover_own_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    Input(selection): Input<ItemSelectionInput>,
+) -> Result<Json<RecoveryResultView>, Problem> {
+    Ok(Json(RecoverableItems::for_owner(&context, &caller, &peer)?.recover(selection).await?))
+}
+
+/// Returns the mailbox audit log of the caller: who moved or deleted messages.
+#[utoipa::path(get, path = "/session/trail", operation_id = "own_trail", tag = "session", params(MailboxAuditParams),
+    responses((status = 200, body = MailboxAuditList)))]
+pub(crate) async fn own_mailbox_audit_log(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    Params(query): Params<MailboxAuditParams>,
+) -> Result<Json<MailboxAuditList>, Problem> {
+    Ok(Json(RecoverableItems::for_owner(&context, &caller, &peer)?.audit_log(query).await?))
+}
+
+/// Lists the recoverable items in a mailbox. The access is recorded in the audit log.
+#[utoipa::path(get, path = "/users/{id}/bin", operation_id = "user_bin", tag = "users", params(("id" = Uuid, Path), RecoverableItemQuery),
+    responses((status = 200, body = RecoverableItemList)))]
+pub(crate) async fn user_recoverable_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(query): Params<RecoverableItemQuery>,
+) -> Result<Json<RecoverableItemList>, Problem> {
+    Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.items(query).await?))
+}
+
+/// Lists the folders of a mailbox that have recoverable items.
+#[utoipa::path(get, path = "/users/{id}/bin/folders", operation_id = "user_bin_folders", tag = "users", params(("id" = Uuid, Path)),
+    responses((status = 200, body = RecoverableFolderList)))]
+pub(crate) async fn user_recoverable_folders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<RecoverableFolderList>, Problem> {
+    Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.folders().await?))
+}
+
+/// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
+/// request can safely be repeated.
+#[utoipa::path(post, path = "/users/{id}/bin/recover", operation_id = "user_bin_recover", tag = "users", params(("id" = Uuid, Path)),
+    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
+pub(crate) async fn recover_user_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(selection): Input<ItemSelectionInput>,
+) -> Result<Json<RecoveryResultView>, Problem> {
+    Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.recover(selection).await?))
+}
+
+/// Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
+/// mailbox.
+#[utoipa::path(post, path = "/users/{id}/bin/erase", operation_id = "user_bin_erase", tag = "users", params(("id" = Uuid, Path)),
+    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
+pub(crate) async fn erase_user_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(selection): Input<ItemSelectionInput>,
+) -> Result<Json<RecoveryResultView>, Problem> {
+    Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.erase(selection).await?))
+}
+
+/// Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
+/// in the audit log.
+#[utoipa::path(get, path = "/users/{id}/trail", operation_id = "user_trail", tag = "users", params(("id" = Uuid, Path), MailboxAuditParams),
+    responses((status = 200, body = MailboxAuditList)))]
+pub(crate) async fn user_mailbox_audit_log(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(query): Params<MailboxAuditParams>,
+) -> Result<Json<MailboxAuditList>, Problem> {
+    Ok(Json(RecoverableItems::for_administrator(&context, &caller, id)?.audit_log(query).await?))
+}

@@ -1,0 +1,298 @@
+//! Lists, recovers and erases recoverable items and reads the mailbox audit log, for the owner or
+//! an administrator.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use futures_util::{StreamExt, stream};
+use posthouse_auth::Service;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, AccountKind, Change};
+use posthouse_groupware::{Calendar, Card};
+use posthouse_store::{
+    AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
+    RecoverableItemId, RecoverableItemsError, Refusal, Request, Response,
+};
+use time::{OffsetDateTime, format_description::well_known::Rfc3339};
+use uuid::Uuid;
+
+use super::types::{
+    ItemSelectionInput, MailboxAuditList, MailboxAuditParams, RecoverableFolderList,
+    RecoverableItemList, RecoverableItemQuery, RecoverableItemView, RecoveryResultView,
+};
+use crate::{
+    Caller, HttpContext, Peer, Problem,
+    api::{accounts, retained_mailboxes},
+    validate,
+};
+
+/// How long one request spends recovering or erasing items. The response says whether more remain.
+const REQUEST_TIME_BUDGET: Duration = Duration::from_secs(5);
+/// The number of objects whose titles are read concurrently.
+const MAX_CONCURRENT_READS: usize = 8;
+/// The size of the largest object that is read to get its title.
+const MAX_TITLE_READ_BYTES: u32 = 1 << 20;
+
+impl From<RecoverableItemsError> for Problem {
+    fn from(error: RecoverableItemsError) -> Self {
+        match error {
+            RecoverableItemsError::LevelTooLow => {
+                let text = "some nodes run a program that knows no bin";
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
+                    .remedy("Update all nodes first.")
+            }
+            RecoverableItemsError::Refused(Refusal::BadName) => {
+                Self::invalid("to", "no folder can be called so")
+                    .remedy("Separate levels by one /, and leave none empty.")
+            }
+            RecoverableItemsError::Refused(refusal) => refusal.into(),
+            RecoverableItemsError::Store(error) => error.into(),
+        }
+    }
+}
+
+/// Authorised access to the recoverable items of one mailbox.
+pub(super) struct RecoverableItems<'a> {
+    context: &'a HttpContext,
+    mailbox: MailboxId,
+    /// The calling administrator and the name of the mailbox, or `None` if the caller is the owner.
+    administrator: Option<(&'a Caller, String)>,
+}
+
+impl<'a> RecoverableItems<'a> {
+    /// Opens the caller's own recoverable items. They expose mail, so the caller must also be
+    /// allowed to use webmail.
+    pub(super) fn for_owner(
+        context: &'a HttpContext,
+        caller: &Caller,
+        peer: &Peer,
+    ) -> Result<Self, Problem> {
+        let account = caller.account.as_ref();
+        let id = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?.id;
+        if caller.uses_app_password {
+            return Err(Problem::forbidden("an application password does not open this")
+                .remedy("Use the password of the account."));
+        }
+        if !context.auth.is_allowed(id, &peer.origin_for(Service::Jmap)) {
+            let reason =
+                "a rule of your administrator does not let you read mail from this network";
+            return Err(Problem::forbidden(reason));
+        }
+        Ok(Self { context, mailbox: MailboxId(id.0), administrator: None })
+    }
+
+    /// Opens the recoverable items of a user, a room or a retained mailbox. Fails if the owner has
+    /// higher rights than the caller.
+    pub(super) fn for_administrator(
+        context: &'a HttpContext,
+        caller: &'a Caller,
+        id: Uuid,
+    ) -> Result<Self, Problem> {
+        let (directory, owner) = (&context.directory, AccountId(id));
+        let owner_name = match (directory.account(owner), directory.retained_mailbox(owner)) {
+            (None, Some(_)) => retained_mailboxes::authorize_access(context, caller, id)?,
+            (account, _) => {
+                let room =
+                    account.filter(|account| matches!(account.kind, AccountKind::Resource(_)));
+                let kind = room.map_or("user", |room| accounts::kind_name(&room.kind));
+                accounts::qualified_name(
+                    context,
+                    &*accounts::find_modifiable(context, caller, kind, id)?,
+                )
+            }
+        };
+        Ok(Self { context, mailbox: MailboxId(id), administrator: Some((caller, owner_name)) })
+    }
+
+    /// Records an administrator's action in the audit log before it is carried out, so that no
+    /// access goes unrecorded.
+    async fn audit(&self, what: &str) -> Result<(), Problem> {
+        if self.context.stores.level() < Request::RECOVERABLE_ITEMS_LEVEL {
+            return Err(RecoverableItemsError::LevelTooLow.into());
+        }
+        let Some((caller, owner_name)) = &self.administrator else { return Ok(()) };
+        let line = Change::Audit(format!("mailbox of {owner_name}: {what}"));
+        Ok(self.context.directory.change(caller.actor.clone(), line).await?)
+    }
+
+    fn retention_days(&self) -> u32 {
+        self.context.stores.deleted_item_retention(self.mailbox).days
+    }
+
+    pub(super) async fn items(
+        &self,
+        query: RecoverableItemQuery,
+    ) -> Result<RecoverableItemList, Problem> {
+        let search = validate::line("search", &query.search)?;
+        let after = query.after.as_deref().map(parse_cursor).transpose()?;
+        let (folder, since) =
+            (validate_folder_name("folder", query.folder)?, query.since.map(Timestamp));
+        let filter =
+            RecoverableFilter { items: None, folder, since, include_replaced: query.replaced };
+        self.audit(&format!("looked into the bin{}", describe_search(&search))).await?;
+        let stores = &self.context.stores;
+        let page =
+            stores.recoverable_items(self.mailbox, (filter, search), after, query.limit).await?;
+        let days = self.retention_days();
+        let items = stream::iter(page.items)
+            .map(|item| self.view(item, days))
+            .buffered(MAX_CONCURRENT_READS);
+        let next = page.next.map(|(at, id)| format!("{}_{id}", at.0));
+        Ok(RecoverableItemList { items: items.collect().await, next, days })
+    }
+
+    async fn view(&self, item: RecoverableItem, days: u32) -> RecoverableItemView {
+        let title = self.title(&item).await;
+        RecoverableItemView {
+            id: item.id.to_string(),
+            folder: item.from.into(),
+            subject: title.unwrap_or(item.summary.subject),
+            sender: item.summary.sender,
+            message_id: item.summary.message_id,
+            received: item.received.0,
+            size: item.size,
+            deleted: item.deleted.0,
+            deleted_by: item.by,
+            until: item.deleted.after(Duration::from_secs(u64::from(days) * 24 * 3600)).0,
+            replaced: item.is_replaced,
+        }
+    }
+
+    /// Parses an event or contact to get its title, because stores do not parse objects.
+    async fn title(&self, item: &RecoverableItem) -> Option<String> {
+        if item.from.purpose.is_mail() || item.size > MAX_TITLE_READ_BYTES {
+            return None;
+        }
+        let request = Request::Body { mailbox: self.mailbox, body: item.body };
+        let Ok(Response::Body(bytes)) = self.context.stores.request(request).await else {
+            return None;
+        };
+        let short = |title: &str| title.chars().take(validate::MAX_LINE_BYTES).collect();
+        if item.from.purpose == FolderUse::Contacts {
+            let card = Card::parse(&bytes).ok()?;
+            return card.root().text("FN").as_deref().map(short);
+        }
+        let calendar = Calendar::parse(&bytes).ok()?;
+        calendar.items().find_map(|item| item.text("SUMMARY")).as_deref().map(short)
+    }
+
+    pub(super) async fn folders(&self) -> Result<RecoverableFolderList, Problem> {
+        let folders = self.context.stores.recoverable_folders(self.mailbox).await?;
+        Ok(RecoverableFolderList {
+            items: folders.into_iter().map(Into::into).collect(),
+            days: self.retention_days(),
+        })
+    }
+
+    pub(super) async fn audit_log(
+        &self,
+        query: MailboxAuditParams,
+    ) -> Result<MailboxAuditList, Problem> {
+        let text = validate::line("search", &query.search)?;
+        self.audit(&format!("looked who moved or deleted{}", describe_search(&text))).await?;
+        let (since, after, limit) = (query.since.map(Timestamp), query.after, query.limit);
+        let request = AuditLogQuery { text, since, after, limit };
+        let page = self.context.stores.audit_log(self.mailbox, request).await?;
+        Ok(MailboxAuditList {
+            items: page.records.into_iter().map(Into::into).collect(),
+            next: page.next,
+        })
+    }
+
+    pub(super) async fn recover(
+        &self,
+        mut selection: ItemSelectionInput,
+    ) -> Result<RecoveryResultView, Problem> {
+        let (to, filter) =
+            (validate_folder_name("to", selection.to.take())?, parse_selection(selection)?);
+        self.audit(&format!("asked to get back from the bin: {}", describe_selection(&filter)))
+            .await?;
+        let change = RecoverableChange::Recover { filter, to };
+        let result =
+            self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
+        if result.is_over_quota {
+            let text = format!(
+                "the mailbox is full: {} came back, the rest stays in the bin",
+                result.items
+            );
+            return Err(Problem::new(StatusCode::CONFLICT, "mailbox_full", text)
+                .remedy("Make room or have the quota raised, then ask again."));
+        }
+        Ok(result.into())
+    }
+
+    pub(super) async fn erase(
+        &self,
+        selection: ItemSelectionInput,
+    ) -> Result<RecoveryResultView, Problem> {
+        if selection.to.is_some() {
+            return Err(Problem::invalid("to", "what is erased goes nowhere"));
+        }
+        let filter = RecoverableFilter { include_replaced: true, ..parse_selection(selection)? };
+        self.audit(&format!(
+            "asked to erase from the bin for good: {}",
+            describe_selection(&filter)
+        ))
+        .await?;
+        let change = RecoverableChange::Purge(filter);
+        let result =
+            self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
+        if result.is_on_hold {
+            let text = "a hold covers this mailbox: nothing is erased";
+            return Err(Problem::new(StatusCode::CONFLICT, "held", text)
+                .remedy("Have the hold lifted first."));
+        }
+        Ok(result.into())
+    }
+}
+
+fn describe_search(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!(", searching for {text:?}") }
+}
+
+/// Validates a folder name without trimming it, because leading and trailing spaces are
+/// significant.
+fn validate_folder_name(field: &str, name: Option<String>) -> Result<Option<String>, Problem> {
+    let is_valid = |name: &String| name.len() <= 2000 && !name.contains(char::is_control);
+    match name.as_ref().is_none_or(is_valid) {
+        true => Ok(name),
+        false => Err(Problem::invalid(field, "no folder is called so")),
+    }
+}
+
+fn parse_cursor(text: &str) -> Result<(Timestamp, RecoverableItemId), Problem> {
+    let read = |(at, id): (&str, &str)| Some((Timestamp(at.parse().ok()?), id.parse().ok()?));
+    let cursor = text.split_once('_').and_then(read);
+    cursor.ok_or_else(|| Problem::invalid("after", "this is not `next` of a page"))
+}
+
+fn parse_selection(
+    ItemSelectionInput { items, folder, since, all, .. }: ItemSelectionInput,
+) -> Result<RecoverableFilter, Problem> {
+    if !all && items.is_none() && folder.is_none() && since.is_none() {
+        return Err(Problem::invalid("items", "nothing is chosen")
+            .remedy("Name items, a folder or a time, or say all."));
+    }
+    if items.as_ref().is_some_and(|items| items.len() > RecoverableFilter::MAX_ITEMS) {
+        return Err(Problem::invalid(
+            "items",
+            format!("at most {} at once", RecoverableFilter::MAX_ITEMS),
+        )
+        .remedy("Name their folder, or the time when they were deleted."));
+    }
+    let ids = items.map(|items| items.iter().map(|id| id.parse()).collect()).transpose();
+    let items = ids.map_err(|_| Problem::invalid("items", "ids of the bin look like 12-345"))?;
+    let (folder, since) = (validate_folder_name("folder", folder)?, since.map(Timestamp));
+    Ok(RecoverableFilter { items, folder, since, include_replaced: false })
+}
+
+fn describe_selection(filter: &RecoverableFilter) -> String {
+    let mut description =
+        filter.items.as_ref().map_or("all".into(), |ids| format!("{} chosen", ids.len()));
+    description.extend(filter.folder.as_ref().map(|folder| format!(" of {folder:?}")));
+    let utc =
+        |at: Timestamp| OffsetDateTime::from_unix_timestamp(i64::try_from(at.seconds()).ok()?).ok();
+    let since = filter.since.and_then(utc).and_then(|since| since.format(&Rfc3339).ok());
+    description.extend(since.map(|since| format!(" deleted since {since}")));
+    description
+}

@@ -1,0 +1,253 @@
+//! Retention policies: how long recoverable items are kept and when mail expires, globally, per
+//! domain and per user.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{Change, RetentionPolicy, RetentionScope};
+use posthouse_retention::{
+    RetentionError,
+    expiry::{ExpiryPreview, ExpiryRun, ExpiryRunner, RetentionRules},
+};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use super::{accounts, domains, removal::address_or_name};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
+};
+
+impl From<RetentionError> for Problem {
+    fn from(error: RetentionError) -> Self {
+        let text = error.to_string();
+        match error {
+            RetentionError::Store(error) => error.into(),
+            RetentionError::Refused(refusal) => refusal.into(),
+            RetentionError::Directory(error) => error.into(),
+            RetentionError::OnHold(_) => Self::new(StatusCode::CONFLICT, "held", text)
+                .remedy("Keep the mailbox until the hold is lifted."),
+            RetentionError::TransferInProgress(_) => {
+                Self::new(StatusCode::CONFLICT, "being_given", text)
+                    .remedy("Wait until all messages are there.")
+            }
+            RetentionError::Invalid(field, _) => Self::invalid(field, text),
+        }
+    }
+}
+
+/// A retention policy.
+#[derive(Serialize, ToSchema)]
+#[schema(as = KeepingView)]
+pub(crate) struct RetentionView {
+    /// The values set at this level.
+    set: RetentionRules,
+    /// The inherited values, which apply where nothing is set at this level.
+    inherited: RetentionRules,
+    /// With `dry_run`, the mail that would be deleted now.
+    preview: Option<ExpiryPreview>,
+}
+
+/// Selects a dry run.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct DryRunParams {
+    /// Saves nothing, and reports what the policy would delete now.
+    #[serde(default)]
+    dry_run: bool,
+}
+
+/// The level at which a policy is set: globally, for a domain or for a user.
+struct RetentionTarget {
+    scope: RetentionScope,
+    name: String,
+    inherited: RetentionPolicy,
+}
+
+impl RetentionTarget {
+    fn all() -> Self {
+        Self {
+            scope: RetentionScope::All,
+            name: "all domains".into(),
+            inherited: RetentionPolicy::default(),
+        }
+    }
+
+    fn domain(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<Self, Problem> {
+        let domain = domains::find(context, caller, id)?;
+        let inherited = context.directory.configured_retention(RetentionScope::All);
+        Ok(Self { scope: RetentionScope::Domain(domain.id), name: domain.name.clone(), inherited })
+    }
+
+    fn user(context: &HttpContext, account: &posthouse_directory::Account) -> Self {
+        let mut inherited = context.directory.domain_retention(account.domain);
+        if account.is_public() {
+            inherited = RetentionPolicy {
+                recoverable_items: inherited.recoverable_items,
+                ..RetentionPolicy::default()
+            };
+        }
+        Self {
+            scope: RetentionScope::User(account.id),
+            name: address_or_name(context, account),
+            inherited,
+        }
+    }
+
+    fn view(self, set: RetentionPolicy, preview: Option<ExpiryPreview>) -> Json<RetentionView> {
+        let inherited = RetentionPolicy {
+            recoverable_items: Some(self.inherited.recovery_days()),
+            ..self.inherited
+        };
+        Json(RetentionView { set: set.into(), inherited: inherited.into(), preview })
+    }
+
+    fn get(self, context: &HttpContext) -> Json<RetentionView> {
+        let set = context.directory.configured_retention(self.scope);
+        self.view(set, None)
+    }
+
+    async fn put(
+        self,
+        context: &HttpContext,
+        caller: Caller,
+        params: DryRunParams,
+        rules: RetentionRules,
+    ) -> Result<Json<RetentionView>, Problem> {
+        let policy = rules.validate(matches!(self.scope, RetentionScope::User(_)))?;
+        if params.dry_run {
+            let preview = cleaner(context).preview(self.scope, &policy).await;
+            return Ok(self.view(policy, Some(preview)));
+        }
+        let text = format!("days that mail of {} stays: {}", self.name, describe(&policy));
+        let changes = vec![policy.set(self.scope), Change::Audit(text)];
+        context.directory.change(caller.actor, Change::All(changes)).await?;
+        Ok(self.view(policy, None))
+    }
+}
+
+fn cleaner(context: &HttpContext) -> ExpiryRunner<'_> {
+    ExpiryRunner {
+        directory: &context.directory,
+        stores: &context.stores,
+        now: context.env.clock.now(),
+    }
+}
+
+/// Describes a policy for the audit log.
+fn describe(rules: &RetentionPolicy) -> String {
+    let RetentionPolicy { recoverable_items, junk, trash, sent, all, folders } = rules;
+    let special = [
+        ("bin", recoverable_items),
+        ("Junk", junk),
+        ("Trash", trash),
+        ("Sent", sent),
+        ("all folders", all),
+    ];
+    let special = special.into_iter().filter_map(|(name, days)| Some((name, (*days)?)));
+    let each = special.chain(folders.iter().map(|(name, days)| (name.as_str(), *days)));
+    let each: Vec<String> = each
+        .map(
+            |(name, days)| if days == 0 { format!("{name} off") } else { format!("{name} {days}") },
+        )
+        .collect();
+    if each.is_empty() { "nothing is set".into() } else { each.join(", ") }
+}
+
+/// Returns the default retention policy for all domains.
+#[utoipa::path(get, path = "/keeping", operation_id = "get_keeping", tag = "keeping", responses((status = 200, body = RetentionView)))]
+pub(crate) async fn get_retention(State(context): State<Arc<HttpContext>>) -> Json<RetentionView> {
+    RetentionTarget::all().get(&context)
+}
+
+/// Sets the default retention policy for all domains.
+#[utoipa::path(put, path = "/keeping", operation_id = "put_keeping", tag = "keeping", params(DryRunParams), request_body = RetentionRules,
+    responses((status = 200, body = RetentionView)))]
+pub(crate) async fn put_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(params): Params<DryRunParams>,
+    Input(rules): Input<RetentionRules>,
+) -> Result<Json<RetentionView>, Problem> {
+    RetentionTarget::all().put(&context, caller, params, rules).await
+}
+
+/// Returns the retention policy of a domain.
+#[utoipa::path(get, path = "/domains/{id}/keeping", operation_id = "get_domain_keeping", tag = "keeping", params(("id" = Uuid, Path)),
+    responses((status = 200, body = RetentionView)))]
+pub(crate) async fn get_domain_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<RetentionView>, Problem> {
+    Ok(RetentionTarget::domain(&context, &caller, id)?.get(&context))
+}
+
+/// Sets the retention policy of a domain.
+#[utoipa::path(put, path = "/domains/{id}/keeping", operation_id = "put_domain_keeping", tag = "keeping", params(("id" = Uuid, Path), DryRunParams),
+    request_body = RetentionRules, responses((status = 200, body = RetentionView)))]
+pub(crate) async fn put_domain_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(params): Params<DryRunParams>,
+    Input(rules): Input<RetentionRules>,
+) -> Result<Json<RetentionView>, Problem> {
+    RetentionTarget::domain(&context, &caller, id)?.put(&context, caller, params, rules).await
+}
+
+/// Returns the retention policy of a user.
+#[utoipa::path(get, path = "/users/{id}/keeping", operation_id = "get_user_keeping", tag = "keeping", params(("id" = Uuid, Path)),
+    responses((status = 200, body = RetentionView)))]
+pub(crate) async fn get_user_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<RetentionView>, Problem> {
+    let account = accounts::find(&context, &caller, "user", id)?;
+    Ok(RetentionTarget::user(&context, &account).get(&context))
+}
+
+/// Sets the retention policy of a user. Each value overrides that of the domain.
+#[utoipa::path(put, path = "/users/{id}/keeping", operation_id = "put_user_keeping", tag = "keeping", params(("id" = Uuid, Path), DryRunParams),
+    request_body = RetentionRules, responses((status = 200, body = RetentionView)))]
+pub(crate) async fn put_user_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(params): Params<DryRunParams>,
+    Input(rules): Input<RetentionRules>,
+) -> Result<Json<RetentionView>, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    RetentionTarget::user(&context, &account).put(&context, caller, params, rules).await
+}
+
+/// Returns the caller's effective retention policy.
+#[utoipa::path(get, path = "/session/keeping", operation_id = "own_keeping", tag = "keeping", responses((status = 200, body = RetentionRules)))]
+pub(crate) async fn own_retention(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<RetentionRules>, Problem> {
+    let account = caller.account.ok_or_else(|| Problem::not_found("user"))?;
+    let rules = context.directory.retention(account.id);
+    // Recoverable items are unavailable while any node runs an older version.
+    let bin =
+        if context.stores.level() < RetentionPolicy::LEVEL { 0 } else { rules.recovery_days() };
+    Ok(Json(RetentionPolicy { recoverable_items: Some(bin), ..rules }.into()))
+}
+
+/// Returns the result of the last retention run.
+#[utoipa::path(get, path = "/clean-out", operation_id = "last_clean_out", tag = "keeping", responses((status = 200, body = ExpiryRun)))]
+pub(crate) async fn last_retention_run(State(context): State<Arc<HttpContext>>) -> Json<ExpiryRun> {
+    Json(cleaner(&context).last_run())
+}
+
+/// Starts a retention run within seconds, regardless of when the last one ran.
+#[utoipa::path(post, path = "/clean-out", operation_id = "begin_clean_out", tag = "keeping", responses((status = 200, body = ExpiryRun)))]
+pub(crate) async fn start_retention_run(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<ExpiryRun>, Problem> {
+    Ok(Json(cleaner(&context).request_run(caller.actor).await?))
+}

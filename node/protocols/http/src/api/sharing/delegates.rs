@@ -1,0 +1,116 @@
+//! Delegates, who act on behalf of a user. The delegates of a shared mailbox are its members.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{AccountId, Delegate};
+use serde::Deserialize;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{ColleagueView, mailbox_access::MailboxAccess};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+
+/// A delegate to add.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = DeputyInput)]
+pub(crate) struct DelegateInput {
+    /// Address, name or id of a user or a group.
+    who: String,
+}
+
+pub(super) fn delegates(context: &HttpContext, owner: AccountId) -> Vec<ColleagueView> {
+    ColleagueView::from_ids(context, context.directory.delegates_of(owner))
+}
+
+/// Resolves an address, name or id to a user or group.
+pub(super) fn find_delegate(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    who: &str,
+) -> Result<AccountId, Problem> {
+    let who = home.resolve_sharee(context, who)?;
+    match context.directory.account(who) {
+        Some(_) => Ok(who),
+        None => Err(Problem::invalid("who", "not everybody can act in one name")
+            .remedy("Name users and groups.")),
+    }
+}
+
+async fn add_delegate(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    input: DelegateInput,
+) -> Result<Json<Vec<ColleagueView>>, Problem> {
+    let (owner, delegate) = (home.owner.id, find_delegate(context, home, &input.who)?);
+    if context.directory.delegates_of(owner).len() >= Delegate::MAX {
+        let text = format!("there are {} already, which is the most", Delegate::MAX);
+        return Err(Problem::invalid("who", text).remedy("Name a group of them."));
+    }
+    let note = format!("{} acts in its name", ColleagueView::new(context, delegate).name);
+    home.apply(context, vec![Delegate { owner, delegate }.set(true)], note).await?;
+    Ok(Json(delegates(context, owner)))
+}
+
+async fn remove_delegate(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    delegate: Uuid,
+) -> Result<StatusCode, Problem> {
+    let (owner, delegate) = (home.owner.id, AccountId(delegate));
+    if !context.directory.delegates_of(owner).contains(&delegate) {
+        return Err(Problem::not_found("deputy or member"));
+    }
+    let note = format!("{} no longer acts in its name", ColleagueView::new(context, delegate).name);
+    home.apply(context, vec![Delegate { owner, delegate }.set(false)], note).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Adds a delegate for the caller. The user, or the members of the group, can send mail on the
+/// caller's behalf, and can send and answer invitations in the caller's calendars to which they
+/// have write access.
+#[utoipa::path(post, path = "/session/deputies", operation_id = "name_own_deputy", tag = "session", request_body = DelegateInput,
+    responses((status = 200, body = [ColleagueView])))]
+pub(crate) async fn add_own_delegate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<DelegateInput>,
+) -> Result<Json<Vec<ColleagueView>>, Problem> {
+    add_delegate(&context, &MailboxAccess::for_owner(&context, &caller)?, input).await
+}
+
+/// Removes one of the caller's delegates.
+#[utoipa::path(delete, path = "/session/deputies/{who}", operation_id = "dismiss_own_deputy", tag = "session", params(("who" = Uuid, Path)),
+    responses((status = 204, description = "No deputy any more")))]
+pub(crate) async fn remove_own_delegate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(who): PathParams<Uuid>,
+) -> Result<StatusCode, Problem> {
+    remove_delegate(&context, &MailboxAccess::for_owner(&context, &caller)?, who).await
+}
+
+/// Adds a delegate to a user, or a member to a shared mailbox.
+#[utoipa::path(post, path = "/users/{id}/deputies", operation_id = "name_user_deputy", tag = "users", params(("id" = Uuid, Path)),
+    request_body = DelegateInput, responses((status = 200, body = [ColleagueView])))]
+pub(crate) async fn add_user_delegate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<DelegateInput>,
+) -> Result<Json<Vec<ColleagueView>>, Problem> {
+    add_delegate(&context, &MailboxAccess::for_update(&context, &caller, id)?, input).await
+}
+
+/// Removes a delegate from a user, or a member from a shared mailbox.
+#[utoipa::path(delete, path = "/users/{id}/deputies/{who}", operation_id = "dismiss_user_deputy", tag = "users",
+    params(("id" = Uuid, Path), ("who" = Uuid, Path)),
+    responses((status = 204, description = "No deputy any more")))]
+pub(crate) async fn remove_user_delegate(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams((id, who)): PathParams<(Uuid, Uuid)>,
+) -> Result<StatusCode, Problem> {
+    remove_delegate(&context, &MailboxAccess::for_update(&context, &caller, id)?, who).await
+}

@@ -1,0 +1,94 @@
+//! The global and per-domain Sieve scripts, which run before users' scripts.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use posthouse_directory::Change;
+use posthouse_filter::rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{domains, relay::apply_audited};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+
+/// A Sieve script.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScriptText {
+    /// The Sieve source (RFC 5228); empty for no script.
+    text: String,
+}
+
+fn read(context: &HttpContext, owner: Uuid) -> Json<ScriptText> {
+    let script = active_script(&context.directory, owner);
+    Json(ScriptText { text: script.map(|script| script.text).unwrap_or_default() })
+}
+
+async fn write(
+    context: &HttpContext,
+    caller: Caller,
+    (owner, owner_name): (Uuid, &str),
+    text: String,
+) -> Result<Json<ScriptText>, Problem> {
+    let is_empty = text.trim().is_empty();
+    if !is_empty {
+        SieveScript::compile(&text).map_err(|error| Problem::invalid("text", &error))?;
+    }
+    let others = scripts(&context.directory, owner).into_iter();
+    let mut changes: Vec<Change> = others.map(|script| script.remove(owner)).collect();
+    if !is_empty {
+        changes
+            .push(StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active: true }.put(owner));
+    }
+    let what = if is_empty { "is gone" } else { "was changed" };
+    apply_audited(
+        context,
+        caller,
+        Change::All(changes),
+        format!("the mail script of {owner_name} {what}"),
+    )
+    .await?;
+    Ok(read(context, owner))
+}
+
+/// Returns the global Sieve script, which runs before the scripts of domains and users.
+#[utoipa::path(get, path = "/script", tag = "mail", responses((status = 200, body = ScriptText)))]
+pub(crate) async fn get_script(State(context): State<Arc<HttpContext>>) -> Json<ScriptText> {
+    read(&context, Uuid::nil())
+}
+
+/// Sets the global Sieve script.
+#[utoipa::path(put, path = "/script", tag = "mail", request_body = ScriptText,
+    responses((status = 200, body = ScriptText)))]
+pub(crate) async fn put_script(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(ScriptText { text }): Input<ScriptText>,
+) -> Result<Json<ScriptText>, Problem> {
+    write(&context, caller, (Uuid::nil(), "everybody"), text).await
+}
+
+/// Returns a domain's Sieve script, which runs before the scripts of its users.
+#[utoipa::path(get, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
+    responses((status = 200, body = ScriptText)))]
+pub(crate) async fn get_domain_script(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<ScriptText>, Problem> {
+    Ok(read(&context, domains::find(&context, &caller, id)?.id.0))
+}
+
+/// Sets a domain's Sieve script.
+#[utoipa::path(put, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
+    request_body = ScriptText, responses((status = 200, body = ScriptText)))]
+pub(crate) async fn put_domain_script(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(ScriptText { text }): Input<ScriptText>,
+) -> Result<Json<ScriptText>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    write(&context, caller, (domain.id.0, &domain.name), text).await
+}

@@ -1,0 +1,108 @@
+//! Named time ranges, which restrict a task to certain hours.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{TimeRange, TimeSchedule};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::relay::apply_audited;
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+/// A named time range.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct TimesView {
+    /// The name of the time range.
+    name: String,
+    /// The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`.
+    times: String,
+    /// A description for administrators.
+    description: String,
+    /// The settings that refer to this time range.
+    used_by: Vec<String>,
+}
+
+/// All time ranges.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct AllTimes {
+    /// The time ranges, sorted by name.
+    items: Vec<TimesView>,
+}
+
+/// The definition of a time range.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TimesInput {
+    /// Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
+    /// `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
+    times: String,
+    /// A description for administrators.
+    #[serde(default)]
+    description: String,
+}
+
+fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
+    let uses = context.directory.etrn_servers().into_iter();
+    let uses = uses.filter(|(_, etrn)| etrn.during.to_lowercase() == name.to_lowercase());
+    let used_by = uses.map(|(_, etrn)| format!("mail waits at {}", etrn.server.host)).collect();
+    TimesView { name, times: range.times, description: range.description, used_by }
+}
+
+/// Lists the named time ranges.
+#[utoipa::path(get, path = "/times", tag = "settings", responses((status = 200, body = AllTimes)))]
+pub(crate) async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<AllTimes> {
+    let all = context.directory.time_ranges().into_iter();
+    Json(AllTimes { items: all.map(|(name, range)| view(&context, name, range)).collect() })
+}
+
+/// Creates or replaces a named time range.
+#[utoipa::path(put, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
+    request_body = TimesInput, responses((status = 200, body = TimesView)))]
+pub(crate) async fn put_times(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(name): PathParams<String>,
+    Input(input): Input<TimesInput>,
+) -> Result<Json<TimesView>, Problem> {
+    let name = name.to_lowercase();
+    if !TimeRange::is_valid_name(&name) {
+        return Err(Problem::invalid("name", "a name has letters, digits, -, _ and . only"));
+    }
+    let times = validate::line("times", &input.times)?;
+    let parsed = TimeSchedule::parse(&times).map_err(|error| Problem::invalid("times", &error))?;
+    if parsed == TimeSchedule::default() {
+        return Err(Problem::invalid("times", "write at least one, such as Mon-Fri 08:00-18:00"));
+    }
+    let description = validate::line("description", &input.description)?;
+    let range = TimeRange { times, description };
+    let text = format!("the times {name} are {}", range.times);
+    apply_audited(&context, caller, TimeRange::set(&name, Some(&range)), text).await?;
+    Ok(Json(view(&context, name, range)))
+}
+
+/// Removes a time range. The time range must not be in use.
+#[utoipa::path(delete, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
+    responses((status = 204)))]
+pub(crate) async fn remove_times(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(name): PathParams<String>,
+) -> Result<StatusCode, Problem> {
+    let Some(range) = context.directory.time_range(&name) else {
+        return Err(Problem::not_found("group of times"));
+    };
+    let uses = view(&context, name.clone(), range).used_by;
+    if !uses.is_empty() {
+        let text = format!("they are named there: {}", uses.join(", "));
+        return Err(Problem::invalid("name", &text));
+    }
+    apply_audited(
+        &context,
+        caller,
+        TimeRange::set(&name, None),
+        format!("the times {name} are gone"),
+    )
+    .await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,56 @@
+//! The warning about an expiring certificate, which the web UI and the notification mail share.
+
+use posthouse_auth::{Authenticator, CertificateInfo};
+use posthouse_directory::{Directory, key};
+
+use super::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
+
+/// A warning that the certificate presented to clients expires soon or has expired.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpiryWarning {
+    /// See [`CertificateInfo::expiry_urgency`].
+    pub urgency: u8,
+    /// Whether clients are about to reject the certificate.
+    pub critical: bool,
+    /// The warning text.
+    pub message: String,
+    /// The remedy, which depends on where the certificate comes from.
+    pub remedy: String,
+}
+
+impl ExpiryWarning {
+    /// Returns `None` if the certificate does not expire soon. `now` is in seconds since the Unix
+    /// epoch.
+    pub fn for_certificate(
+        presented: &CertificateInfo,
+        directory: &Directory,
+        auth: &Authenticator,
+        now: i64,
+    ) -> Option<Self> {
+        let urgency = presented.expiry_urgency(now)?;
+        let (critical, message) = presented.expiry_notice(urgency, now);
+        let stored = |name: &str| {
+            let pair = auth.secret(name).and_then(|bytes| KeyPair::from_bytes(&bytes).ok())?;
+            CertificateInfo::from_pem(pair.certificate.as_bytes()).ok()
+        };
+        let is_installed = stored(SERVER_CERTIFICATE_SECRET)
+            .is_some_and(|it| it.fingerprint == presented.fingerprint);
+        let is_from_internal_ca =
+            || stored(INTERNAL_CA_SECRET).is_some_and(|it| it.issuer == presented.issuer);
+        let remedy = match () {
+            () if is_installed && directory.flag(key::ACME) => {
+                "Another one is ordered by itself. The page Certificate says what is in the way."
+            }
+            () if is_installed => {
+                "Get a new one from the authority, and give it on the page Certificate or by posthouse certificate set."
+            }
+            () if is_from_internal_ca() => {
+                "The node makes another one by itself. Its log says what is in the way."
+            }
+            () => {
+                "Put a new one into the files custom-cert.pem and custom-key.pem of this node, in the folder tls of its data folder."
+            }
+        };
+        Some(Self { urgency, critical, message, remedy: remedy.to_owned() })
+    }
+}

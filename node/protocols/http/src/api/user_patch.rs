@@ -1,0 +1,156 @@
+//! Partial updates of a user. Bulk edits of users are built on them.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::{Json, extract::State};
+use posthouse_directory::{Account, AccountKind, Change, ChangeError, ChangeRefusedError, User};
+use serde::Deserialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{
+    accounts::{self, PersonView, RightsName},
+    groups,
+    user_state::{self, external_password_error},
+    users::{self, UserView},
+};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+/// The number of attempts when an update conflicts with a concurrent one.
+const MAX_ATTEMPTS: usize = 4;
+
+/// A partial update of a user. Omitted fields are left unchanged.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct UserChange {
+    /// Whether the user may sign in.
+    enabled: Option<bool>,
+    /// The reason for disabling the user.
+    because: String,
+    /// Whether the user appears in the address book.
+    published: Option<bool>,
+    /// Description for administrators.
+    description: Option<String>,
+    /// Personal details, by field name.
+    person: BTreeMap<String, String>,
+    /// The rights assigned directly to the user.
+    rights: Option<RightsName>,
+    /// The storage quota in bytes; 0 means unlimited.
+    quota_bytes: Option<u64>,
+    /// The maximum number of items; 0 means unlimited.
+    quota_items: Option<u64>,
+    /// Whether the user must change the password at the next sign-in.
+    must_change_password: Option<bool>,
+    /// The local groups to add the user to.
+    join: Vec<Uuid>,
+    /// The local groups to remove the user from.
+    leave: Vec<Uuid>,
+}
+
+impl UserChange {
+    /// Returns a copy of the account with this update applied.
+    fn apply(&self, context: &HttpContext, before: &Account) -> Result<Account, Problem> {
+        let mut account = before.clone();
+        if let Some(enabled) = self.enabled {
+            account.state = user_state::state(before, enabled, &self.because)?;
+        }
+        account.published = self.published.unwrap_or(account.published);
+        if let Some(description) = &self.description {
+            account.description = validate::text("description", description)?;
+        }
+        if let AccountKind::User(user) = &mut account.kind {
+            self.apply_to(context, user)?;
+        }
+        accounts::check_mapped_fields_unchanged(before, &account)?;
+        Ok(account)
+    }
+
+    fn apply_to(&self, context: &HttpContext, user: &mut User) -> Result<(), Problem> {
+        if !self.person.is_empty() {
+            let person = PersonView::from_person(&user.person).with_fields(&self.person)?;
+            user.person = person.to_person()?;
+        }
+        if let Some(bytes) = self.quota_bytes {
+            user.quota_bytes = accounts::quota_bytes(context, bytes);
+        }
+        if let Some(items) = self.quota_items {
+            user.quota_items = (items > 0).then_some(items);
+        }
+        user.rights = self.rights.map_or(user.rights, Into::into);
+        Ok(())
+    }
+
+    /// Returns the changes that apply this update atomically to the current version of the account.
+    fn changes(
+        &self,
+        context: &HttpContext,
+        caller: &Caller,
+        before: &Account,
+    ) -> Result<Vec<Change>, Problem> {
+        if self.enabled == Some(true) {
+            super::removal::check_not_being_removed(context, before.id)?;
+        }
+        let mut changes = accounts::guarded_changes(context, before, self.apply(context, before)?);
+        if let Some(must_change) = self.must_change_password {
+            let change = context.auth.must_change_password_change(before, must_change);
+            changes.push(change.ok_or_else(external_password_error)?);
+        }
+        for (ids, joins) in [(&self.join, true), (&self.leave, false)] {
+            for id in ids {
+                let (one, none) = ([before.id], []);
+                let (add, remove) =
+                    if joins { (&one[..], &none[..]) } else { (&none[..], &one[..]) };
+                changes.push(groups::member_change(context, caller, *id, add, remove)?);
+            }
+        }
+        Ok(changes)
+    }
+}
+
+impl PersonView {
+    /// Returns a copy with the given fields replaced.
+    fn with_fields(&self, fields: &BTreeMap<String, String>) -> Result<Self, Problem> {
+        let bad = |text: String| Problem::invalid("person", text);
+        let mut person = serde_json::to_value(self).map_err(|error| bad(error.to_string()))?;
+        for (name, text) in fields {
+            match person.get_mut(name) {
+                Some(field) => *field = Value::String(text.clone()),
+                None => return Err(bad(format!("a person has no field {name}"))),
+            }
+        }
+        serde_json::from_value(person).map_err(|error| bad(error.to_string()))
+    }
+}
+
+/// Updates some fields of a user atomically. Omitted fields are left unchanged.
+#[utoipa::path(patch, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserChange,
+    responses((status = 200, body = UserView)))]
+pub(crate) async fn change_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<UserChange>,
+) -> Result<Json<UserView>, Problem> {
+    if let Some(rights) = input.rights {
+        caller.check_can_grant(rights.into())?;
+    }
+    for attempts_left in (0..MAX_ATTEMPTS).rev() {
+        let before = accounts::find_modifiable(&context, &caller, "user", id)?;
+        let changes = Change::All(input.changes(&context, &caller, &before)?);
+        match context.directory.change(caller.actor.clone(), changes).await {
+            Err(ChangeError::Refused(ChangeRefusedError::ConcurrentModification))
+                if attempts_left > 0 => {}
+            done => {
+                done?;
+                break;
+            }
+        }
+    }
+    let account = accounts::find(&context, &caller, "user", id)?;
+    if input.quota_bytes.or(input.quota_items).is_some() {
+        // If the mailbox is unreachable, the node applies the quota later.
+        let _ = users::create_mailbox(&context, &account).await;
+    }
+    Ok(Json(UserView::new(&context, &account)))
+}

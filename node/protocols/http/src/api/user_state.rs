@@ -1,0 +1,155 @@
+//! Endpoints that set a user's password, enable or disable the user, and end a lockout.
+
+use std::sync::Arc;
+
+use axum::{extract::State, http::StatusCode};
+use posthouse_directory::{Account, AccountOrigin, AccountState, Change};
+use posthouse_filter::rules::sending_lock;
+use serde::Deserialize;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::accounts;
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+/// A new password.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct NewPassword {
+    /// The password.
+    #[schema(format = Password)]
+    password: String,
+    /// Whether the user must change the password at the next sign-in.
+    #[serde(default)]
+    must_change: bool,
+}
+
+/// Whether a password change is required at the next sign-in.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct MustChange {
+    /// Whether the user must change the password.
+    must_change: bool,
+}
+
+/// The new state of an account.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct NewState {
+    /// Whether the account is enabled.
+    enabled: bool,
+    /// The reason for disabling the account. The default is `disabled by an administrator`.
+    #[serde(default)]
+    because: String,
+}
+
+pub(crate) fn external_password_error() -> Problem {
+    Problem::new(
+        StatusCode::CONFLICT,
+        "mapped",
+        "the password of this account lives in the external directory",
+    )
+    .remedy("Change it there.")
+}
+
+/// Sets the password of a local user.
+#[utoipa::path(put, path = "/users/{id}/password", tag = "users", params(("id" = Uuid, Path)),
+    request_body = NewPassword, responses((status = 204, description = "Set")))]
+pub(crate) async fn set_password(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<NewPassword>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    if account.origin != AccountOrigin::Local {
+        return Err(external_password_error());
+    }
+    let NewPassword { password, must_change } = &input;
+    let auth = &context.auth;
+    let problem = auth.new_password_problem(Some(&account), &[&account.name], password).await;
+    if let Some(problem) = problem {
+        return Err(Problem::invalid("password", problem));
+    }
+    let password = auth.new_password(password).await.must_change(*must_change);
+    auth.put_password(caller.actor.clone(), &account, &password).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Sets or clears the requirement that a local user change the password at the next sign-in. The
+/// web UI prompts for the change, and mail clients are rejected until it is made.
+#[utoipa::path(put, path = "/users/{id}/must-change-password", tag = "users", params(("id" = Uuid, Path)),
+    request_body = MustChange, responses((status = 204, description = "Set")))]
+pub(crate) async fn set_must_change(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<MustChange>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    let result =
+        context.auth.set_must_change_password(caller.actor.clone(), &account, input.must_change);
+    if result.await? { Ok(StatusCode::NO_CONTENT) } else { Err(external_password_error()) }
+}
+
+/// Validates an administrator's request to enable or disable an account and returns the new state.
+pub(super) fn state(
+    account: &Account,
+    enabled: bool,
+    because: &str,
+) -> Result<AccountState, Problem> {
+    if account.is_public() {
+        return Err(Problem::invalid(
+            "enabled",
+            "this account has the public folders of its domain: nobody signs on as it",
+        ));
+    }
+    if account.is_shared_mailbox() && account.origin == AccountOrigin::Local {
+        return Err(Problem::invalid("enabled", "this is a shared mailbox: nobody signs on as it")
+            .remedy("To close it, take its members out, or remove it."));
+    }
+    let because = validate::line("because", because)?;
+    Ok(match (enabled, because.is_empty()) {
+        (true, _) => AccountState::Enabled,
+        (false, true) => AccountState::Disabled("disabled by an administrator".to_owned()),
+        (false, false) => AccountState::Disabled(because),
+    })
+}
+
+/// Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
+/// mail is handled.
+#[utoipa::path(put, path = "/users/{id}/state", tag = "users", params(("id" = Uuid, Path)),
+    request_body = NewState, responses((status = 204, description = "Set")))]
+pub(crate) async fn set_state(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<NewState>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    if input.enabled {
+        super::removal::check_not_being_removed(&context, account.id)?;
+    }
+    let state = state(&account, input.enabled, &input.because)?;
+    let change = Change::SetState { account: account.id, state };
+    context.directory.change(caller.actor.clone(), change).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Ends a user's lockout after failed sign-ins, and lifts any block on sending to external
+/// recipients.
+#[utoipa::path(post, path = "/users/{id}/unlock", tag = "users", params(("id" = Uuid, Path)),
+    responses((status = 204, description = "Unlocked")))]
+pub(crate) async fn unlock_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
+    context.auth.unlock(&name).await;
+    let mut changes = vec![Change::Audit(format!("unlocked {name}"))];
+    if sending_lock::is_locked(&context.directory, account.id) {
+        changes.push(sending_lock::set_locked(account.id, false, context.env.clock.now()));
+    }
+    context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,162 @@
+//! Lets mail clients configure themselves from an address alone: autoconfig for Thunderbird and
+//! related clients, and Autodiscover for Outlook. The response is the same for every address, so it
+//! does not reveal which users exist. No password is required.
+
+use axum::{
+    Router,
+    body::Bytes,
+    extract::{DefaultBodyLimit, State},
+    http::{Uri, header},
+    response::{IntoResponse, Response},
+    routing::{any, get},
+};
+
+/// The IMAP port with implicit TLS.
+pub(crate) const IMAPS_PORT: u16 = 993;
+/// The submission port with implicit TLS.
+pub(crate) const SUBMISSIONS_PORT: u16 = 465;
+/// The maximum size of an Autodiscover request.
+const MAX_REQUEST_BYTES: usize = 16 << 10;
+const XML: [(header::HeaderName, &str); 1] =
+    [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
+
+/// Builds the routes that mail clients use before they have a password. They are also served on
+/// port 80. `host` is this node's name as clients know it.
+pub fn autodiscover_router(host: &str) -> Router {
+    let mut router = Router::new()
+        .route("/mail/config-v1.1.xml", get(autoconfig))
+        .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig));
+    // Clients differ in how they capitalise the path.
+    for path in [
+        "/autodiscover/autodiscover.xml",
+        "/Autodiscover/Autodiscover.xml",
+        "/AutoDiscover/AutoDiscover.xml",
+        "/autodiscover/Autodiscover.xml",
+    ] {
+        router = router.route(path, any(autodiscover));
+    }
+    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_xml(host))
+}
+
+fn escape_xml(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+/// Returns the domain in `?emailaddress=`, or an empty string.
+fn domain(uri: &Uri) -> String {
+    let query = uri.query().unwrap_or_default().replace("%40", "@");
+    let address = query.split('&').find_map(|part| part.strip_prefix("emailaddress="));
+    let domain = address.and_then(|address| address.rsplit_once('@')).map(|(_, domain)| domain);
+    let plain = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '-';
+    domain.filter(|domain| domain.chars().all(plain)).unwrap_or_default().to_lowercase()
+}
+
+async fn autoconfig(State(host): State<String>, uri: Uri) -> Response {
+    let domain = domain(&uri);
+    let domain = if domain.is_empty() { "%EMAILDOMAIN%".to_owned() } else { domain };
+    let server = |element: &str, kind: &str, port: u16, socket: &str| {
+        format!(
+            "    <{element} type=\"{kind}\">\n      <hostname>{host}</hostname>\n      <port>{port}</port>\n      \
+             <socketType>{socket}</socketType>\n      <username>%EMAILADDRESS%</username>\n      \
+             <authentication>password-cleartext</authentication>\n    </{element}>\n"
+        )
+    };
+    let servers = [
+        server("incomingServer", "imap", IMAPS_PORT, "SSL"),
+        server("incomingServer", "pop3", 995, "SSL"),
+        server("outgoingServer", "smtp", SUBMISSIONS_PORT, "SSL"),
+        server("outgoingServer", "smtp", 587, "STARTTLS"),
+    ]
+    .concat();
+    let dav = |element: &str, kind: &str| {
+        format!(
+            "  <{element} type=\"{kind}\">\n    <username>%EMAILADDRESS%</username>\n    \
+             <authentication>http-basic</authentication>\n    <serverURL>https://{host}/dav/</serverURL>\n  </{element}>\n"
+        )
+    };
+    let others = dav("addressBook", "carddav") + &dav("calendar", "caldav");
+    let text = format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<clientConfig version=\"1.1\">\n  <emailProvider id=\"{domain}\">\n    \
+         <domain>{domain}</domain>\n    <displayName>{domain}</displayName>\n    \
+         <displayShortName>{domain}</displayShortName>\n{servers}  </emailProvider>\n{others}</clientConfig>\n"
+    );
+    (XML, text).into_response()
+}
+
+/// Returns the text of the first element with this name, whatever its namespace prefix. Clients put
+/// only plain text in it.
+fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = text.split_once(name)?;
+    let (_, rest) = rest.split_once('>')?;
+    rest.split_once('<').map(|(value, _)| value.trim())
+}
+
+async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Response {
+    let request_body = String::from_utf8_lossy(&request_body);
+    if request_body.contains("mobilesync") {
+        // ActiveSync is not supported. A device that gets this error tries IMAP.
+        let text = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
+             <Response><Error Time=\"00:00:00\" Id=\"0\"><ErrorCode>601</ErrorCode><Message>Provider is not available</Message><DebugData/></Error></Response></Autodiscover>\n";
+        return (XML, text).into_response();
+    }
+    // The address is still XML-escaped, so it can be copied into the response.
+    let address = element(&request_body, "EMailAddress").unwrap_or_default();
+    let address = if address.contains(['"', '>']) { "" } else { address };
+    let protocol = |kind: &str, port: u16| {
+        format!(
+            "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\
+             <DomainRequired>off</DomainRequired><SPA>off</SPA><SSL>on</SSL><Encryption>SSL</Encryption><AuthRequired>on</AuthRequired></Protocol>"
+        )
+    };
+    let protocols =
+        [protocol("IMAP", IMAPS_PORT), protocol("POP3", 995), protocol("SMTP", SUBMISSIONS_PORT)]
+            .concat();
+    let text = format!(
+        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
+         <Response xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/outlook/responseschema/2006a\">\
+         <Account><AccountType>email</AccountType><Action>settings</Action>{protocols}</Account></Response></Autodiscover>\n"
+    );
+    (XML, text).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::{body::Body, http::Request};
+    use http_body_util::BodyExt;
+    use tower::ServiceExt;
+
+    use super::*;
+
+    async fn send(method: &str, path: &str, body: &str) -> String {
+        let request = Request::builder().method(method).uri(path);
+        let request = request.body(Body::from(body.to_owned())).unwrap();
+        let response = autodiscover_router("mail.example.test").oneshot(request).await.unwrap();
+        let status = response.status();
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        format!("{status} {}", String::from_utf8(body.to_vec()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn clients_discover_the_server_and_markup_is_not_reflected() {
+        let path = "/.well-known/autoconfig/mail/config-v1.1.xml?emailaddress=anna%40Example.test";
+        let text = send("GET", path, "").await;
+        for part in [
+            "200",
+            "<domain>example.test</domain>",
+            "<port>993</port>",
+            "<calendar type=\"caldav\">",
+            "<addressBook type=\"carddav\">",
+            "<serverURL>https://mail.example.test/dav/</serverURL>",
+        ] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+        let text = send("GET", "/mail/config-v1.1.xml?emailaddress=a@%3Cscript%3E", "").await;
+        assert!(text.contains("%EMAILDOMAIN%") && !text.contains("script"), "{text}");
+        let request_body = "<Autodiscover xmlns='x'><Request><EMailAddress>anna@example.test</EMailAddress></Request></Autodiscover>";
+        let text = send("POST", "/Autodiscover/Autodiscover.xml", request_body).await;
+        assert!(text.contains("<LoginName>anna@example.test</LoginName>"), "{text}");
+        let phone = "<AcceptableResponseSchema>http://x/mobilesync/y</AcceptableResponseSchema>";
+        let text = send("POST", "/autodiscover/autodiscover.xml", phone).await;
+        assert!(text.contains("601") && !text.contains("<Server>"), "{text}");
+    }
+}

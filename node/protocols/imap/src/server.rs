@@ -1,0 +1,152 @@
+//! The I/O layer: sockets, TLS, compression and timeouts. The session decides what each command
+//! does.
+
+mod backend;
+mod connection;
+mod idle;
+mod login;
+mod notifier;
+mod transport;
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
+use posthouse_cluster::Environment;
+use posthouse_directory::{Directory, key};
+use posthouse_store::Stores;
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::Semaphore,
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::codec::limits;
+use connection::ImapConnection;
+use notifier::ChangeNotifier;
+
+/// How a listener negotiates TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsMode {
+    /// Port 143: plaintext until STARTTLS.
+    StartTls,
+    /// Port 993: implicit TLS (RFC 8314).
+    Implicit,
+}
+
+/// The dependencies of the IMAP server.
+pub struct ImapServices {
+    /// Accounts and settings.
+    pub directory: Directory,
+    pub auth: Authenticator,
+    pub stores: Stores,
+    /// The server certificate.
+    pub tls: ServerTls,
+    pub limiter: ConnectionLimiter,
+    /// The clock and the source of randomness.
+    pub env: Environment,
+    /// This node's host name, for the greeting.
+    pub host: String,
+    /// The URL of this server's source code, which ID reports (AGPL-3.0 §13).
+    pub source_url: String,
+}
+
+/// The state shared by all IMAP connections.
+pub struct ImapContext {
+    pub(crate) services: ImapServices,
+    pub(crate) notifier: Arc<ChangeNotifier>,
+    pub(crate) append_memory: Arc<Semaphore>,
+    pub(crate) timeouts: limits::Timeouts,
+    pub(crate) keepalive: idle::KeepaliveSchedule,
+}
+
+/// The number of bytes that one permit of the APPEND memory semaphore represents.
+pub(crate) const MEMORY_UNIT: usize = 1024;
+
+/// The time that connections have to close when the node shuts down.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl ImapContext {
+    /// Creates the context and starts watching store events for all sessions. Must be called within
+    /// a tokio runtime.
+    pub fn new(services: ImapServices) -> Arc<Self> {
+        Self::with_timeouts(services, limits::Timeouts::DEFAULT)
+    }
+
+    /// Like [`ImapContext::new`], with custom timeouts.
+    pub fn with_timeouts(services: ImapServices, timeouts: limits::Timeouts) -> Arc<Self> {
+        Self::with_keepalive(services, timeouts, limits::IDLE_KEEPALIVE_INTERVAL)
+    }
+
+    /// Like [`ImapContext::with_timeouts`], with a custom IDLE keepalive interval.
+    pub fn with_keepalive(
+        services: ImapServices,
+        timeouts: limits::Timeouts,
+        keepalive_interval: Duration,
+    ) -> Arc<Self> {
+        let notifier = ChangeNotifier::start(services.stores.events());
+        let append_memory = Arc::new(Semaphore::new(limits::MAX_APPEND_MEMORY / MEMORY_UNIT));
+        let keepalive = idle::KeepaliveSchedule::new(keepalive_interval);
+        Arc::new(Self { services, notifier, append_memory, timeouts, keepalive })
+    }
+}
+
+/// Accepts connections until `stop` is cancelled. Every client then receives BYE, and the function
+/// waits briefly for the connections to close.
+pub async fn serve(
+    listener: TcpListener,
+    mode: TlsMode,
+    context: Arc<ImapContext>,
+    stop: CancellationToken,
+) {
+    let tasks = TaskTracker::new();
+    loop {
+        let accepted = tokio::select! {
+            () = stop.cancelled() => break,
+            accepted = listener.accept() => accepted,
+        };
+        match accepted {
+            Ok((stream, _)) => {
+                tasks.spawn(handle_connection(stream, mode, context.clone(), stop.clone()));
+            }
+            Err(error) => {
+                // The error may be transient, for example a shortage of file descriptors.
+                tracing::warn!(target: "warning", %error, "IMAP connection not accepted");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+    tasks.close();
+    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;
+}
+
+async fn handle_connection(
+    stream: TcpStream,
+    mode: TlsMode,
+    context: Arc<ImapContext>,
+    stop: CancellationToken,
+) {
+    let Ok(peer) = stream.peer_addr() else { return };
+    let directory = &context.services.directory;
+    let total = directory.integer(key::SESSIONS_TOTAL);
+    let per_address = directory.integer(key::SESSIONS_PER_ADDRESS);
+    let limiter = &context.services.limiter;
+    let permit = match limiter.try_acquire(peer.ip(), total, per_address) {
+        Ok(permit) => permit,
+        Err(refused) => {
+            metrics::counter!("posthouse_imap_refused_total").increment(1);
+            tracing::warn!(target: "security", address = %peer.ip(), %refused, "IMAP connection refused");
+            let tls = (mode == TlsMode::Implicit).then_some(&context.services.tls);
+            let response = format!("* BYE [UNAVAILABLE] {refused}\r\n");
+            return limiter.reject(stream, tls, &response).await;
+        }
+    };
+    metrics::counter!("posthouse_imap_connections_total").increment(1);
+    // Responses are small and the client waits for them, so Nagle's algorithm is disabled.
+    let _ = stream.set_nodelay(true);
+    let (address, context) = (peer.ip(), context.clone());
+    if let Some(mut connection) = ImapConnection::open(stream, address, mode, context, permit).await
+    {
+        let _ = connection.run(&stop).await;
+        connection.close().await;
+    }
+}

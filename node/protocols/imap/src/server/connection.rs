@@ -1,0 +1,383 @@
+//! The command loop of one connection, from the greeting to BYE. Commands run in order.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, SessionEndReason, SessionWatch};
+use posthouse_directory::{Share, key};
+use tokio::{
+    net::TcpStream,
+    sync::OwnedSemaphorePermit,
+    time::{Instant, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    ImapContext, MEMORY_UNIT, TlsMode, backend::StoreBackend, notifier::FolderWatch,
+    transport::Transport,
+};
+use crate::{
+    codec::{
+        self, CommandLimits, Frame, FrameError, Framer, InvalidCommandError, ParseError,
+        RawCommand, ResponseCode, limits,
+    },
+    session::{ClosedError, ImapSession, NextAction, ResponseOutput, ServerInfo},
+};
+
+pub(super) struct ImapConnection {
+    pub(super) context: Arc<ImapContext>,
+    pub(super) session: ImapSession<StoreBackend>,
+    pub(super) out: ResponseOutput<Transport>,
+    pub(super) framer: Framer,
+    pub(super) origin: LoginOrigin,
+    pub(super) folder_watch: Option<FolderWatch>,
+    /// Reports when the authenticated user loses the right to continue the session.
+    pub(super) session_watch: Option<SessionWatch>,
+    pub(super) failed_logins: u32,
+    pub(super) permit: ConnectionPermit,
+    pub(super) idling: bool,
+    bad_commands: u32,
+    opened_at: Instant,
+    memory_permit: Option<OwnedSemaphorePermit>,
+}
+
+impl ImapConnection {
+    /// Sets up an accepted connection, including the handshake for implicit TLS.
+    pub(super) async fn open(
+        stream: TcpStream,
+        address: IpAddr,
+        mode: TlsMode,
+        context: Arc<ImapContext>,
+        permit: ConnectionPermit,
+    ) -> Option<Self> {
+        let local = stream.local_addr().ok().map(|local| local.ip());
+        let mut transport = Transport::new(stream, context.timeouts);
+        let mut origin = LoginOrigin::new(Service::Imap, address).with_local_address(local);
+        if mode == TlsMode::Implicit {
+            let facts = transport.start_tls(&context.services.tls, address).await.ok()?;
+            origin = origin.with_tls(facts);
+        }
+        let source_url = context.services.source_url.clone();
+        let facts = ServerInfo { source_url, ..ServerInfo::default() };
+        let session = ImapSession::new(StoreBackend::new(context.clone()), facts);
+        Some(Self {
+            context,
+            session,
+            out: ResponseOutput::new(transport),
+            framer: Framer::default(),
+            origin,
+            folder_watch: None,
+            session_watch: None,
+            failed_logins: 0,
+            permit,
+            idling: false,
+            bad_commands: 0,
+            opened_at: Instant::now(),
+            memory_permit: None,
+        })
+    }
+
+    /// Updates the capabilities, because settings and SASL mechanisms can change at any time.
+    pub(super) fn refresh_capabilities(&mut self) {
+        let services = &self.context.services;
+        let limit = services.directory.integer(key::SMTP_MAX_MESSAGE);
+        let mechanisms = services.auth.offered_mechanisms(&self.origin);
+        let tls = self.origin.tls;
+        let supports_sort = services.stores.level() >= posthouse_store::Request::SORT_LEVEL;
+        let supports_acl = services.directory.supports_level(Share::LEVEL);
+        let capabilities = self.session.capabilities();
+        capabilities.supports_acl = supports_acl;
+        capabilities.append_limit = limit.min(posthouse_store::Store::MAX_MESSAGE as u64);
+        capabilities.tls = tls;
+        capabilities.supports_sort = supports_sort;
+        capabilities.mechanisms = mechanisms;
+    }
+
+    fn limits(&mut self) -> CommandLimits {
+        match (self.session.mailbox(), self.origin.tls) {
+            (Some(_), _) => {
+                CommandLimits::authenticated(self.session.capabilities().append_limit as usize)
+            }
+            (None, true) => CommandLimits::PRE_LOGIN,
+            (None, false) => CommandLimits::PLAINTEXT,
+        }
+    }
+
+    /// Sends the greeting and handles commands until the connection ends.
+    pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), ClosedError> {
+        self.refresh_capabilities();
+        let capabilities = self.session.capabilities().text();
+        let greeting = format!("{} Posthouse ready", self.context.services.host);
+        self.out.writer.status("*", "OK", Some(&format!("CAPABILITY {capabilities}")), &greeting);
+        while let Some(raw) = self.read_command(stop).await? {
+            let keep_open = self.handle_command(&raw, stop).await?;
+            self.memory_permit = None;
+            if !keep_open {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Flushes pending output and closes the connection.
+    pub(super) async fn close(&mut self) {
+        let _ = self.out.flush().await;
+        self.folder_watch = None;
+        self.out.stream.close().await;
+    }
+
+    /// Reads the next command. Returns `None` if the connection must be closed.
+    async fn read_command(
+        &mut self,
+        stop: &CancellationToken,
+    ) -> Result<Option<RawCommand>, ClosedError> {
+        let since = Instant::now();
+        self.refresh_capabilities();
+        loop {
+            let limits = self.limits();
+            match self.framer.next(limits) {
+                Frame::Command(raw) => return Ok(Some(raw)),
+                Frame::Continue => self.send_continuation(),
+                Frame::NeedsMemory { bytes } => {
+                    if self.reserve_memory(bytes).await {
+                        if self.framer.grant_memory() {
+                            self.send_continuation();
+                        }
+                    } else if let Frame::Rejected { tag, error, close } = self.framer.deny_memory()
+                        && !self.reject_command(tag, error, close)
+                    {
+                        return Ok(None);
+                    }
+                }
+                Frame::Rejected { tag, error, close } => {
+                    if !self.reject_command(tag, error, close) {
+                        return Ok(None);
+                    }
+                }
+                Frame::Incomplete => {
+                    if !self.wait_for_input(since, stop).await? {
+                        return Ok(None);
+                    }
+                }
+            }
+        }
+    }
+
+    fn send_continuation(&mut self) {
+        self.out.writer.text("+ go on\r\n");
+    }
+
+    async fn reserve_memory(&mut self, bytes: usize) -> bool {
+        let units = u32::try_from(bytes.div_ceil(MEMORY_UNIT)).unwrap_or(u32::MAX);
+        let memory_permit = self.context.append_memory.clone().acquire_many_owned(units);
+        match timeout(limits::MEMORY_TIMEOUT, memory_permit).await {
+            Ok(Ok(permit)) => {
+                match &mut self.memory_permit {
+                    Some(held) => held.merge(permit),
+                    None => self.memory_permit = Some(permit),
+                }
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Tells the client why its command was rejected. Returns whether the connection stays open.
+    fn reject_command(&mut self, tag: Option<String>, error: FrameError, close: bool) -> bool {
+        metrics::counter!("posthouse_imap_refused_commands_total").increment(1);
+        let address = self.origin.address;
+        tracing::info!(target: "security", %address, refusal = ?error, "IMAP command refused");
+        let (kind, code, text) = match error {
+            FrameError::LineTooLong => ("BAD", None, "the command line is too long"),
+            FrameError::TooManyLiterals => ("BAD", None, "too many literals"),
+            FrameError::TooBig => ("NO", Some(ResponseCode::TooBig), "the literal is too large"),
+            FrameError::PrivacyRequired => {
+                ("NO", Some(ResponseCode::PrivacyRequired), "begin TLS first")
+            }
+        };
+        if let Some(tag) = tag {
+            self.out.writer.status(&tag, kind, code.map(ResponseCode::as_str), text);
+        }
+        if close {
+            self.out.writer.untagged(format_args!("BYE {text}"));
+        }
+        !close
+    }
+
+    /// Sends BYE to a user who may not continue the session.
+    fn terminate_session(&mut self, reason: &SessionEndReason) {
+        let account = self.session.mailbox().map(|mailbox| mailbox.0);
+        tracing::info!(target: "security", ?account, cause = ?reason.to_string(), "IMAP session ended");
+        self.out.writer.untagged(format_args!("BYE {}", reason.client_message()));
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        Duration::from_secs(self.context.services.directory.integer(key::SESSION_IDLE))
+    }
+
+    /// Returns the time by which the client must send more input.
+    fn read_deadline(&self, since: Instant) -> Instant {
+        let timeouts = &self.context.timeouts;
+        if self.session.mailbox().is_none() {
+            return (since + timeouts.pre_login).min(self.opened_at + timeouts.login);
+        }
+        if self.framer.has_pending_input() {
+            Instant::now() + timeouts.read
+        } else {
+            since + self.idle_timeout()
+        }
+    }
+
+    /// Returns the time of the next keepalive response, if the client is in IDLE.
+    fn next_keepalive(&self) -> Option<Instant> {
+        let mailbox = self.session.mailbox().filter(|_| self.idling)?;
+        Some(self.context.keepalive.next_after(mailbox, Instant::now()))
+    }
+
+    /// Waits for input or, in IDLE, for a folder change. Returns `false` if the connection must be
+    /// closed, in which case a BYE response has been written.
+    pub(super) async fn wait_for_input(
+        &mut self,
+        since: Instant,
+        stop: &CancellationToken,
+    ) -> Result<bool, ClosedError> {
+        self.out.flush().await?;
+        let deadline = self.read_deadline(since);
+        let mut keepalive_at = self.next_keepalive();
+        loop {
+            let folder_changed = async {
+                match &self.folder_watch {
+                    Some(folder_watch) => folder_watch.notified().await,
+                    None => std::future::pending().await,
+                }
+            };
+            let session_ended = async {
+                match &self.session_watch {
+                    Some(session_watch) => session_watch.ended().await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => {
+                    self.out.writer.untagged("BYE the server is going down");
+                    return Ok(false);
+                }
+                reason = session_ended => {
+                    self.terminate_session(&reason);
+                    return Ok(false);
+                }
+                read = self.out.stream.read(self.framer.input()) => return read.map(|()| true),
+                () = folder_changed => {}
+                () = tokio::time::sleep_until(keepalive_at.unwrap_or(deadline)), if keepalive_at.is_some() => {
+                    self.out.writer.untagged("OK still here");
+                    self.out.flush().await?;
+                    keepalive_at = self.next_keepalive();
+                    continue;
+                }
+                () = tokio::time::sleep_until(deadline) => {
+                    self.out.writer.untagged("BYE you were silent for too long");
+                    return Ok(false);
+                }
+            }
+            // Changes are reported with the next command, or immediately during IDLE.
+            if self.poll_changes() && self.idling {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Passes a pending change notification to the session. Returns whether the selected folder may
+    /// have changed.
+    pub(super) fn poll_changes(&mut self) -> bool {
+        let changed = self.folder_watch.as_ref().is_some_and(FolderWatch::take_changed);
+        if changed {
+            self.session.mark_dirty();
+        }
+        changed
+    }
+
+    /// Points the watch at the selected folder, which may be in another account's mailbox.
+    fn watch_selected_folder(&mut self) {
+        let Some(folder_watch) = &mut self.folder_watch else { return };
+        let (mailbox, folder) = self.session.selected().unzip();
+        if let Some(mailbox) = mailbox.filter(|mailbox| *mailbox != folder_watch.mailbox()) {
+            *folder_watch = self.context.notifier.watch(mailbox);
+        }
+        if folder_watch.set_folder(folder) {
+            self.session.mark_dirty();
+        }
+    }
+
+    /// Parses and executes a command. Returns whether the connection stays open.
+    async fn handle_command(
+        &mut self,
+        raw: &RawCommand,
+        stop: &CancellationToken,
+    ) -> Result<bool, ClosedError> {
+        let tagged = match codec::parse(raw) {
+            Ok(tagged) => tagged,
+            Err(invalid) => return Ok(self.reject_invalid_command(&invalid)),
+        };
+        self.bad_commands = 0;
+        self.poll_changes();
+        if let Some(reason) = self.session_watch.as_ref().and_then(SessionWatch::end_reason) {
+            self.terminate_session(&reason);
+            return Ok(false);
+        }
+        metrics::counter!("posthouse_imap_commands_total", "command" => tagged.command.name())
+            .increment(1);
+        let flow = self.session.run(tagged, &mut self.out).await?;
+        self.watch_selected_folder();
+        match flow {
+            NextAction::ReadCommand => Ok(true),
+            NextAction::Close => Ok(false),
+            NextAction::StartTls => self.start_tls().await,
+            NextAction::Compress => self.start_compression().await,
+            NextAction::Login { tag, request } => self.login(&tag, request, stop).await,
+            NextAction::Idle { tag } => self.idle_until_done(&tag, stop).await,
+        }
+    }
+
+    fn reject_invalid_command(&mut self, invalid: &InvalidCommandError) -> bool {
+        self.bad_commands += 1;
+        let tag = invalid.tag.as_deref().unwrap_or("*");
+        let (kind, code) = match &invalid.error {
+            ParseError::Syntax(_) | ParseError::UnknownCommand => ("BAD", None),
+            ParseError::BadCharset => ("NO", Some(ResponseCode::BadCharset.as_str())),
+            ParseError::UseAttr => ("NO", Some(ResponseCode::UseAttr.as_str())),
+        };
+        self.out.writer.status(tag, kind, code, &invalid.text);
+        if self.bad_commands >= limits::MAX_BAD_COMMANDS {
+            self.out.writer.untagged("BYE too many bad commands");
+            return false;
+        }
+        true
+    }
+
+    async fn start_tls(&mut self) -> Result<bool, ClosedError> {
+        if self.framer.has_pending_input() {
+            // A man in the middle may have injected plaintext commands ahead of the client's
+            // (RFC 9051 §6.2.1).
+            let address = self.origin.address;
+            tracing::warn!(target: "security", %address, "IMAP commands sent before TLS began");
+            drop(self.out.writer.take());
+            return Err(ClosedError);
+        }
+        self.out.flush().await?;
+        let tls = self.context.services.tls.clone();
+        let facts = self.out.stream.start_tls(&tls, self.origin.address).await?;
+        self.framer = Framer::default();
+        self.origin = self.origin.clone().with_tls(facts);
+        Ok(true)
+    }
+
+    async fn start_compression(&mut self) -> Result<bool, ClosedError> {
+        if self.framer.has_pending_input() {
+            self.out.writer.untagged("BYE commands before compression began");
+            return Ok(false);
+        }
+        self.out.flush().await?;
+        self.out.stream.start_deflate();
+        Ok(true)
+    }
+}

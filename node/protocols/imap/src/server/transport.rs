@@ -1,0 +1,254 @@
+//! The byte stream of a connection: plaintext or TLS, with optional compression (RFC 4978).
+
+use std::{net::IpAddr, time::Duration};
+
+use bytes::{Bytes, BytesMut};
+use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
+use futures_util::FutureExt as _;
+use posthouse_auth::{ServerTls, TlsSessionInfo};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    time::timeout,
+};
+
+use crate::{
+    codec::limits,
+    session::{ClosedError, ResponseStream},
+};
+
+/// The maximum number of bytes that are read or decompressed at once. This bounds the effect of a
+/// decompression bomb.
+const READ_CHUNK: usize = 8 * 1024;
+/// The time for which unread input is drained on close, so that the client receives the last
+/// response.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_LINGER_BYTES: usize = 1 << 20;
+
+pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
+
+struct Deflate {
+    compress: Compress,
+    decompress: Decompress,
+    /// Input that has been read but not yet decompressed.
+    compressed: BytesMut,
+    /// Whether the decompressor may still hold output.
+    has_pending_output: bool,
+}
+
+pub(crate) struct Transport {
+    io: Option<Box<dyn Io>>,
+    deflate: Option<Box<Deflate>>,
+    /// Input that was read while checking whether the client is still connected.
+    read_ahead: BytesMut,
+    timeouts: limits::Timeouts,
+}
+
+impl Transport {
+    pub(crate) fn new(io: impl Io + 'static, timeouts: limits::Timeouts) -> Self {
+        Self { io: Some(Box::new(io)), deflate: None, read_ahead: BytesMut::new(), timeouts }
+    }
+
+    fn io(&mut self) -> Result<&mut Box<dyn Io>, ClosedError> {
+        self.io.as_mut().ok_or(ClosedError)
+    }
+
+    /// Reads some bytes and appends them to `into`. This method is cancel safe.
+    pub(crate) async fn read(&mut self, into: &mut BytesMut) -> Result<(), ClosedError> {
+        let io = self.io.as_mut().ok_or(ClosedError)?;
+        let read_ahead = self.read_ahead.split();
+        let Some(deflate) = &mut self.deflate else {
+            if !read_ahead.is_empty() {
+                into.extend_from_slice(&read_ahead);
+                return Ok(());
+            }
+            into.reserve(READ_CHUNK);
+            let count =
+                io.read_buf(&mut into.limit_to(READ_CHUNK)).await.map_err(|_| ClosedError)?;
+            return if count == 0 { Err(ClosedError) } else { Ok(()) };
+        };
+        deflate.compressed.extend_from_slice(&read_ahead);
+        loop {
+            if (deflate.has_pending_output || !deflate.compressed.is_empty())
+                && deflate.inflate(into)?
+            {
+                return Ok(());
+            }
+            deflate.compressed.reserve(READ_CHUNK);
+            let count = io.read_buf(&mut deflate.compressed).await.map_err(|_| ClosedError)?;
+            if count == 0 {
+                return Err(ClosedError);
+            }
+        }
+    }
+
+    /// Performs the TLS handshake. The caller must have consumed all plaintext input that was read
+    /// before.
+    pub(crate) async fn start_tls(
+        &mut self,
+        tls: &ServerTls,
+        from: IpAddr,
+    ) -> Result<TlsSessionInfo, ClosedError> {
+        let io = self.io.take().ok_or(ClosedError)?;
+        match timeout(self.timeouts.pre_login, tls.accept(io, from)).await {
+            Ok(Ok((stream, facts))) => {
+                self.io = Some(Box::new(stream));
+                Ok(facts)
+            }
+            _ => Err(ClosedError),
+        }
+    }
+
+    /// Enables compression in both directions.
+    pub(crate) fn start_deflate(&mut self) {
+        self.deflate = Some(Box::new(Deflate {
+            compress: Compress::new(Compression::default(), false),
+            decompress: Decompress::new(false),
+            compressed: BytesMut::new(),
+            has_pending_output: false,
+        }));
+    }
+
+    /// Closes the connection gracefully, so that the client receives all output.
+    pub(crate) async fn close(&mut self) {
+        let Some(mut io) = self.io.take() else { return };
+        let drain = async {
+            let _ = io.shutdown().await;
+            let mut sink = vec![0; READ_CHUNK];
+            let mut total = 0;
+            while let Ok(count) = io.read(&mut sink).await {
+                total += count;
+                if count == 0 || total > MAX_LINGER_BYTES {
+                    break;
+                }
+            }
+        };
+        let _ = timeout(LINGER_TIMEOUT, drain).await;
+    }
+}
+
+/// Limits how many bytes a buffer accepts.
+trait LimitTo {
+    fn limit_to(&mut self, limit: usize) -> bytes::buf::Limit<&mut BytesMut>;
+}
+
+impl LimitTo for BytesMut {
+    fn limit_to(&mut self, limit: usize) -> bytes::buf::Limit<&mut BytesMut> {
+        bytes::BufMut::limit(self, limit)
+    }
+}
+
+impl Deflate {
+    /// Decompresses at most [`READ_CHUNK`] bytes and returns whether any were produced.
+    fn inflate(&mut self, into: &mut BytesMut) -> Result<bool, ClosedError> {
+        let mut out = [0; READ_CHUNK];
+        let (before_in, before_out) = (self.decompress.total_in(), self.decompress.total_out());
+        let status = self
+            .decompress
+            .decompress(&self.compressed, &mut out, FlushDecompress::Sync)
+            .map_err(|_| ClosedError)?;
+        let used = (self.decompress.total_in() - before_in) as usize;
+        let produced = (self.decompress.total_out() - before_out) as usize;
+        let used_now = used.min(self.compressed.len());
+        bytes::Buf::advance(&mut self.compressed, used_now);
+        into.extend_from_slice(out.get(..produced).unwrap_or_default());
+        self.has_pending_output = produced == READ_CHUNK;
+        match status {
+            Status::StreamEnd => Err(ClosedError),
+            // The decompressor makes no progress although more than a chunk of input is buffered.
+            Status::BufError
+                if produced == 0 && used == 0 && self.compressed.len() > READ_CHUNK =>
+            {
+                Err(ClosedError)
+            }
+            _ => Ok(produced > 0),
+        }
+    }
+
+    fn deflate(&mut self, bytes: &[u8]) -> Result<Vec<u8>, ClosedError> {
+        let mut out = Vec::with_capacity(bytes.len() / 2 + 64);
+        let start = self.compress.total_in();
+        loop {
+            let used = (self.compress.total_in() - start) as usize;
+            let rest = bytes.get(used..).unwrap_or_default();
+            self.compress
+                .compress_vec(rest, &mut out, FlushCompress::Sync)
+                .map_err(|_| ClosedError)?;
+            let all = (self.compress.total_in() - start) as usize >= bytes.len();
+            if all && out.len() < out.capacity() {
+                return Ok(out);
+            }
+            out.reserve(1024);
+        }
+    }
+}
+
+impl ResponseStream for Transport {
+    async fn send(&mut self, bytes: Bytes) -> Result<(), ClosedError> {
+        let bytes = match &mut self.deflate {
+            Some(deflate) => Bytes::from(deflate.deflate(&bytes)?),
+            None => bytes,
+        };
+        let write_timeout = self.timeouts.write;
+        let io = self.io()?;
+        let write = async {
+            io.write_all(&bytes).await?;
+            io.flush().await
+        };
+        match timeout(write_timeout, write).await {
+            Ok(Ok(())) => Ok(()),
+            _ => {
+                // After a partial write, the client could not parse any further output.
+                self.io = None;
+                Err(ClosedError)
+            }
+        }
+    }
+
+    async fn is_disconnected(&mut self) -> bool {
+        let Some(io) = &mut self.io else { return true };
+        if !self.read_ahead.is_empty() {
+            // A client that has sent further commands is waiting for the responses.
+            return false;
+        }
+        self.read_ahead.reserve(READ_CHUNK);
+        let read = io.read_buf(&mut self.read_ahead.limit_to(READ_CHUNK)).now_or_never();
+        matches!(read, Some(Ok(0) | Err(_)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn deflate_round_trips_and_inflates_in_bounded_chunks() {
+        let (client, server) = tokio::io::duplex(1 << 20);
+        let (mut client, mut server) = (
+            Transport::new(client, limits::Timeouts::DEFAULT),
+            Transport::new(server, limits::Timeouts::DEFAULT),
+        );
+        client.start_deflate();
+        server.start_deflate();
+        let bomb = Bytes::from(vec![b'x'; 64 * 1024]);
+        for piece in [Bytes::from_static(b"hello"), bomb, Bytes::from_static(b"end\r\n")] {
+            client.send(piece.clone()).await.unwrap();
+            let mut got = BytesMut::new();
+            while got.len() < piece.len() {
+                let before = got.len();
+                server.read(&mut got).await.unwrap();
+                assert!(got.len() - before <= READ_CHUNK);
+            }
+            assert_eq!(got, piece);
+        }
+    }
+
+    #[tokio::test]
+    async fn invalid_deflate_data_closes_the_connection() {
+        let (mut client, server) = tokio::io::duplex(1 << 20);
+        let mut server = Transport::new(server, limits::Timeouts::DEFAULT);
+        server.start_deflate();
+        client.write_all(&[0xff; 64]).await.unwrap();
+        assert_eq!(server.read(&mut BytesMut::new()).await, Err(ClosedError));
+    }
+}

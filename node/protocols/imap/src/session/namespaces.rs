@@ -1,0 +1,366 @@
+//! Maps shared and public folders into the user's namespace (RFC 2342) and enforces access rights
+//! to them.
+//!
+//! A folder that the user may not read is treated as nonexistent. If the user has a personal folder
+//! with the same name, the name refers to the personal folder.
+
+use std::{collections::HashSet, sync::Arc};
+
+use futures_util::{StreamExt as _, stream};
+use posthouse_directory::{Account, AccountId, Directory, MailboxAccess, Share, ShareAccess};
+use posthouse_store::{
+    Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
+    SharedMailboxAuditEntry,
+};
+
+use super::{CommandError, ImapSession, SessionBackend};
+use crate::codec::ResponseCode;
+
+/// The namespace of the folders of other users and of shared mailboxes.
+pub(super) const SHARED_NAMESPACE: &str = "Shared";
+/// The folder id of a name that exists only as the ancestor of a shared folder.
+pub(super) const PLACEHOLDER_FOLDER_ID: FolderId = FolderId(0);
+/// The number of mailboxes that LIST queries concurrently.
+const LIST_CONCURRENCY: usize = 16;
+
+/// Returns the rest of `name` if it is a descendant of `ancestor`.
+fn strip_ancestor<'a>(name: &'a str, ancestor: &str) -> Option<&'a str> {
+    name.strip_prefix(ancestor)?.strip_prefix('/')
+}
+
+/// Iterates over the ancestors of a name, nearest first.
+pub(super) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
+    name.rmatch_indices('/').filter_map(|(at, _)| name.get(..at))
+}
+
+/// Another account's mailbox as it appears in one user's namespace.
+#[derive(Clone)]
+struct SharedMount {
+    grants: MailboxAccess,
+    owner: Arc<Account>,
+    /// The prefix of its folder names. It is empty for the public folders of the user's own domain.
+    prefix: String,
+}
+
+impl SharedMount {
+    fn new(directory: &Directory, viewer: &Account, grants: MailboxAccess) -> Option<Self> {
+        // Rooms have no mail.
+        let owner = directory.account(grants.owner).filter(|owner| owner.user().is_some())?;
+        let name = owner.name.replace('/', "_");
+        let prefix = match owner.domain == viewer.domain {
+            true if owner.is_public() => String::new(),
+            true => format!("{SHARED_NAMESPACE}/{name}/"),
+            false => {
+                let domain = directory.domains().into_iter().find(|one| one.id == owner.domain)?;
+                format!("{SHARED_NAMESPACE}/{name}@{}/", domain.name)
+            }
+        };
+        Some(Self { grants, owner, prefix })
+    }
+
+    fn exposes(&self, stored_name: &str) -> bool {
+        !self.owner.is_public() || strip_ancestor(stored_name, PUBLIC_FOLDERS).is_some()
+    }
+
+    fn access(&self, folder: &Folder) -> Option<ShareAccess> {
+        let access =
+            self.grants.access(folder.id.0).filter(|access| *access >= ShareAccess::Read)?;
+        (folder.is_present() && self.exposes(&folder.name)).then_some(access)
+    }
+}
+
+/// The mailbox and folder name that a client-supplied name resolves to. The folder may not exist.
+pub(super) struct FolderLocation {
+    pub(super) mailbox: MailboxId,
+    /// The folder name in the store.
+    pub(super) name: String,
+    mount: Option<SharedMount>,
+}
+
+impl FolderLocation {
+    /// Returns whether the location is in the session's own mailbox.
+    pub(super) fn is_own(&self) -> bool {
+        self.mount.is_none()
+    }
+
+    /// Returns whether the location is among the public folders of a domain.
+    pub(super) fn is_public(&self) -> bool {
+        self.mount.as_ref().is_some_and(|mount| mount.owner.is_public())
+    }
+
+    /// Returns the account that owns the mailbox.
+    pub(super) fn owner(&self) -> AccountId {
+        AccountId(self.mailbox.0)
+    }
+
+    /// Returns the name by which the client knows a folder of this mailbox.
+    pub(super) fn client_name(&self, stored_name: &str) -> String {
+        format!("{}{stored_name}", self.mount.as_ref().map_or("", |mount| &mount.prefix))
+    }
+}
+
+/// A folder that the session may read.
+pub(super) struct OpenFolder {
+    pub(super) location: FolderLocation,
+    /// The folder, under the name by which the client knows it.
+    pub(super) folder: Folder,
+    pub(super) access: ShareAccess,
+}
+
+impl OpenFolder {
+    /// Fails with NOPERM unless the user has at least this access level.
+    pub(super) fn require(self, access: ShareAccess) -> Result<Self, CommandError> {
+        if self.access >= access { Ok(self) } else { Err(permission_denied()) }
+    }
+}
+
+fn permission_denied() -> CommandError {
+    CommandError::no(
+        ResponseCode::NoPerm,
+        "you may not do that here: ask whoever manages the folder",
+    )
+}
+
+impl<P: SessionBackend> ImapSession<P> {
+    fn mounts(&self) -> Vec<SharedMount> {
+        let Some((directory, own)) = self.backend.directory().zip(self.mailbox) else {
+            return Vec::new();
+        };
+        let all = directory.shared_with(AccountId(own.0));
+        let viewer = (!all.is_empty()).then(|| directory.account(AccountId(own.0))).flatten();
+        let mount = |grants| SharedMount::new(directory, viewer.as_ref()?, grants);
+        all.into_iter().filter_map(mount).collect()
+    }
+
+    pub(super) async fn find_folder(
+        &self,
+        mailbox: MailboxId,
+        name: &str,
+    ) -> Result<Option<Folder>, CommandError> {
+        match self.backend.call(Request::Folder { mailbox, name: name.to_owned() }).await? {
+            Response::Folder(folder) => Ok(Some(folder)),
+            Response::Refused(Refusal::NoSuchFolder) => Ok(None),
+            Response::Refused(refusal) => Err(refusal.into()),
+            _ => Err(CommandError::unexpected_response()),
+        }
+    }
+
+    /// Resolves the name of an existing folder or, with `is_new`, of a folder to be created.
+    pub(super) async fn locate(
+        &self,
+        raw_name: &str,
+        is_new: bool,
+    ) -> Result<FolderLocation, CommandError> {
+        let own = FolderLocation {
+            mailbox: self.own_mailbox()?,
+            name: self.decode_mailbox_name(raw_name)?,
+            mount: None,
+        };
+        if [SHARED_NAMESPACE, PUBLIC_FOLDERS]
+            .iter()
+            .all(|root| strip_ancestor(&own.name, root).is_none())
+        {
+            return Ok(own);
+        }
+        let within = |mount: SharedMount| {
+            let name = own.name.strip_prefix(&mount.prefix).filter(|name| mount.exposes(name))?;
+            let (mailbox, name) = (MailboxId(mount.owner.id.0), name.to_owned());
+            Some(FolderLocation { mailbox, name, mount: Some(mount) })
+        };
+        let Some(location) = self.mounts().into_iter().find_map(within) else { return Ok(own) };
+        // For a new name, the nearest existing ancestor determines the mailbox.
+        let nearest =
+            std::iter::once(own.name.as_str()).chain(ancestors(&own.name).filter(|_| is_new));
+        let nearest: Vec<&str> = nearest.collect();
+        for name in nearest {
+            if Box::pin(self.find_folder(own.mailbox, name)).await?.is_some() {
+                return Ok(own);
+            }
+            if is_new && Box::pin(self.is_visible(&location, name)).await? {
+                break;
+            }
+        }
+        Ok(location)
+    }
+
+    /// Returns whether the other account's mailbox has a folder that is visible to the client under
+    /// this name.
+    async fn is_visible(
+        &self,
+        location: &FolderLocation,
+        client_name: &str,
+    ) -> Result<bool, CommandError> {
+        let Some(mount) = &location.mount else { return Ok(false) };
+        let Some(stored_name) = client_name.strip_prefix(&mount.prefix) else { return Ok(false) };
+        let folder = self.find_folder(location.mailbox, stored_name).await?;
+        Ok(folder.is_some_and(|folder| mount.access(&folder).is_some()))
+    }
+
+    /// Fails unless the user manages all descendants of the folder, because a rename moves them
+    /// too.
+    pub(super) async fn require_own_on_descendants(
+        &self,
+        open: &OpenFolder,
+    ) -> Result<(), CommandError> {
+        let Some(mount) = &open.location.mount else { return Ok(()) };
+        let Response::Folders(all) =
+            self.call_store(Request::Folders { mailbox: open.location.mailbox }).await?
+        else {
+            return Err(CommandError::unexpected_response());
+        };
+        let is_below = |one: &&Folder| {
+            strip_ancestor(&open.location.client_name(&one.name), &open.folder.name).is_some()
+        };
+        let mut all = all.iter().filter(|one| one.is_present()).filter(is_below);
+        if all.all(|one| mount.access(one) == Some(ShareAccess::Own)) {
+            Ok(())
+        } else {
+            Err(permission_denied())
+        }
+    }
+
+    /// Returns whether the folder is the audit folder of a shared mailbox or one of its
+    /// descendants. Those folders are read-only for everyone.
+    fn is_audit_folder(&self, mailbox: MailboxId, stored_name: &str) -> bool {
+        (stored_name == SharedMailboxAuditEntry::FOLDER
+            || strip_ancestor(stored_name, SharedMailboxAuditEntry::FOLDER).is_some())
+            && self.is_shared_mailbox(mailbox)
+    }
+
+    pub(super) fn is_shared_mailbox(&self, mailbox: MailboxId) -> bool {
+        let account = self.backend.directory().and_then(|all| all.account(AccountId(mailbox.0)));
+        account.is_some_and(|account| account.is_shared_mailbox())
+    }
+
+    async fn open_at(&self, location: FolderLocation) -> Result<OpenFolder, CommandError> {
+        let missing = || CommandError::from(Refusal::NoSuchFolder);
+        let mut folder =
+            self.find_folder(location.mailbox, &location.name).await?.ok_or_else(missing)?;
+        let access =
+            location.mount.as_ref().map_or(Some(ShareAccess::Own), |mount| mount.access(&folder));
+        let mut access = access.ok_or_else(missing)?;
+        if self.is_audit_folder(location.mailbox, &folder.name) {
+            access = ShareAccess::Read;
+        }
+        folder.name = location.client_name(&folder.name);
+        Ok(OpenFolder { location, folder, access })
+    }
+
+    /// Resolves a name and looks up its folder.
+    pub(super) async fn open(&self, raw_name: &str) -> Result<OpenFolder, CommandError> {
+        self.open_at(self.locate(raw_name, false).await?).await
+    }
+
+    /// Resolves a name and requires this access level. For a personal folder, the store is not
+    /// asked whether the folder exists.
+    pub(super) async fn locate_with_access(
+        &self,
+        raw_name: &str,
+        access: ShareAccess,
+    ) -> Result<FolderLocation, CommandError> {
+        let location = self.locate(raw_name, false).await?;
+        if location.is_own() && !self.is_audit_folder(location.mailbox, &location.name) {
+            return Ok(location);
+        }
+        Ok(self.open_at(location).await?.require(access)?.location)
+    }
+
+    /// Returns the nearest existing ancestor of a location.
+    pub(super) async fn nearest_ancestor(
+        &self,
+        location: &FolderLocation,
+    ) -> Result<Option<Folder>, CommandError> {
+        for name in ancestors(&location.name) {
+            if let Some(folder) = self.find_folder(location.mailbox, name).await? {
+                return Ok(Some(folder));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Resolves the name of a folder to be created. In another account's mailbox, the user must
+    /// manage the parent folder (RFC 4314 §4).
+    pub(super) async fn locate_for_create(
+        &self,
+        raw_name: &str,
+    ) -> Result<FolderLocation, CommandError> {
+        let location = self.locate(raw_name, true).await?;
+        if self.is_audit_folder(location.mailbox, &location.name) {
+            return Err(permission_denied());
+        }
+        let Some(mount) = &location.mount else { return Ok(location) };
+        let parent =
+            self.nearest_ancestor(&location).await?.map_or(Share::ALL, |parent| parent.id.0);
+        if mount.grants.access(parent) == Some(ShareAccess::Own) {
+            Ok(location)
+        } else {
+            Err(permission_denied())
+        }
+    }
+
+    /// Checks the rights to the selected folder again, because they can be revoked while it is
+    /// selected.
+    pub(super) fn check_rights(&mut self) -> Result<(), CommandError> {
+        let (Some(own), Some(view)) = (self.mailbox, &mut self.selected) else { return Ok(()) };
+        let Some(directory) = self.backend.directory().filter(|_| view.mailbox != own) else {
+            return Ok(());
+        };
+        let grants = directory.mailbox_access(AccountId(own.0), AccountId(view.mailbox.0));
+        let access = grants.and_then(|grants| grants.access(view.folder.id.0));
+        view.read_only |= access < Some(ShareAccess::Write);
+        match access >= Some(ShareAccess::Read) {
+            true => Ok(()),
+            false => Err(CommandError::Bye("the selected mailbox is no longer shared with you")),
+        }
+    }
+
+    /// Appends the shared folders and their ancestor names to the user's folders. Stores that do
+    /// not respond are skipped, so that they cannot block access to the user's own mail.
+    pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>) {
+        let list_mount = async |mount: SharedMount| {
+            let request = Request::Folders { mailbox: MailboxId(mount.owner.id.0) };
+            (self.backend.call_with_short_timeout(request).await, mount)
+        };
+        let requests: Vec<_> = self.mounts().into_iter().map(list_mount).collect();
+        let mut mounted = Vec::new();
+        for (response, mount) in
+            stream::iter(requests).buffered(LIST_CONCURRENCY).collect::<Vec<_>>().await
+        {
+            let Ok(Response::Folders(all)) = response else { continue };
+            let visible = all.into_iter().filter(|folder| mount.access(folder).is_some());
+            mounted.extend(visible.map(|folder| Folder {
+                name: format!("{}{}", mount.prefix, folder.name),
+                // Special uses are hidden, because clients would otherwise store their own drafts
+                // and sent mail in these folders.
+                purpose: FolderUse::None,
+                subscribed: mount.grants.is_subscribed(folder.id.0),
+                ..folder
+            }));
+        }
+        if mounted.is_empty() {
+            return;
+        }
+        let own = folders.iter().filter(|folder| folder.is_present());
+        let mut known: HashSet<String> = own.map(|folder| folder.name.clone()).collect();
+        mounted.retain(|folder| known.insert(folder.name.clone()));
+        let mut placeholders = Vec::new();
+        for folder in &mounted {
+            let names = ancestors(&folder.name).filter(|name| known.insert((*name).to_owned()));
+            let placeholder = |name: &str| Folder {
+                id: PLACEHOLDER_FOLDER_ID,
+                name: name.to_owned(),
+                subscribed: false,
+                uid_validity: 0,
+                ..*folder
+            };
+            placeholders.extend(names.map(placeholder));
+        }
+        mounted.extend(placeholders);
+        mounted.sort_by(|a, b| a.name.cmp(&b.name));
+        // A shared folder replaces the remaining subscription of a deleted personal folder with the
+        // same name.
+        let names: HashSet<&str> = mounted.iter().map(|folder| folder.name.as_str()).collect();
+        folders.retain(|folder| !names.contains(folder.name.as_str()));
+        folders.append(&mut mounted);
+    }
+}

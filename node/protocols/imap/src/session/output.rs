@@ -1,0 +1,78 @@
+//! Buffers responses and sends them, and large literals, in chunks.
+
+use std::future::Future;
+
+use bytes::Bytes;
+
+use crate::codec::{ResponseWriter, limits::WRITE_CHUNK};
+
+/// The buffer size at which output is flushed. It is slightly less than one chunk, so that the last
+/// line or two do not need a chunk of their own.
+const FLUSH_THRESHOLD: usize = WRITE_CHUNK - 4 * 1024;
+
+/// The connection is closed, or the client does not read its responses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the connection is closed")]
+pub struct ClosedError;
+
+/// The destination of response bytes. Sending waits for a slow client, up to a timeout.
+pub trait ResponseStream: Send {
+    fn send(&mut self, bytes: Bytes) -> impl Future<Output = Result<(), ClosedError>> + Send;
+
+    /// Returns whether the client has disconnected, as far as can be determined without waiting.
+    fn is_disconnected(&mut self) -> impl Future<Output = bool> + Send {
+        std::future::ready(false)
+    }
+}
+
+impl ResponseStream for Vec<u8> {
+    async fn send(&mut self, bytes: Bytes) -> Result<(), ClosedError> {
+        self.extend_from_slice(&bytes);
+        Ok(())
+    }
+}
+
+/// A response buffer and the stream to which it is flushed.
+pub struct ResponseOutput<W> {
+    pub writer: ResponseWriter,
+    pub stream: W,
+}
+
+impl<W: ResponseStream> ResponseOutput<W> {
+    pub fn new(stream: W) -> Self {
+        Self { writer: ResponseWriter::default(), stream }
+    }
+
+    /// Sends all buffered output.
+    pub async fn flush(&mut self) -> Result<(), ClosedError> {
+        if self.writer.is_empty() {
+            return Ok(());
+        }
+        let bytes = self.writer.take();
+        self.send(bytes).await
+    }
+
+    /// Sends the buffered output if it has reached [`FLUSH_THRESHOLD`].
+    pub async fn flush_if_full(&mut self) -> Result<(), ClosedError> {
+        if self.writer.len() >= FLUSH_THRESHOLD { self.flush().await } else { Ok(()) }
+    }
+
+    /// Appends a literal. A large literal is sent immediately, without being copied.
+    pub async fn literal(&mut self, bytes: Bytes, binary: bool) -> Result<(), ClosedError> {
+        self.writer.literal_header(bytes.len(), binary);
+        if bytes.len() < WRITE_CHUNK / 4 {
+            self.writer.bytes(&bytes);
+            return self.flush_if_full().await;
+        }
+        self.flush().await?;
+        self.send(bytes).await
+    }
+
+    async fn send(&mut self, mut bytes: Bytes) -> Result<(), ClosedError> {
+        while !bytes.is_empty() {
+            let chunk = bytes.split_to(bytes.len().min(WRITE_CHUNK));
+            self.stream.send(chunk).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,329 @@
+//! `/set` for events, tasks, notes and cards.
+
+use std::collections::BTreeSet;
+
+use axum::body::Bytes;
+use posthouse_calendar::{
+    CalendarError, CalendarService, CollectionView, MAX_ATTEMPTS, NotifyScope, PutRequest,
+};
+use posthouse_directory::ShareAccess;
+use posthouse_store::{
+    ModSeq, Object as StoredObject, ObjectChange, ObjectId, ObjectSelector, Precondition, Refusal,
+    Request,
+};
+use serde_json::{Value, json};
+
+use super::{
+    content::{self, ContentChange},
+    kind::{GAL_ID, RecordId, RecordKind, parse_gal_card_id},
+    lookup::find_object,
+    records::RecordReader,
+    require_access,
+};
+use crate::{
+    codec::{MethodError, Object, SetError, SetRequest},
+    mail::{MailAccount, blobs},
+    server::{MethodCall, MethodResult},
+};
+
+const GAL_READ_ONLY: &str = "The company's address book is made of its directory.";
+
+/// The state of one `/set` call.
+struct SetOperation<'c> {
+    call: &'c MethodCall,
+    kind: RecordKind,
+    send_scheduling: bool,
+    /// The modseq of `ifInState`, if given. An object that changed after it is not modified, unless
+    /// this call made that change.
+    unchanged_since: Option<ModSeq>,
+    changed: BTreeSet<ObjectId>,
+}
+
+pub(super) async fn set(
+    call: &mut MethodCall,
+    arguments: Object,
+    kind: RecordKind,
+) -> MethodResult {
+    let set = SetRequest::parse(&arguments)?;
+    let state = call.record_state(&call.folder_views(kind).await?, kind).await?;
+    let mut response = set.begin_response(&state.to_string())?;
+    let mut operation = SetOperation {
+        call,
+        kind,
+        send_scheduling: arguments.get("sendSchedulingMessages") == Some(&json!(true)),
+        unchanged_since: set.if_in_state.map(|_| state.modseq),
+        changed: BTreeSet::new(),
+    };
+    for (creation_id, requested) in set.create {
+        response.created(&creation_id, operation.create(requested).await);
+    }
+    for (id, patch) in set.update {
+        response.updated(&id, operation.update_or_destroy(&id, Some(patch)).await);
+    }
+    for id in set.destroy {
+        response.destroyed(&id, operation.update_or_destroy(&id, None).await.map(drop));
+    }
+    Ok(response
+        .finish(&call.record_state(&call.folder_views(kind).await?, kind).await?.to_string()))
+}
+
+/// Returns the properties of `record` that differ from those the client submitted.
+pub(super) fn server_set_properties(mut record: Value, submitted: &Value) -> Value {
+    if let Some(all) = record.as_object_mut() {
+        all.retain(|name, value| submitted.get(name) != Some(value));
+    }
+    record
+}
+
+/// Reads an uploaded blob or a message part.
+pub(super) async fn read_blob(call: &MethodCall, id: &str) -> Result<Option<Bytes>, MethodError> {
+    blobs::read(&MailAccount::from_call(call).await?, id).await
+}
+
+impl SetOperation<'_> {
+    fn calendar_service(&self) -> &std::sync::Arc<CalendarService> {
+        &self.call.context.calendar_service
+    }
+
+    /// Returns the folder that a record specifies, provided that the viewer may write to it.
+    fn target_folder<'p>(
+        &self,
+        views: &'p [CollectionView],
+        record: &Value,
+    ) -> Result<&'p CollectionView, SetError> {
+        let id = match &record[self.kind.folder_property()] {
+            Value::Object(all) if all.len() == 1 => {
+                all.keys().find(|id| all[*id] == true).map(String::as_str)
+            }
+            other => other.as_str(),
+        };
+        if id == Some(GAL_ID) && self.call.has_gal(self.kind) {
+            return Err(SetError::forbidden(GAL_READ_ONLY));
+        }
+        let view = id.and_then(|id| self.call.find_view(views, id));
+        let view = view.ok_or_else(|| {
+            SetError::invalid_property(self.kind.folder_property(), "It needs exactly one folder.")
+        })?;
+        require_access(view, ShareAccess::Write)?;
+        Ok(view)
+    }
+
+    /// Embeds uploaded photos in a card or in a patch to a card.
+    async fn inline_photos(&self, mut submitted: Object) -> Result<Object, SetError> {
+        if self.kind == RecordKind::Card {
+            let mut remaining = posthouse_groupware::MAX_SIZE;
+            for (entry, id) in content::uploaded_photos(&mut submitted) {
+                let bytes = read_blob(self.call, self.call.resolve_id(&id)).await?;
+                let bytes = bytes.ok_or_else(|| {
+                    SetError::invalid_property("media", "There is no such upload.")
+                })?;
+                remaining =
+                    remaining.checked_sub(bytes.len()).ok_or(CalendarError::LimitExceeded)?;
+                content::embed_photo(entry, &bytes)?;
+            }
+        }
+        Ok(submitted)
+    }
+
+    async fn create(&mut self, requested: Object) -> Result<Value, SetError> {
+        let submitted = Value::from(requested.clone());
+        let (requested, name) =
+            (Value::from(self.inline_photos(requested).await?), self.kind.new_resource_name());
+        for _ in 0..MAX_ATTEMPTS {
+            let views = self.call.folder_views(self.kind).await?;
+            let view = self.target_folder(&views, &requested)?;
+            let (reader, requested) = (
+                RecordReader::new(self.calendar_service(), self.kind, view, None),
+                requested.clone(),
+            );
+            let text = self
+                .calendar_service()
+                .compute(false, move |service| content::build_content(service, &reader, requested))
+                .await?;
+            let write = PutRequest {
+                name: name.clone(),
+                existing: None,
+                text: text.into(),
+                send_messages: self.send_scheduling,
+            };
+            match self
+                .calendar_service()
+                .put_object(&self.call.viewer.identity.account, view, write)
+                .await
+            {
+                // Another user booked the room concurrently, so the loop retries.
+                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
+                Err(CalendarError::Refused(Refusal::UidConflict(other))) => {
+                    return Err(self
+                        .already_exists_error(view, ObjectSelector::Names(vec![other]))
+                        .await?);
+                }
+                result => {
+                    let id = RecordId::from_object(result?.id);
+                    let mut server_set =
+                        self.read_back(view, id, submitted).await.unwrap_or_else(|| json!({}));
+                    server_set["id"] = json!(id.to_string());
+                    return Ok(server_set);
+                }
+            }
+        }
+        Err(CalendarError::contended().into())
+    }
+
+    /// Returns the `alreadyExists` error for a UID conflict, with the id of the conflicting object
+    /// if there is one.
+    async fn already_exists_error(
+        &self,
+        view: &CollectionView,
+        which: ObjectSelector,
+    ) -> Result<SetError, CalendarError> {
+        let other =
+            self.calendar_service().fetch_batch(view, (which, false), String::new()).await?.0.pop();
+        let error = SetError::new("alreadyExists", "Another one in this folder has the same UID.");
+        Ok(error.with(
+            "existingId",
+            json!(other.map(|other| RecordId::from_object(other.row.id).to_string())),
+        ))
+    }
+
+    /// Reads a record back and returns the properties that differ from those submitted. The change
+    /// remains committed even if this read fails.
+    async fn read_back(
+        &mut self,
+        view: &CollectionView,
+        id: RecordId,
+        submitted: Value,
+    ) -> Option<Value> {
+        self.changed.insert(id.object);
+        let which = (ObjectSelector::Ids(vec![id.object]), true);
+        let object =
+            self.calendar_service().fetch_batch(view, which, String::new()).await.ok()?.0.pop()?;
+        let reader = RecordReader::new(self.calendar_service(), self.kind, view, None);
+        let read = move |service: &CalendarService| {
+            let mut found = None;
+            reader.for_each_record(service, (&object, &[id]), |record, _| {
+                found = Some(server_set_properties(record, &submitted));
+                Ok(())
+            })?;
+            Ok::<_, CalendarError>(found)
+        };
+        self.calendar_service().compute(false, read).await.ok()?
+    }
+
+    /// Applies a patch to a record, or destroys the record if `patch` is `None`. After a concurrent
+    /// modification, it retries with the new version.
+    async fn update_or_destroy(
+        &mut self,
+        id: &str,
+        patch: Option<Object>,
+    ) -> Result<Value, SetError> {
+        if parse_gal_card_id(id).is_some() && self.call.has_gal(self.kind) {
+            return Err(SetError::forbidden(GAL_READ_ONLY));
+        }
+        let id = RecordId::parse(self.call.resolve_id(id)).ok_or_else(SetError::not_found)?;
+        let patch = match patch {
+            Some(patch) => Some(self.inline_photos(patch).await?),
+            None => None,
+        };
+        for _ in 0..MAX_ATTEMPTS {
+            let views = self.call.folder_views(self.kind).await?;
+            let found =
+                find_object(self.calendar_service(), (&views, self.kind), id.object).await?;
+            let (view, object) = found.ok_or_else(SetError::not_found)?;
+            require_access(view, ShareAccess::Write)?;
+            view.check_modifiable(&object)?;
+            if self
+                .unchanged_since
+                .is_some_and(|unchanged_since| object.row.modseq > unchanged_since)
+                && !self.changed.contains(&id.object)
+            {
+                return Err(SetError::new("stateMismatch", "Somebody else has changed it."));
+            }
+            let changed = match (&patch, id.recurrence_id) {
+                (None, None) => ContentChange::default(),
+                _ => {
+                    let reader = RecordReader::new(self.calendar_service(), self.kind, view, None);
+                    let (object, patch) = (object.clone(), patch.clone());
+                    let change = move |service: &CalendarService| {
+                        content::change_content(service, &reader, (&object, id), patch.as_ref())
+                    };
+                    self.calendar_service().compute(false, change).await?
+                }
+            };
+            let target = match &changed.record {
+                Some(record) => self.target_folder(&views, record)?,
+                None => view,
+            };
+            if target.folder.id != view.folder.id {
+                self.check_move(target, &object, id).await?;
+            }
+            match self.write_change((view, target), object, &changed).await {
+                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => continue,
+                outcome => outcome?,
+            }
+            self.changed.insert(id.object);
+            let Some(record) = changed.record else { return Ok(Value::Null) };
+            return Ok(self
+                .read_back(target, id, record)
+                .await
+                .filter(|server_set| *server_set != json!({}))
+                .into());
+        }
+        Err(CalendarError::contended().into())
+    }
+
+    async fn check_move(
+        &self,
+        target: &CollectionView,
+        object: &StoredObject,
+        id: RecordId,
+    ) -> Result<(), SetError> {
+        if id.recurrence_id.is_some() || self.calendar_service().is_resource_calendar(target) {
+            return Err(SetError::invalid_property(
+                self.kind.folder_property(),
+                "Single dates and bookings stay in their calendar.",
+            ));
+        }
+        let other = self
+            .already_exists_error(target, ObjectSelector::Uid(object.row.facts.ident.clone()))
+            .await?;
+        if other.0["existingId"].is_null() { Ok(()) } else { Err(other) }
+    }
+
+    async fn write_change(
+        &self,
+        (view, target): (&CollectionView, &CollectionView),
+        object: StoredObject,
+        changed: &ContentChange,
+    ) -> Result<(), CalendarError> {
+        let (service, viewer) = (self.calendar_service(), &self.call.viewer.identity.account);
+        let name = object.row.name.clone();
+        if let Some(text) = changed.text.clone() {
+            let write = PutRequest {
+                name: name.clone(),
+                existing: Some(object),
+                text,
+                send_messages: self.send_scheduling,
+            };
+            service.put_object(viewer, view, write).await?;
+        } else if changed.record.is_none() {
+            let scheduling =
+                if self.send_scheduling { NotifyScope::All } else { NotifyScope::Nobody };
+            return service.remove_object(viewer, view, &object, scheduling).await;
+        }
+        if view.folder.id != target.folder.id {
+            let (folder, to, new_name) =
+                (view.folder.id, target.folder.id, self.kind.new_resource_name());
+            let change = ObjectChange::Move {
+                folder,
+                name,
+                to,
+                new_name,
+                replace: false,
+                precondition: Precondition::None,
+            };
+            service.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! Proxies remote images for a user who reads a message that refers to them.
+
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use ammonia::{Url, url::Host};
+use axum::{
+    body::Bytes,
+    extract::{Path, State},
+    http::{self, StatusCode, Uri, header},
+    response::{IntoResponse, Response},
+};
+use futures_util::future::BoxFuture;
+use posthouse_filter::addresses::is_public;
+
+use super::{find_image_references, images};
+use crate::{
+    mail::{
+        MailAccount,
+        blob_transfer::{PERMIT_TIMEOUT, SANDBOX_CSP},
+        blobs,
+        blocking::run_blocking,
+        message::{ParsedMessage, sniff_inline_type},
+    },
+    server::{JmapContext, Viewer, problem_response},
+};
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_IMAGE_SIZE: usize = 10_000_000;
+const MAX_REDIRECTS: usize = 3;
+
+/// The HTTP client for remote images. It performs no access checks; this module does.
+pub trait RemoteImageClient: Send + Sync {
+    /// Resolves a host name to its IP addresses.
+    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Vec<IpAddr>>;
+
+    /// Sends a GET request to exactly this address. The client follows no redirects and aborts
+    /// after `max_bytes` bytes.
+    fn get(
+        &self,
+        address: SocketAddr,
+        uri: Uri,
+        max_bytes: usize,
+    ) -> BoxFuture<'_, Option<http::Response<Bytes>>>;
+}
+
+pub(crate) async fn handle_remote_image(
+    State(context): State<Arc<JmapContext>>,
+    viewer: Viewer,
+    Path((account, blob, token)): Path<(String, String, String)>,
+) -> Response {
+    let _permit =
+        context.shared.limiter.acquire(viewer.id(), ("pictures", 8), PERMIT_TIMEOUT).await;
+    let fetching = async {
+        let mail = MailAccount::from_id(&context, &viewer, &account)
+            .await
+            .ok()
+            .filter(|mail| _permit.is_some() && mail.allows_remote_images())?;
+        let bytes = blobs::read(&mail, &blob).await.ok()??;
+        let image_url = run_blocking(&context, &viewer, move || {
+            let message = ParsedMessage::parse(bytes);
+            let key = images::message_key(&message);
+            find_image_references(&message)
+                .remote
+                .into_iter()
+                .find(|url| images::image_token(&key, url) == token)
+        });
+        let bytes = tokio::time::timeout(FETCH_TIMEOUT, fetch(&context, image_url.await.ok()??))
+            .await
+            .ok()??;
+        Some((sniff_inline_type(&bytes).filter(|kind| kind.starts_with("image/"))?, bytes))
+    };
+    // All failures return the same response, so that the proxy cannot be used to probe addresses.
+    let Some((kind, bytes)) = fetching.await else {
+        return problem_response(StatusCode::NOT_FOUND, "the picture is not available");
+    };
+    let headers = [
+        (header::CONTENT_TYPE, kind),
+        (header::CACHE_CONTROL, "private, max-age=86400"),
+        (header::CONTENT_SECURITY_POLICY, SANDBOX_CSP),
+    ];
+    (headers, bytes).into_response()
+}
+
+async fn fetch(context: &JmapContext, mut url: Url) -> Option<Bytes> {
+    for _ in 0..=MAX_REDIRECTS {
+        let response = fetch_once(context, &url).await?;
+        if !response.status().is_redirection() {
+            return (response.status() == StatusCode::OK).then(|| response.into_body());
+        }
+        url = url.join(response.headers().get(header::LOCATION)?.to_str().ok()?).ok()?;
+    }
+    None
+}
+
+/// Fetches a URL without following redirects. The host name is resolved once, and connections are
+/// made only to the addresses that were checked.
+async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<Bytes>> {
+    let port = url.port_or_known_default()?;
+    let has_user = !url.username().is_empty() || url.password().is_some();
+    if !matches!((url.scheme(), port), ("http", 80) | ("https", 443)) || has_user {
+        return None;
+    }
+    let mut addresses = match url.host()? {
+        Host::Domain(name) => context.image_client.resolve(name).await,
+        Host::Ipv4(address) => vec![address.into()],
+        Host::Ipv6(address) => vec![address.into()],
+    };
+    addresses.retain(|address| is_public(*address));
+    if !addresses.is_empty() {
+        let own_addresses = node_addresses(context).await;
+        addresses.retain(|address| !own_addresses.contains(&address.to_canonical()));
+    }
+    // IPv4 is tried first, because more networks lack outbound IPv6.
+    addresses.sort_by_key(IpAddr::is_ipv6);
+    let uri: Uri = url.as_str().split('#').next()?.parse().ok()?;
+    for address in addresses.into_iter().take(3) {
+        if let Some(response) = context
+            .image_client
+            .get(SocketAddr::new(address, port), uri.clone(), MAX_IMAGE_SIZE)
+            .await
+        {
+            return Some(response);
+        }
+    }
+    None
+}
+
+/// Returns the addresses of the cluster's nodes, which may be public addresses.
+async fn node_addresses(context: &JmapContext) -> Vec<IpAddr> {
+    let mut hosts = std::collections::BTreeSet::from([context.host.clone()]);
+    for node in context.directory.nodes() {
+        let links = node.links.iter().filter_map(|link| link.rsplit_once(':'));
+        hosts.extend(links.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()));
+        hosts.insert(node.host);
+    }
+    let mut all = Vec::new();
+    for host in hosts {
+        match host.parse() {
+            Ok(address) => all.push(address),
+            Err(_) => all.extend(context.image_client.resolve(&host).await),
+        }
+    }
+    all
+}

@@ -1,0 +1,199 @@
+//! The personal contacts in users' own address books. They are loaded from the store when their
+//! owner searches, and cached for later searches.
+
+use std::{
+    collections::HashMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use posthouse_directory::{AccountEntry, AccountId};
+use posthouse_store::{
+    FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind, ObjectSelector, Refusal,
+    Request, Response, Stores,
+};
+use tokio::sync::Semaphore;
+
+mod vcard;
+pub(crate) use vcard::is_personal_contact;
+
+/// The maximum number of contacts per user.
+const MAX_CONTACTS: usize = 10_000;
+/// The maximum number of contacts that a node caches for all users. Those of the least recently
+/// active user are evicted first.
+const MAX_CACHED_CONTACTS: usize = 200_000;
+/// Larger vCards, whose size is due to a photo, are skipped.
+const MAX_CARD_BYTES: u32 = 2 << 20;
+/// The store is not queried again within this time, because clients search on every keystroke.
+const CACHE_TTL: Duration = Duration::from_secs(3);
+/// How long a search waits for the store. It then continues with the cached contacts, and still
+/// finds the company's entries.
+const STORE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The maximum number of users whose vCards are loaded concurrently.
+const MAX_CONCURRENT_LOADS: usize = 4;
+
+/// A snapshot of one user's contacts.
+#[derive(Default)]
+pub(crate) struct PersonalContacts {
+    /// The id, validity and modseq of each address book. The list changes whenever the contacts do.
+    pub(crate) state: Vec<(FolderId, u32, ModSeq)>,
+    pub(crate) entries: Vec<AccountEntry>,
+    /// The object version from which each entry was built.
+    versions: Vec<(ObjectId, ModSeq)>,
+}
+
+struct CacheEntry {
+    /// The contacts, or `None` if the store has not yet responded.
+    contacts: Option<Arc<PersonalContacts>>,
+    /// When the store was last queried.
+    requested_at: Instant,
+    /// A channel that stays open until the store has responded.
+    loading: tokio::sync::watch::Receiver<()>,
+}
+
+/// The cached contacts of the users who have searched recently.
+pub(crate) struct ContactCache {
+    stores: Stores,
+    cache: Mutex<HashMap<AccountId, CacheEntry>>,
+    permits: Semaphore,
+}
+
+impl ContactCache {
+    pub(crate) fn new(stores: Stores) -> Self {
+        Self { stores, cache: Mutex::default(), permits: Semaphore::new(MAX_CONCURRENT_LOADS) }
+    }
+
+    /// Returns a user's contacts, or `None` if none are cached and the store does not respond.
+    pub(crate) async fn get(self: &Arc<Self>, owner: AccountId) -> Option<Arc<PersonalContacts>> {
+        let (mut loading, requested_at) = self.start_refresh(owner);
+        // The wait ends when the loading task drops the sender.
+        let _ =
+            tokio::time::timeout_at((requested_at + STORE_TIMEOUT).into(), loading.changed()).await;
+        self.cache.lock().get(&owner)?.contacts.clone()
+    }
+
+    /// Starts a refresh from the store, unless one is in progress or was started recently.
+    fn start_refresh(
+        self: &Arc<Self>,
+        owner: AccountId,
+    ) -> (tokio::sync::watch::Receiver<()>, Instant) {
+        let mut cache = self.cache.lock();
+        let known = cache.get(&owner);
+        let is_recent = |one: &&CacheEntry| {
+            one.requested_at.elapsed() < CACHE_TTL || one.loading.has_changed().is_ok()
+        };
+        if let Some(one) = known.filter(is_recent) {
+            return (one.loading.clone(), one.requested_at);
+        }
+        let contacts = known.and_then(|one| one.contacts.clone());
+        let ((done, loading), requested_at) = (tokio::sync::watch::channel(()), Instant::now());
+        cache.insert(
+            owner,
+            CacheEntry { contacts: contacts.clone(), requested_at, loading: loading.clone() },
+        );
+        let this = self.clone();
+        tokio::spawn(async move {
+            if let Some(contacts) =
+                this.load(MailboxId(owner.0), contacts.unwrap_or_default()).await
+            {
+                this.insert(owner, contacts);
+            }
+            drop(done);
+        });
+        (loading, requested_at)
+    }
+
+    fn insert(&self, owner: AccountId, contacts: Arc<PersonalContacts>) {
+        let mut cache = self.cache.lock();
+        let Some(one) = cache.get_mut(&owner) else { return };
+        if one.contacts.replace(contacts.clone()).is_some_and(|old| Arc::ptr_eq(&old, &contacts)) {
+            return;
+        }
+        let size = |one: &CacheEntry| 1 + one.contacts.as_ref().map_or(0, |all| all.entries.len());
+        let mut all: usize = cache.values().map(size).sum();
+        while all > MAX_CACHED_CONTACTS {
+            let others = cache.iter().filter(|(id, _)| **id != owner);
+            let Some(oldest) = others.min_by_key(|(_, one)| one.requested_at).map(|(id, _)| *id)
+            else {
+                return;
+            };
+            all -= cache.remove(&oldest).as_ref().map_or(0, size);
+        }
+    }
+
+    /// Loads the contacts, reusing those in `known` that have not changed.
+    async fn load(
+        &self,
+        mailbox: MailboxId,
+        known: Arc<PersonalContacts>,
+    ) -> Option<Arc<PersonalContacts>> {
+        if self.stores.level() < Request::OBJECTS_LEVEL {
+            return Some(known);
+        }
+        let folders =
+            match self.stores.request(Request::ObjectFolders { mailbox, viewer: None }).await {
+                Ok(Response::ObjectFolders(folders)) => folders,
+                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),
+                _ => return None,
+            };
+        let books = folders.iter().filter(|folder| folder.purpose == FolderUse::Contacts);
+        let state: Vec<_> = books.map(|book| (book.id, book.validity, book.modseq)).collect();
+        if state == known.state {
+            return Some(known);
+        }
+        let _permit = self.permits.acquire().await.ok()?;
+        let known: HashMap<_, _> = known.versions.iter().zip(&known.entries).collect();
+        let (mut found, mut left) = (Vec::new(), MAX_CONTACTS);
+        for (folder, ..) in &state {
+            let (mut names, mut after) = (Vec::new(), Some(String::new()));
+            while after.is_some() && left > 0 {
+                let objects =
+                    self.next_objects((mailbox, *folder), ObjectSelector::All, &mut after).await?;
+                let is_included = |one: &Object| {
+                    one.row.facts.kind == ObjectKind::Contact && one.size <= MAX_CARD_BYTES
+                };
+                for Object { row, .. } in objects.into_iter().filter(is_included).take(left) {
+                    left -= 1;
+                    match known.get(&(row.id, row.modseq)) {
+                        Some(entry) => found.push(((row.id, row.modseq), (*entry).clone())),
+                        None => names.push(row.name),
+                    }
+                }
+            }
+            for names in names.chunks(ObjectSelector::MAX_KEYS) {
+                let mut after = Some(String::new());
+                while after.is_some() {
+                    let which = ObjectSelector::Names(names.to_vec());
+                    let objects = self.next_objects((mailbox, *folder), which, &mut after).await?;
+                    let read = move || objects.iter().filter_map(parse_object).collect::<Vec<_>>();
+                    found.extend(tokio::task::spawn_blocking(read).await.ok()?);
+                }
+            }
+        }
+        let (versions, entries) = found.into_iter().unzip();
+        Some(Arc::new(PersonalContacts { state, entries, versions }))
+    }
+
+    /// Fetches the next page of objects, with their contents if `which` names them. Sets `after` to
+    /// `None` after the last page.
+    async fn next_objects(
+        &self,
+        (mailbox, folder): (MailboxId, FolderId),
+        selector: ObjectSelector,
+        after: &mut Option<String>,
+    ) -> Option<Vec<Object>> {
+        let content = selector != ObjectSelector::All;
+        let request = Request::Objects { mailbox, folder, selector, after: after.take()?, content };
+        let Ok(Response::Objects { objects, more }) = self.stores.request(request).await else {
+            return None;
+        };
+        *after = objects.last().filter(|_| more).map(|last| last.row.name.clone());
+        Some(objects)
+    }
+}
+
+fn parse_object(object: &Object) -> Option<((ObjectId, ModSeq), AccountEntry)> {
+    let entry = vcard::vcard_to_entry(object.row.id.0, object.content.as_deref()?, object.changed)?;
+    Some(((object.row.id, object.row.modseq), entry))
+}

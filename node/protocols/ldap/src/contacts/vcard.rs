@@ -1,0 +1,147 @@
+//! Converts a vCard to an address book entry.
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{
+    Account, AccountEntry, AccountId, AccountKind, AccountOrigin, AccountState, DomainId, Person,
+};
+use posthouse_groupware::{Card, Component, VCardVersion};
+use uuid::Uuid;
+
+/// The limits on the length of a value and on the number of addresses of a contact.
+const MAX_VALUE_CHARS: usize = 200;
+const MAX_ADDRESSES: usize = 8;
+
+pub(crate) fn is_personal_contact(id: AccountId) -> bool {
+    matches!(id.0.as_u64_pair(), (PERSONAL_ID_PREFIX, _))
+}
+
+/// The upper half of the ids of personal contacts. No account id has it, because it encodes no
+/// valid UUID version.
+const PERSONAL_ID_PREFIX: u64 = 0xc047_ac75 << 32;
+
+/// Converts a vCard. `object` is its id in the store. Returns `None` if the vCard cannot be parsed
+/// or has no name.
+pub(super) fn vcard_to_entry(object: u64, text: &[u8], changed: Timestamp) -> Option<AccountEntry> {
+    let text = Card::parse(text).ok()?.to_version(VCardVersion::V3);
+    let card = Card::parse(&text).ok()?;
+    let card = card.root();
+    let part = |name, at: usize| components(card, name).into_iter().nth(at).unwrap_or_default();
+    let property = |name| truncate(&card.text(name).unwrap_or_default());
+    let mut person = Person {
+        surname: part("N", 0),
+        given_name: part("N", 1),
+        title: property("TITLE"),
+        company: part("ORG", 0),
+        department: part("ORG", 1),
+        postal_address: truncate(&format_postal_address(&components(card, "ADR"))),
+        ..Person::default()
+    };
+    for line in card.properties_named("TEL") {
+        let kinds = line.parameters("TYPE").unwrap_or_default().join(",").to_uppercase();
+        let field = match ["FAX", "CELL", "HOME"].map(|kind| kinds.contains(kind)) {
+            [true, ..] => &mut person.fax,
+            [_, true, _] => &mut person.mobile,
+            [.., true] => &mut person.home_phone,
+            _ => &mut person.phone,
+        };
+        if field.is_empty() {
+            *field = truncate(line.text().trim_start_matches("tel:"));
+        }
+    }
+    let addresses =
+        card.properties_named("EMAIL").map(|line| truncate(&line.text()).replace('\n', ""));
+    let addresses: Vec<_> = addresses.filter(|one| !one.is_empty()).take(MAX_ADDRESSES).collect();
+    let names = [property("FN"), person.company.clone()].into_iter().chain(addresses.clone());
+    let account = Account {
+        id: AccountId(Uuid::from_u64_pair(PERSONAL_ID_PREFIX, object)),
+        domain: DomainId::default(),
+        name: String::new(),
+        display_name: names.into_iter().find(|name| !name.is_empty())?,
+        addresses: Vec::new(),
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
+        published: true,
+        description: String::new(),
+        kind: AccountKind::Contact(person),
+        created: changed,
+        changed,
+    };
+    Some(AccountEntry::new(account, &addresses))
+}
+
+fn truncate(text: &str) -> String {
+    text.trim().chars().take(MAX_VALUE_CHARS).collect()
+}
+
+/// Formats street, postal code with city, region and country, each on its own line
+/// (RFC 6350 §6.3.1).
+fn format_postal_address(parts: &[String]) -> String {
+    let part = |at: usize| parts.get(at).map_or("", String::as_str);
+    let town = format!("{} {}", part(5), part(3));
+    let lines = [part(2), town.trim(), part(4), part(6)];
+    lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+/// Splits the first property with this name at its semicolons. Parsing stops after seven
+/// components, the number in an address.
+fn components(card: Component<'_>, name: &str) -> Vec<String> {
+    let value = card.property(name).map(|line| line.value()).unwrap_or_default();
+    let (mut parts, mut part, mut chars) = (Vec::new(), String::new(), value.chars());
+    while let Some(c) = chars.next().filter(|_| parts.len() < 7) {
+        match c {
+            ';' => parts.push(truncate(&std::mem::take(&mut part))),
+            '\\' => part.extend(
+                chars.next().map(|next| if matches!(next, 'n' | 'N') { '\n' } else { next }),
+            ),
+            _ => part.push(c),
+        }
+    }
+    parts.push(truncate(&part));
+    parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(version: &str, lines: &str) -> Option<AccountEntry> {
+        let text = format!("BEGIN:VCARD\r\nVERSION:{version}\r\n{lines}\r\nEND:VCARD\r\n");
+        vcard_to_entry(7, text.as_bytes(), Timestamp(0))
+    }
+
+    #[test]
+    fn vcard_maps_to_address_book_fields() {
+        let lines = "FN:Meier\\, Jo\r\nN:Meier;Jo;;;\r\nORG:Tea\\; Cake;Sales\r\nitem1.EMAIL:jo@far.test\r\nEMAIL:j@far.test\r\n\
+                     TEL;TYPE=home,fax:1\r\nTEL;TYPE=CELL:2\r\nTEL;VALUE=uri:tel:3\r\nTEL:4\r\nADR:;;Weg 1;Kiel;;24103;";
+        for version in ["3.0", "4.0"] {
+            let entry = read(version, lines).unwrap();
+            let (view, person) = (entry.view(), entry.view().person());
+            assert!(
+                is_personal_contact(view.id)
+                    && !is_personal_contact(AccountId(posthouse_directory::new_id()))
+            );
+            assert_eq!(view.addresses().collect::<Vec<_>>(), ["jo@far.test", "j@far.test"]);
+            assert_eq!(
+                [view.display_name, person.given_name, person.company, person.department],
+                ["Meier, Jo", "Jo", "Tea; Cake", "Sales"]
+            );
+            assert_eq!(
+                [person.fax, person.mobile, person.phone, person.home_phone],
+                ["1", "2", "3", ""]
+            );
+            assert_eq!(person.postal_address, "Weg 1\n24103 Kiel");
+        }
+    }
+
+    #[test]
+    fn oversized_vcard_values_are_truncated() {
+        let lines =
+            format!("FN:{}\r\n{}", "x".repeat(100_000), "EMAIL:a@far.test\r\n".repeat(1000));
+        let entry = read("3.0", lines.trim_end()).unwrap();
+        assert_eq!(
+            (entry.view().display_name.len(), entry.view().addresses().count()),
+            (MAX_VALUE_CHARS, MAX_ADDRESSES)
+        );
+        assert!(read("3.0", "NOTE:nobody").is_none());
+    }
+}

@@ -1,0 +1,331 @@
+//! The I/O layer: sockets, TLS and login. It also applies the changes that the session returns.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use posthouse_auth::{
+    Authenticator, ConnectionLimiter, ConnectionPermit, Identity, LoginOrigin, ServerTls, Service,
+    SessionWatch, Step,
+};
+use posthouse_directory::{Actor, Change, Directory, key};
+use posthouse_filter::rules::{extensions, scripts};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
+    time::timeout,
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{
+    codec::{FramingError, MAX_COMMAND, MAX_COMMAND_PRE_LOGIN, Token, encode_string, parse},
+    session::{ScriptCommand, run},
+};
+
+/// The inactivity timeout after login.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// The inactivity timeout before login.
+const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+const READ_CHUNK: usize = 8 << 10;
+/// The number of failed logins and invalid commands after which the connection is closed.
+const MAX_FAILURES: u32 = 10;
+
+/// The state shared by all ManageSieve connections.
+pub struct ManageSieveContext {
+    /// The directory, which stores the scripts.
+    pub directory: Directory,
+    pub auth: Authenticator,
+    /// The server certificate.
+    pub tls: ServerTls,
+    pub limiter: ConnectionLimiter,
+}
+
+trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
+
+/// The connection is closed or must be closed.
+struct ClosedError;
+
+type ConnectionResult<T> = Result<T, ClosedError>;
+
+struct ManageSieveConnection {
+    context: Arc<ManageSieveContext>,
+    io: Option<Box<dyn Io>>,
+    buffer: Vec<u8>,
+    origin: LoginOrigin,
+    authenticated: Option<(Identity, SessionWatch)>,
+    failures: u32,
+    permit: ConnectionPermit,
+}
+
+/// Accepts connections until `stop` is cancelled.
+pub async fn serve(
+    listener: TcpListener,
+    context: Arc<ManageSieveContext>,
+    stop: CancellationToken,
+) {
+    let tasks = TaskTracker::new();
+    loop {
+        let accepted = tokio::select! {
+            () = stop.cancelled() => break,
+            accepted = listener.accept() => accepted,
+        };
+        match accepted {
+            Ok((stream, peer)) => {
+                let (context, stop) = (context.clone(), stop.clone());
+                tasks.spawn(async move {
+                    tokio::select! {
+                        () = stop.cancelled() => {}
+                        () = handle_connection(stream, peer.ip(), context) => {}
+                    }
+                });
+            }
+            Err(error) => {
+                tracing::warn!(target: "warning", %error, "ManageSieve connection not accepted");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+    tasks.close();
+    let _ = timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;
+}
+
+async fn handle_connection(stream: TcpStream, address: IpAddr, context: Arc<ManageSieveContext>) {
+    let limit = |name| context.directory.integer(name);
+    let (total, per_address) = (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
+    let permit = match context.limiter.try_acquire(address, total, per_address) {
+        Ok(permit) => permit,
+        Err(refused) => {
+            let line = format!("BYE {}\r\n", encode_string(&refused.to_string()));
+            return context.limiter.reject(stream, None, &line).await;
+        }
+    };
+    metrics::counter!("posthouse_managesieve_connections_total").increment(1);
+    let _ = stream.set_nodelay(true);
+    let local = stream.local_addr().ok().map(|local| local.ip());
+    let mut connection = ManageSieveConnection {
+        context,
+        io: Some(Box::new(stream)),
+        buffer: Vec::new(),
+        origin: LoginOrigin::new(Service::Imap, address).with_local_address(local),
+        authenticated: None,
+        failures: 0,
+        permit,
+    };
+    let _ = connection.run().await;
+}
+
+impl ManageSieveConnection {
+    async fn run(&mut self) -> ConnectionResult<()> {
+        self.send_capabilities().await?;
+        loop {
+            let tokens = self.read_command().await?;
+            if tokens.is_empty() {
+                continue;
+            }
+            let word = match tokens.first() {
+                Some(Token::Atom(word)) => word.clone(),
+                _ => String::new(),
+            };
+            if let Some((_, session_watch)) = &self.authenticated
+                && let Err(reason) = session_watch.check()
+            {
+                let text = format!("BYE {}\r\n", encode_string(reason.client_message()));
+                return self.send(&text).await;
+            }
+            match word.as_str() {
+                "LOGOUT" => return self.send("OK\r\n").await,
+                "CAPABILITY" => self.send_capabilities().await?,
+                "NOOP" => {
+                    let tag = match tokens.get(1) {
+                        Some(Token::Text(tag)) => {
+                            format!(
+                                "OK (TAG {}) \"done\"\r\n",
+                                encode_string(&String::from_utf8_lossy(tag))
+                            )
+                        }
+                        _ => "OK\r\n".to_owned(),
+                    };
+                    self.send(&tag).await?;
+                }
+                "STARTTLS" if !self.origin.tls => self.start_tls().await?,
+                "AUTHENTICATE" if self.authenticated.is_none() => {
+                    self.authenticate(&tokens).await?
+                }
+                "UNAUTHENTICATE" if self.authenticated.is_some() => {
+                    self.authenticated = None;
+                    self.send("OK\r\n").await?;
+                }
+                _ => self.handle_script_command(&tokens).await?,
+            }
+        }
+    }
+
+    async fn send(&mut self, text: &str) -> ConnectionResult<()> {
+        let io = self.io.as_mut().ok_or(ClosedError)?;
+        let write = async {
+            io.write_all(text.as_bytes()).await?;
+            io.flush().await
+        };
+        match timeout(WRITE_TIMEOUT, write).await {
+            Ok(Ok(())) => Ok(()),
+            _ => Err(ClosedError),
+        }
+    }
+
+    async fn read_command(&mut self) -> ConnectionResult<Vec<Token>> {
+        let (max_len, idle_timeout) = match self.authenticated {
+            Some(_) => (MAX_COMMAND, IDLE_TIMEOUT),
+            None => (MAX_COMMAND_PRE_LOGIN, PRE_LOGIN_TIMEOUT),
+        };
+        loop {
+            match parse(&self.buffer, max_len) {
+                Ok(Some((tokens, length))) => {
+                    self.buffer.drain(..length);
+                    return Ok(tokens);
+                }
+                Ok(None) => {}
+                Err(FramingError) => {
+                    self.send("BYE \"this command is too long\"\r\n").await?;
+                    return Err(ClosedError);
+                }
+            }
+            let io = self.io.as_mut().ok_or(ClosedError)?;
+            let mut block = [0; READ_CHUNK];
+            match timeout(idle_timeout, io.read(&mut block)).await {
+                Ok(Ok(count)) if count > 0 => {
+                    self.buffer.extend_from_slice(block.get(..count).unwrap_or_default());
+                }
+                _ => return Err(ClosedError),
+            }
+        }
+    }
+
+    async fn reject(&mut self, text: &str) -> ConnectionResult<()> {
+        self.failures += 1;
+        self.send(&format!("NO {}\r\n", encode_string(text))).await?;
+        if self.failures < MAX_FAILURES { Ok(()) } else { Err(ClosedError) }
+    }
+
+    async fn send_capabilities(&mut self) -> ConnectionResult<()> {
+        let mechanisms: Vec<String> = self
+            .context
+            .auth
+            .offered_mechanisms(&self.origin)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let tls = if self.origin.tls { "" } else { "\"STARTTLS\"\r\n" };
+        let text = format!(
+            "\"IMPLEMENTATION\" \"Posthouse\"\r\n\"SASL\" {}\r\n\"SIEVE\" {}\r\n{tls}\"MAXREDIRECTS\" \"5\"\r\n\
+             \"UNAUTHENTICATE\"\r\n\"VERSION\" \"1.0\"\r\nOK\r\n",
+            encode_string(&mechanisms.join(" ")),
+            encode_string(&extensions()),
+        );
+        self.send(&text).await
+    }
+
+    async fn start_tls(&mut self) -> ConnectionResult<()> {
+        if !self.buffer.is_empty() {
+            // A man in the middle may have injected plaintext commands ahead of the client's.
+            return Err(ClosedError);
+        }
+        self.send("OK\r\n").await?;
+        let io = self.io.take().ok_or(ClosedError)?;
+        let address = self.origin.address;
+        match timeout(HANDSHAKE_TIMEOUT, self.context.tls.accept(io, address)).await {
+            Ok(Ok((stream, facts))) => {
+                self.io = Some(Box::new(stream));
+                self.origin = self.origin.clone().with_tls(facts);
+                self.send_capabilities().await
+            }
+            _ => Err(ClosedError),
+        }
+    }
+
+    async fn authenticate(&mut self, tokens: &[Token]) -> ConnectionResult<()> {
+        let text = |part: Option<&Token>| match part {
+            Some(Token::Text(text)) => Some(text.clone()),
+            _ => None,
+        };
+        let Some(mechanism) = text(tokens.get(1)).and_then(|name| String::from_utf8(name).ok())
+        else {
+            return self.reject("say by which mechanism").await;
+        };
+        let mut exchange = match self.context.auth.start(&mechanism, self.origin.clone()) {
+            Ok(exchange) => exchange,
+            Err(reason) => return self.reject(reason.client_message()).await,
+        };
+        let mut response = text(tokens.get(2));
+        let mut challenge = exchange.first_challenge();
+        loop {
+            let line = match response.take() {
+                Some(line) => line,
+                None => {
+                    self.send(&format!("{}\r\n", encode_string(&STANDARD.encode(&challenge))))
+                        .await?;
+                    match self.read_command().await?.as_slice() {
+                        [Token::Text(line)] => line.clone(),
+                        _ => return self.reject("the sign-on was cancelled").await,
+                    }
+                }
+            };
+            let Ok(input) = STANDARD.decode(&line) else {
+                return self.reject("the sign-on was cancelled").await;
+            };
+            match exchange.step(&input).await {
+                Step::Challenge(next) => challenge = next,
+                Step::Failed(reason) => return self.reject(reason.client_message()).await,
+                Step::Done { identity, last } => {
+                    let data = last
+                        .map(|last| format!(" (SASL {})", encode_string(&STANDARD.encode(last))));
+                    return self.complete_login(identity, &data.unwrap_or_default()).await;
+                }
+            }
+        }
+    }
+
+    async fn complete_login(&mut self, identity: Identity, data: &str) -> ConnectionResult<()> {
+        let per_user = self.context.directory.integer(key::SESSIONS_PER_ADDRESS);
+        if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
+            self.send(&format!("BYE {}\r\n", encode_string(&refused.to_string()))).await?;
+            return Err(ClosedError);
+        }
+        let session_watch = self.context.auth.watch_session(&identity, &self.origin);
+        tracing::info!(target: "security", account = ?identity.account.id.0, address = %self.origin.address,
+            mechanism = ?identity.mechanism, "signed on to ManageSieve");
+        self.authenticated = Some((identity, session_watch));
+        self.send(&format!("OK{data}\r\n")).await
+    }
+
+    async fn handle_script_command(&mut self, tokens: &[Token]) -> ConnectionResult<()> {
+        let Some(command) = ScriptCommand::from_tokens(tokens) else {
+            return self.reject("this command is not known here, or has other arguments").await;
+        };
+        let account = self.authenticated.as_ref().map(|(identity, _)| identity.account.clone());
+        let owner = match account {
+            Some(account) => account.id,
+            None => return self.reject("sign on first").await,
+        };
+        let directory = &self.context.directory;
+        if let ScriptCommand::Put(_, text) | ScriptCommand::Check(text) = &command
+            && let Some(reason) = posthouse_filter::rules::policy_violation(directory, owner, text)
+        {
+            return self.send(&format!("NO {}\r\n", encode_string(&reason))).await;
+        }
+        let result = run(command, owner.0, &scripts(directory, owner.0));
+        if result.may_redirect {
+            tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "a new mail rule passes mail on");
+        }
+        if !result.changes.is_empty() {
+            let change_result =
+                directory.change(Actor::Account(owner), Change::All(result.changes)).await;
+            if let Err(error) = change_result {
+                return self.reject(&error.to_string()).await;
+            }
+        }
+        self.send(&result.response).await
+    }
+}

@@ -1,0 +1,209 @@
+//! Delivery status notifications (RFC 3464, RFC 6522).
+//!
+//! Written out by hand and not by a MIME builder: message/delivery-status and message/rfc822 must not be encoded (RFC 3464 §2.1,
+//! RFC 6522 §3), which a builder that chooses encodings by content does not promise.
+
+use std::fmt::Write;
+
+use posthouse_cluster::Timestamp;
+use posthouse_mime::Header;
+
+use super::{date_time, strip_delivery_fields};
+
+/// The Action field of a recipient (RFC 3464 §2.3.3), ordered from most to least severe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DsnAction {
+    /// Delivery failed permanently.
+    Failed,
+    /// Delivery is delayed and will be retried.
+    Delayed,
+    /// The message was relayed to a host that does not support DSNs.
+    Relayed,
+    /// The message was delivered to the mailbox.
+    Delivered,
+}
+
+impl DsnAction {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Failed => "failed",
+            Self::Delayed => "delayed",
+            Self::Relayed => "relayed",
+            Self::Delivered => "delivered",
+        }
+    }
+
+    const fn subject_and_intro(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Failed => ("Undeliverable", "Your message could not be delivered to:"),
+            Self::Delayed => {
+                ("Delayed", "Your message is late. Nothing is to be done, it is tried again for:")
+            }
+            Self::Relayed => (
+                "Relayed",
+                "Your message was handed on to a host that sends no further reports, for:",
+            ),
+            Self::Delivered => ("Delivered", "Your message is in the mailbox of:"),
+        }
+    }
+}
+
+/// The per-recipient fields of a DSN.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DsnRecipient {
+    /// The final recipient.
+    pub address: String,
+    /// ORCPT as `type;address`.
+    pub original: Option<String>,
+    pub action: DsnAction,
+    /// The enhanced status code.
+    pub status: String,
+    /// The remote MTA that returned the status.
+    pub remote: Option<String>,
+    /// The remote MTA's reply, or a description of the local error.
+    pub diagnostic: String,
+}
+
+/// The input for building a DSN.
+#[derive(Clone, Debug)]
+pub struct DsnSpec<'a> {
+    /// The name of the reporting MTA.
+    pub host: &'a str,
+    /// The sender of the original message, who receives the DSN.
+    pub to: &'a str,
+    /// ENVID.
+    pub envelope_id: Option<&'a str>,
+    /// The time at which the message was accepted.
+    pub arrival: Timestamp,
+    /// The time at which retries end.
+    pub expires: Timestamp,
+    /// The current time.
+    pub at: Timestamp,
+    /// A unique string of letters and digits, used for the Message-ID and the MIME boundary.
+    pub id: &'a str,
+    /// Whether a failure DSN returns the whole message instead of only its header.
+    pub return_full: bool,
+    /// The original message.
+    pub original: &'a [u8],
+    /// The recipients to report on. There must be at least one.
+    pub recipients: &'a [DsnRecipient],
+}
+
+/// Maximum size in bytes of a message that is returned in full. Only the header of a larger message
+/// is returned.
+const MAX_RETURNED: usize = 1 << 20;
+/// Maximum size of a returned header in bytes.
+const MAX_RETURNED_HEADER: usize = 64 * 1024;
+/// Maximum number of bytes of untrusted text in one line.
+const MAX_TEXT: usize = 900;
+
+/// Builds a DSN. The result contains no bare CR or LF and no control characters, whatever the next
+/// hop replied.
+pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
+    let worst = spec.recipients.iter().map(|r| r.action).min().unwrap_or(DsnAction::Failed);
+    let international = spec.recipients.iter().any(|r| !r.address.is_ascii());
+    let DsnSpec { host, to, id, .. } = spec;
+    let (subject, _) = worst.subject_and_intro();
+    let boundary = format!("=_{id}");
+    let mut out = format!(
+        "From: Mail Delivery System <mailer-daemon@{host}>\r\nTo: <{to}>\r\nSubject: {subject}: mail delivery report\r\n\
+         Date: {}\r\nMessage-ID: <{id}@{host}>\r\nAuto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n\
+         Content-Type: multipart/report; report-type=delivery-status;\r\n\tboundary=\"{boundary}\"\r\n\r\n",
+        date_time(spec.at),
+    );
+    let _ = write!(out, "--{boundary}\r\nContent-Type: text/plain; charset=utf-8\r\n");
+    let _ = write!(out, "Content-Transfer-Encoding: 8bit\r\n\r\n{}\r\n", human_readable_part(spec));
+    let kind = if international { "global-delivery-status" } else { "delivery-status" };
+    let encoding = if international { "8bit" } else { "7bit" };
+    let _ = write!(out, "--{boundary}\r\nContent-Type: message/{kind}\r\n");
+    let _ = write!(out, "Content-Transfer-Encoding: {encoding}\r\n\r\n{}", status(spec));
+    let original = strip_delivery_fields(spec.original);
+    let full = spec.return_full && worst == DsnAction::Failed && original.len() <= MAX_RETURNED;
+    let returned = if full { original } else { returned_header(original) };
+    let kind = match std::str::from_utf8(returned) {
+        _ if full => "message/rfc822",
+        // RFC 6533 §6.3 defines this type for UTF-8 headers.
+        Ok(text) if !text.is_ascii() => "message/global-headers",
+        // RFC 6522 §4 defines this type.
+        _ => "text/rfc822-headers",
+    };
+    let encoding = if returned.is_ascii() { "7bit" } else { "8bit" };
+    let _ = write!(out, "--{boundary}\r\nContent-Type: {kind}\r\n");
+    let _ = write!(out, "Content-Transfer-Encoding: {encoding}\r\n\r\n");
+    let end = format!("\r\n--{boundary}--\r\n");
+    [out.as_bytes(), returned, end.as_bytes()].concat()
+}
+
+/// Returns the header section, truncated at a field boundary if it is too large.
+fn returned_header(message: &[u8]) -> &[u8] {
+    let mut length = 0;
+    for line in Header::parse(message).lines() {
+        let raw = line.map_or_else(|line| line, |field| field.raw);
+        if length + raw.len() > MAX_RETURNED_HEADER {
+            break;
+        }
+        length += raw.len();
+    }
+    message.get(..length).unwrap_or_default()
+}
+
+fn human_readable_part(spec: &DsnSpec<'_>) -> String {
+    let mut text = format!("This is the mail server {}.\r\n", spec.host);
+    let mut actions: Vec<DsnAction> = spec.recipients.iter().map(|r| r.action).collect();
+    actions.sort_unstable();
+    actions.dedup();
+    for action in actions {
+        let _ = write!(text, "\r\n{}\r\n\r\n", action.subject_and_intro().1);
+        for recipient in spec.recipients.iter().filter(|r| r.action == action) {
+            let _ = write!(
+                text,
+                "  <{}>\r\n    {}\r\n",
+                recipient.address,
+                sanitise(&recipient.diagnostic, true)
+            );
+        }
+        if action == DsnAction::Delayed {
+            let _ = write!(text, "\r\nIt is given up at {}.\r\n", date_time(spec.expires));
+        }
+    }
+    text
+}
+
+fn status(spec: &DsnSpec<'_>) -> String {
+    let mut text = format!("Reporting-MTA: dns; {}\r\n", spec.host);
+    if let Some(id) = spec.envelope_id {
+        let _ = write!(text, "Original-Envelope-Id: {}\r\n", sanitise(id, false));
+    }
+    let _ = write!(text, "Arrival-Date: {}\r\n\r\n", date_time(spec.arrival));
+    for recipient in spec.recipients {
+        let kind = if recipient.address.is_ascii() { "rfc822" } else { "utf-8" };
+        if let Some(original) = &recipient.original {
+            let _ = write!(text, "Original-Recipient: {}\r\n", sanitise(original, false));
+        }
+        let _ = write!(text, "Final-Recipient: {kind}; {}\r\n", recipient.address);
+        let _ =
+            write!(text, "Action: {}\r\nStatus: {}\r\n", recipient.action.name(), recipient.status);
+        if let Some(remote) = &recipient.remote {
+            let _ = write!(text, "Remote-MTA: dns; {}\r\n", sanitise(remote, false));
+            let _ = write!(
+                text,
+                "Diagnostic-Code: smtp; {}\r\n",
+                sanitise(&recipient.diagnostic, false)
+            );
+        }
+        if recipient.action == DsnAction::Delayed {
+            let _ = write!(text, "Will-Retry-Until: {}\r\n", date_time(spec.expires));
+        }
+        text.push_str("\r\n");
+    }
+    text
+}
+
+/// Converts `text` to one printable line that fits within the line length limit together with a
+/// field name.
+fn sanitise(text: &str, unicode: bool) -> String {
+    let is_allowed = |c: char| !c.is_control() && (unicode || c.is_ascii());
+    let mut line: String = text.chars().map(|c| if is_allowed(c) { c } else { '?' }).collect();
+    line.truncate(line.floor_char_boundary(MAX_TEXT));
+    line
+}

@@ -1,0 +1,316 @@
+//! A spool entry in active delivery: its lease, its message and the results of its recipients.
+//!
+//! Before anything is sent to another server, the entry is leased by postponing its due time in the
+//! replicated spool. No other node can then send it concurrently, even after a leader change. If
+//! this node crashes, the entry becomes due when the lease expires.
+
+use std::{
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_store::{
+    Message, Request, Response, SpoolEntry, SpoolId, SpoolRecipient, StoreError,
+};
+
+use super::{
+    QueueContext,
+    bounce::EntryUpdate,
+    client::DATA_END_TIMEOUT,
+    local_delivery::delivery,
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+use crate::{
+    message::log_id,
+    tracking::{EventKind, TrackingEvent},
+};
+
+/// How long an entry is leased for sending. The lease is longer than the timeout for a next hop's
+/// final reply, and it is renewed early enough that this much time always remains.
+pub(super) const LEASE_DURATION: Duration = Duration::from_secs(15 * 60);
+const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(4 * 60);
+
+pub(super) type RecipientOutcomes<'a> = Vec<(&'a SpoolRecipient, DeliveryOutcome)>;
+
+/// The reason why a queued message cannot be loaded.
+pub(super) enum LoadError {
+    /// The entry has been removed.
+    Removed,
+    /// The store is temporarily unavailable.
+    Unavailable,
+    /// The stored message is corrupt.
+    Damaged(String),
+}
+
+impl From<LoadError> for DeliveryOutcome {
+    fn from(error: LoadError) -> Self {
+        match error {
+            LoadError::Removed | LoadError::Unavailable => Self::NotAttempted,
+            LoadError::Damaged(text) => {
+                let text = format!("the stored message is damaged: {text}");
+                Self::Deferred(DeliveryFailure::local("4.3.0", text))
+            }
+        }
+    }
+}
+
+struct Progress {
+    /// The number of recipients whose result has not been recorded yet.
+    remaining: usize,
+    /// The earliest retry time among the deferred recipients.
+    due: Option<Timestamp>,
+}
+
+pub(super) struct ActiveEntry<'a> {
+    pub(super) context: &'a QueueContext,
+    pub(super) store: GroupId,
+    pub(super) entry: &'a SpoolEntry,
+    /// The message, shared among concurrent deliveries. The weak reference keeps it out of memory
+    /// while they wait.
+    message: Mutex<Weak<Message>>,
+    /// The expiry of the lease in milliseconds, or 0 if there is no lease.
+    leased_until: AtomicU64,
+    /// The lease expiry that was requested last. It may be in effect even if the store did not
+    /// respond.
+    requested_until: AtomicU64,
+    /// Locked while the entry is updated, which serialises the updates.
+    progress: tokio::sync::Mutex<Progress>,
+}
+
+impl<'a> ActiveEntry<'a> {
+    pub(super) fn new(context: &'a QueueContext, store: GroupId, entry: &'a SpoolEntry) -> Self {
+        let progress = Progress { remaining: entry.recipients.len(), due: None };
+        Self {
+            context,
+            store,
+            entry,
+            message: Mutex::default(),
+            leased_until: AtomicU64::new(0),
+            requested_until: AtomicU64::new(0),
+            progress: tokio::sync::Mutex::new(progress),
+        }
+    }
+
+    fn now(&self) -> Timestamp {
+        self.context.env.clock.now()
+    }
+
+    fn leased_until(&self) -> Option<Timestamp> {
+        Some(Timestamp(self.leased_until.load(Ordering::SeqCst)))
+            .filter(|until| *until > Timestamp(0))
+    }
+
+    /// Returns the message, loading it on demand.
+    pub(super) async fn message(&self) -> Result<Arc<Message>, LoadError> {
+        let cached = self.message.lock().upgrade();
+        if let Some(message) = cached {
+            return Ok(message);
+        }
+        let id = self.entry.id;
+        let request = Request::SpoolBody { id };
+        match self.context.stores.request_in(self.store, request).await {
+            Ok(Response::Body(bytes)) => {
+                let message = Arc::new(Message(bytes));
+                *self.message.lock() = Arc::downgrade(&message);
+                Ok(message)
+            }
+            Ok(_) => Err(LoadError::Removed),
+            Err(StoreError::Damaged(text)) => {
+                tracing::error!(target: "error", id = id.0, text, "a queued message is damaged and cannot be sent");
+                Err(LoadError::Damaged(text))
+            }
+            Err(error) => {
+                tracing::warn!(target: "warning", id = id.0, %error, "a queued message cannot be read now");
+                Err(LoadError::Unavailable)
+            }
+        }
+    }
+
+    /// Ensures that no other node sends to these recipients, and must be called before connecting.
+    /// Returns `false` if the lease cannot be acquired, or if the recipients have been tried since
+    /// the entry was read.
+    pub(super) async fn acquire_lease(&self, states: &[&SpoolRecipient]) -> bool {
+        let Some(local) = self.context.stores.store(self.store) else { return false };
+        let _changing = self.progress.lock().await;
+        if self.leased_until().is_some() && self.may_continue() {
+            return true;
+        }
+        let now = self.now();
+        let after = SpoolId(self.entry.id.0.saturating_sub(1));
+        let request = Request::Spool { after, limit: 1, due: Some(now) };
+        let Ok(Response::Spool(due)) = local.request(request).await else { return false };
+        let is_ours = |entry: &SpoolEntry| {
+            entry.id == self.entry.id
+                && (entry.is_due(now) || entry.due == self.entry.due)
+                && states.iter().all(|state| entry.recipients.contains(state))
+        };
+        if !due.first().is_some_and(is_ours) {
+            return false;
+        }
+        // A single voter needs no lease and can resume immediately after a crash.
+        if local.group().members().voters.len() > 1 {
+            let until = self.lease_expiry(now);
+            self.requested_until.store(until.0, Ordering::SeqCst);
+            // The request goes to the local replica, so it succeeds only while this node is the
+            // leader.
+            if !matches!(local.request(self.reschedule_request(until)).await, Ok(Response::Done)) {
+                return false;
+            }
+            self.leased_until.store(until.0, Ordering::SeqCst);
+        }
+        self.may_continue()
+    }
+
+    /// Returns whether a delivery may proceed to the point at which the next hop has the message.
+    /// The lease must outlast the wait for the final reply, and the service must not be shutting
+    /// down.
+    pub(super) fn may_continue(&self) -> bool {
+        let safe = match self.leased_until() {
+            Some(until) => self.now().after(DATA_END_TIMEOUT) <= until,
+            None => self.context.is_leader(self.store),
+        };
+        safe && !self.context.stop.is_cancelled()
+    }
+
+    /// Renews the lease for as long as this future is polled. It never completes.
+    pub(super) async fn renew_lease(&self) {
+        loop {
+            self.context.env.clock.sleep(LEASE_RENEW_INTERVAL).await;
+            let progress = self.progress.lock().await;
+            let now = self.now();
+            if progress.remaining == 0 || self.leased_until().is_none_or(|until| until <= now) {
+                continue;
+            }
+            let until = self.lease_expiry(now);
+            self.requested_until.store(until.0, Ordering::SeqCst);
+            // The renewal goes to the current leader, which may be another node.
+            let renewed =
+                self.context.stores.request_in(self.store, self.reschedule_request(until)).await;
+            if matches!(renewed, Ok(Response::Done)) {
+                self.leased_until.store(until.0, Ordering::SeqCst);
+            }
+        }
+    }
+
+    /// Releases the lease if recipients remain untried, so that another node can send to them
+    /// immediately.
+    pub(super) async fn release(&self) {
+        let progress = self.progress.lock().await;
+        if progress.remaining == 0 {
+            return;
+        }
+        let now = self.now();
+        if self.owns_lease(now).await {
+            // An entry with deferred recipients keeps its retry time. Any other entry becomes due
+            // immediately.
+            let due = progress.due.unwrap_or(self.entry.accepted);
+            let released =
+                self.context.stores.request_in(self.store, self.reschedule_request(due)).await;
+            tracing::debug!(target: "debug", id = self.entry.id.0, given = ?released, "a queued message was given back");
+        }
+        drop(progress);
+        // An immediate retry would fail for the same reason.
+        tokio::select! {
+            _ = self.context.wait_before_retry() => {}
+            () = self.context.stop.cancelled() => {}
+        }
+    }
+
+    /// Returns whether the entry's due time was set by this attempt and not by another node that is
+    /// sending it.
+    async fn owns_lease(&self, now: Timestamp) -> bool {
+        let requested_until = Timestamp(self.requested_until.load(Ordering::SeqCst));
+        if requested_until <= now {
+            return false;
+        }
+        let after = SpoolId(self.entry.id.0.saturating_sub(1));
+        let request = Request::Spool { after, limit: 1, due: None };
+        match self.context.stores.request_in(self.store, request).await {
+            Ok(Response::Spool(found)) => found
+                .first()
+                .is_some_and(|entry| entry.id == self.entry.id && entry.due == requested_until),
+            _ => false,
+        }
+    }
+
+    /// Returns the expiry of a lease that starts at `now`. It never equals the acceptance time,
+    /// because that value means that the entry is due immediately.
+    fn lease_expiry(&self, now: Timestamp) -> Timestamp {
+        let until = now.after(LEASE_DURATION);
+        if until == self.entry.accepted { until.after(Duration::from_millis(1)) } else { until }
+    }
+
+    fn reschedule_request(&self, due: Timestamp) -> Request {
+        Request::SpoolUpdate { id: self.entry.id, outcomes: Vec::new(), due, dsn: None }
+    }
+
+    /// Records the results and the DSN that they cause atomically.
+    pub(super) async fn record_outcomes(&self, results: &RecipientOutcomes<'_>) {
+        let tried =
+            results.iter().filter(|(_, outcome)| *outcome != DeliveryOutcome::NotAttempted).count();
+        if tried == 0 {
+            return;
+        }
+        let local = self.context.stores.store(self.store);
+        let alone = local.is_some_and(|store| store.group().members().voters.len() < 2);
+        if !alone && self.leased_until().is_none() && !self.context.is_leader(self.store) {
+            // Nothing has left this node, and the current leader repeats the whole delivery.
+            return;
+        }
+        self.log(results);
+        let (now, lifetime) = (self.now(), self.context.queue_lifetime());
+        let random = self.context.env.random.as_ref();
+        let update = EntryUpdate::from_outcomes(self.entry, results, lifetime, now, random);
+        let mut progress = self.progress.lock().await;
+        progress.remaining = progress.remaining.saturating_sub(tried);
+        progress.due = progress.due.into_iter().chain(update.due).min();
+        let due = if progress.remaining == 0 { progress.due } else { self.leased_until() };
+        self.write_update(update, due.unwrap_or(now)).await;
+    }
+
+    fn log(&self, results: &RecipientOutcomes<'_>) {
+        let (queue, sender) = (self.entry.id.0, &self.entry.envelope.sender);
+        let id = log_id(delivery(self.store, self.entry));
+        for (state, outcome) in results {
+            let address = &state.recipient.address;
+            let (label, kind, text) = match outcome {
+                DeliveryOutcome::Delivered(None) => {
+                    ("delivered", EventKind::Delivered, "into the mailbox".into())
+                }
+                DeliveryOutcome::Delivered(Some(note)) => {
+                    ("delivered", EventKind::Delivered, note.clone())
+                }
+                DeliveryOutcome::Sent { host, .. } => ("sent", EventKind::Sent, host.clone()),
+                DeliveryOutcome::Failed(failure) => {
+                    ("failed", EventKind::Failed, format!("{} {}", failure.status, failure.text))
+                }
+                DeliveryOutcome::NotAttempted => continue,
+                DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
+                    (
+                        "deferred",
+                        EventKind::Deferred,
+                        format!("{} {}", failure.status, failure.text),
+                    )
+                }
+            };
+            tracing::info!(target: "mail", id, queue, to = ?address, from = ?sender, attempts = state.attempts + 1, text = ?text, "{label}");
+            if let Some(tracker) = &self.context.tracker {
+                tracker.record(TrackingEvent {
+                    id: id.clone(),
+                    at: self.now().0,
+                    what: kind,
+                    from: sender.clone(),
+                    to: vec![address.clone()],
+                    text: text.clone(),
+                    ..TrackingEvent::default()
+                });
+            }
+            metrics::counter!("posthouse_smtp_sent_total", "outcome" => label).increment(1);
+        }
+    }
+}

@@ -1,0 +1,287 @@
+//! Converts delivery results into a spool update: retry times, expiry, bounces and other DSNs. This
+//! module performs no I/O.
+
+use std::time::Duration;
+
+use posthouse_cluster::{Timestamp, env::Random};
+use posthouse_store::{SpoolEntry, SpoolOutcome, SpoolRecipient};
+
+use super::retry::{DeliveryFailure, DeliveryOutcome, retry_delay, short_retry_delay};
+use crate::message::{DsnAction, DsnRecipient};
+
+/// The NOTIFY bits (RFC 3461 §4.1).
+const SUCCESS: u8 = 1;
+const FAILURE: u8 = 2;
+const DELAY: u8 = 4;
+
+/// The message ages at which a delay warning is sent and at which the message expires.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct QueueLifetime {
+    pub(super) delay_warning: Duration,
+    pub(super) max_age: Duration,
+}
+
+impl QueueLifetime {
+    /// Returns the age of a message and whether it has expired. A wrong clock alone, on this node
+    /// or the accepting one, cannot expire a message: the attempts made must also cover at least
+    /// half of the lifetime.
+    fn check_expiry(
+        self,
+        accepted: Timestamp,
+        now: Timestamp,
+        tried: Duration,
+    ) -> (Duration, bool) {
+        let age = if accepted > now { tried } else { now.since(accepted) };
+        (age, age >= self.max_age && tried.saturating_mul(2) >= self.max_age)
+    }
+}
+
+/// The changes to record for some recipients of an entry.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct EntryUpdate {
+    pub(super) outcomes: Vec<(String, SpoolOutcome)>,
+    pub(super) dsn_recipients: Vec<DsnRecipient>,
+    /// The earliest retry time among the deferred recipients.
+    pub(super) due: Option<Timestamp>,
+}
+
+impl EntryUpdate {
+    /// Builds the update for an attempt that ended at `now`.
+    pub(super) fn from_outcomes(
+        entry: &SpoolEntry,
+        results: &[(&SpoolRecipient, DeliveryOutcome)],
+        lifetime: QueueLifetime,
+        now: Timestamp,
+        random: &dyn Random,
+    ) -> Self {
+        let mut update = Self::default();
+        for (state, outcome) in results {
+            update.add(entry, state, outcome, lifetime, now, random);
+        }
+        // A DSN is never sent for a message with the null sender (RFC 3461 §6.1).
+        if entry.envelope.sender.is_empty() {
+            update.dsn_recipients.clear();
+        }
+        update
+    }
+
+    fn add(
+        &mut self,
+        entry: &SpoolEntry,
+        state: &SpoolRecipient,
+        outcome: &DeliveryOutcome,
+        lifetime: QueueLifetime,
+        now: Timestamp,
+        random: &dyn Random,
+    ) {
+        let (age, expired) =
+            lifetime.check_expiry(entry.accepted, now, outcome.total_retry_time(state.attempts));
+        let notify = state.recipient.notify;
+        let address = &state.recipient.address;
+        let recorded = match outcome {
+            DeliveryOutcome::Delivered(_) => {
+                if notify & SUCCESS != 0 {
+                    self.add_dsn(
+                        state,
+                        DsnAction::Delivered,
+                        &DeliveryFailure::local("2.1.5", "delivered"),
+                    );
+                }
+                SpoolOutcome::Done
+            }
+            DeliveryOutcome::Sent { host, supports_dsn } => {
+                if notify & SUCCESS != 0 && !supports_dsn {
+                    let text = format!("taken by {host}");
+                    self.add_dsn(state, DsnAction::Relayed, &DeliveryFailure::local("2.1.9", text));
+                }
+                SpoolOutcome::Done
+            }
+            DeliveryOutcome::Failed(failure) => {
+                self.bounce(state, failure);
+                SpoolOutcome::Done
+            }
+            DeliveryOutcome::NotAttempted => return,
+            DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure)
+                if expired =>
+            {
+                let text =
+                    format!("given up after {} hours: {}", age.as_secs() / 3600, failure.text);
+                let status = "5.4.7".to_owned();
+                self.bounce(
+                    state,
+                    &DeliveryFailure { status, text, remote: failure.remote.clone() },
+                );
+                SpoolOutcome::Done
+            }
+            DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
+                let late = age >= lifetime.delay_warning && !state.delay_reported;
+                if late && notify & DELAY != 0 {
+                    self.add_dsn(state, DsnAction::Delayed, failure);
+                }
+                let attempts = state.attempts.saturating_add(1);
+                let next_attempt = now.after(match outcome {
+                    DeliveryOutcome::StoreUnavailable(_) => short_retry_delay(attempts),
+                    _ => retry_delay(attempts, random),
+                });
+                // The last attempt is made at the expiry time, not hours after it.
+                let end = entry.accepted.after(lifetime.max_age);
+                let next_attempt = if end > now { next_attempt.min(end) } else { next_attempt };
+                let next_attempt = next_attempt.max(now.after(Duration::from_secs(1)));
+                self.due = Some(self.due.map_or(next_attempt, |due| due.min(next_attempt)));
+                let delay_reported = state.delay_reported || late;
+                SpoolOutcome::Deferred { error: failure.text.clone(), delay_reported }
+            }
+        };
+        self.outcomes.push((address.clone(), recorded));
+    }
+
+    fn bounce(&mut self, state: &SpoolRecipient, failure: &DeliveryFailure) {
+        if state.recipient.notify & FAILURE != 0 {
+            self.add_dsn(state, DsnAction::Failed, failure);
+        }
+    }
+
+    fn add_dsn(&mut self, state: &SpoolRecipient, action: DsnAction, failure: &DeliveryFailure) {
+        self.dsn_recipients.push(DsnRecipient {
+            address: state.recipient.address.clone(),
+            original: state.recipient.original.clone(),
+            action,
+            status: failure.status.clone(),
+            remote: failure.remote.clone(),
+            diagnostic: failure.text.clone(),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_store::{BodyHash, Envelope, RelayRecipient, SpoolId};
+
+    use super::*;
+
+    struct NoJitter;
+
+    impl Random for NoJitter {
+        fn fill(&self, bytes: &mut [u8]) {
+            bytes.fill(0);
+            if let Some(first) = bytes.first_mut() {
+                *first = 20;
+            }
+        }
+    }
+
+    const HOUR: u64 = 3_600_000;
+
+    fn evaluate(
+        outcome: DeliveryOutcome,
+        (accepted, hours): (u64, u64),
+        attempts: u32,
+        notify: u8,
+        sender: &str,
+        delay_reported: bool,
+    ) -> EntryUpdate {
+        let recipient = RelayRecipient { address: "a@x.test".into(), original: None, notify };
+        let state = SpoolRecipient { recipient, attempts, last_error: None, delay_reported };
+        let entry = SpoolEntry {
+            id: SpoolId(1),
+            accepted: Timestamp(accepted * HOUR),
+            due: Timestamp(0),
+            envelope: Envelope {
+                sender: sender.into(),
+                envelope_id: None,
+                return_full: false,
+                eight_bit: false,
+                utf8: false,
+            },
+            recipients: vec![state.clone()],
+            body: BodyHash([0; 32]),
+            size: 1,
+            delivery: None,
+        };
+        let lifetime = QueueLifetime {
+            delay_warning: Duration::from_secs(4 * 3600),
+            max_age: Duration::from_secs(100 * 3600),
+        };
+        EntryUpdate::from_outcomes(
+            &entry,
+            &[(&state, outcome)],
+            lifetime,
+            Timestamp(hours * HOUR),
+            &NoJitter,
+        )
+    }
+
+    #[test]
+    fn dsn_depends_on_outcome_notify_and_age() {
+        use DsnAction::{Delayed, Delivered, Failed, Relayed};
+        let failed = || DeliveryOutcome::Failed(DeliveryFailure::local("5.1.1", "no"));
+        let deferred = || DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.0", "later"));
+        let sent = |supports_dsn| DeliveryOutcome::Sent { host: "mx".into(), supports_dsn };
+        // The columns are outcome, hours, NOTIFY, sender, earlier delay warning, expected DSN and
+        // expected completion.
+        for (outcome, hours, notify, sender, warned, report, done) in [
+            (failed(), 0, 6, "s@y", false, Some(Failed), true),
+            (failed(), 0, 0, "s@y", false, None, true),
+            (failed(), 0, 6, "", false, None, true), // A DSN never causes another DSN.
+            (deferred(), 1, 6, "s@y", false, None, false),
+            (deferred(), 4, 6, "s@y", false, Some(Delayed), false),
+            (deferred(), 4, 2, "s@y", false, None, false),
+            (deferred(), 5, 6, "s@y", true, None, false), // The delay warning is sent only once.
+            (deferred(), 100, 6, "s@y", true, Some(Failed), true),
+            (deferred(), 100, 6, "", true, None, true),
+            (sent(false), 0, 6, "s@y", false, None, true),
+            (sent(false), 0, 7, "s@y", false, Some(Relayed), true),
+            (sent(true), 0, 7, "s@y", false, None, true), // The next hop sends the DSN.
+            (DeliveryOutcome::Delivered(None), 0, 1, "s@y", false, Some(Delivered), true),
+            (DeliveryOutcome::Delivered(None), 0, 6, "s@y", false, None, true),
+        ] {
+            let update = evaluate(outcome.clone(), (0, hours), 30, notify, sender, warned);
+            assert_eq!(
+                update.dsn_recipients.first().map(|r| r.action),
+                report,
+                "{outcome:?} {hours}"
+            );
+            assert_eq!(update.outcomes[0].1 == SpoolOutcome::Done, done, "{outcome:?} {hours}");
+            assert_eq!(update.due.is_none(), done, "{outcome:?} {hours}");
+        }
+    }
+
+    #[test]
+    fn last_attempt_is_scheduled_at_expiry() {
+        let deferred = DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.0", "later"));
+        let update = evaluate(deferred.clone(), (0, 0), 1, 6, "s@y", false);
+        assert_eq!(update.due, Some(Timestamp(300_000)));
+        let update = evaluate(deferred, (0, 99), 30, 6, "s@y", true);
+        assert_eq!(update.due, Some(Timestamp(100 * HOUR)));
+    }
+
+    #[test]
+    fn clock_jump_alone_does_not_bounce_a_message() {
+        const YEAR: u64 = 8_766;
+        let deferred = || DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.0", "later"));
+        let waiting =
+            || DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.4.1", "out of reach"));
+        // The columns are outcome, acceptance and attempt times in hours, earlier attempts,
+        // expected expiry and maximum hours until the next attempt.
+        for (outcome, hours, attempts, expired, max_delay_hours) in [
+            (deferred(), (0, 100), 0, false, 1), // The first attempt was greylisted.
+            (deferred(), (0, YEAR), 10, false, 4),
+            (deferred(), (0, YEAR), 18, true, 0),
+            (deferred(), (YEAR, 0), 10, false, 4), // The clock of the accepting node was ahead.
+            (deferred(), (YEAR, 0), 31, true, 0),
+            (waiting(), (0, YEAR), 100, false, 1), // The network was partitioned for an hour.
+            (waiting(), (0, 100), 9_000, true, 0),
+        ] {
+            let update = evaluate(outcome.clone(), hours, attempts, 6, "s@y", true);
+            let text = format!("{outcome:?} {hours:?} {attempts}");
+            assert_eq!(update.outcomes[0].1 == SpoolOutcome::Done, expired, "{text}");
+            let next_attempt = update.due.map(|due| due.since(Timestamp(hours.1 * HOUR)).as_secs());
+            let wanted = if expired { None } else { Some(1..=max_delay_hours * 3600) };
+            assert_eq!(next_attempt.is_none(), expired, "{text}");
+            assert!(
+                wanted.is_none_or(|range| range.contains(&next_attempt.unwrap())),
+                "{text} {next_attempt:?}"
+            );
+        }
+    }
+}

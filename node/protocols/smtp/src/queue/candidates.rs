@@ -1,0 +1,98 @@
+//! Iterates over the addresses of a domain's mail hosts in the order in which they are tried.
+
+use std::{
+    collections::VecDeque,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use posthouse_directory::key;
+
+use super::QueueContext;
+use crate::codec::Address;
+
+/// One address of a host.
+#[derive(Clone, Debug)]
+pub(super) struct Candidate {
+    pub(super) host: Arc<str>,
+    pub(super) address: SocketAddr,
+}
+
+pub(super) struct Candidates<'a> {
+    context: &'a QueueContext,
+    port: Option<u16>,
+    hosts: VecDeque<Arc<str>>,
+    /// The remaining addresses of the current host.
+    current: VecDeque<Candidate>,
+    /// The other addresses of hosts that have responded. They are tried after all hosts.
+    fallback: VecDeque<Candidate>,
+    /// Hosts that have no address.
+    pub(super) without_address: Vec<Arc<str>>,
+    /// The error of the last failed address lookup.
+    pub(super) dns_error: Option<String>,
+}
+
+impl<'a> Candidates<'a> {
+    /// Creates the iterator. `port` is set for a relay host.
+    pub(super) fn new(context: &'a QueueContext, hosts: &[String], port: Option<u16>) -> Self {
+        Self {
+            context,
+            port,
+            hosts: hosts.iter().map(|host| Arc::from(host.as_str())).collect(),
+            current: VecDeque::new(),
+            fallback: VecDeque::new(),
+            without_address: Vec::new(),
+            dns_error: None,
+        }
+    }
+
+    pub(super) async fn next(&mut self) -> Option<Candidate> {
+        while self.current.is_empty() {
+            let Some(host) = self.hosts.pop_front() else { return self.fallback.pop_front() };
+            match self.context.addresses(&host, self.port).await {
+                Ok(addresses) if addresses.is_empty() => self.without_address.push(host),
+                Ok(addresses) => {
+                    let candidate = |address| Candidate { host: host.clone(), address };
+                    self.current = addresses.into_iter().map(candidate).collect();
+                }
+                Err(text) => self.dns_error = Some(text),
+            }
+        }
+        self.current.pop_front()
+    }
+
+    /// Records that the current host has responded, so that the other hosts are tried before its
+    /// remaining addresses.
+    pub(super) fn mark_responded(&mut self) {
+        self.fallback.append(&mut self.current);
+    }
+
+    /// Makes `candidate` the next address again.
+    pub(super) fn push_front(&mut self, candidate: Candidate) {
+        self.current.push_front(candidate);
+    }
+}
+
+impl QueueContext {
+    /// Returns the usable addresses of a host. Loopback is excluded as this node itself, unless a
+    /// test sends to a port other than 25. An error is temporary.
+    async fn addresses(&self, host: &str, port: Option<u16>) -> Result<Vec<SocketAddr>, String> {
+        let default_port =
+            || u16::try_from(self.directory.integer(key::SMTP_REMOTE_PORT)).unwrap_or(25);
+        let port = port.unwrap_or_else(default_port);
+        // Some MX records contain an IP address instead of a host name, and their intent is clear.
+        let literal =
+            || Address::parse(&format!("x@{host}")).and_then(|path| path.address.literal());
+        let addresses = match host.parse().ok().or_else(literal) {
+            Some(address) => vec![address],
+            None => self.resolver.addresses(host).await?,
+        };
+        let usable = |address: &IpAddr| {
+            let address = address.to_canonical();
+            let is_self = address.is_loopback() && port == 25;
+            !is_self && !address.is_unspecified() && !address.is_multicast()
+        };
+        let usable = addresses.into_iter().filter(usable);
+        Ok(usable.map(|address| SocketAddr::new(address, port)).collect())
+    }
+}

@@ -1,0 +1,97 @@
+//! DKIM signing. Mail from local users is signed when it is sent, because only then is it in its
+//! final form, and a queued message can be older than the key.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_directory::{DomainId, RelayDkim};
+use posthouse_filter::dkim::{DkimKeys, DomainSigner};
+use posthouse_mime::{Header, parse_addresses};
+
+use super::QueueContext;
+
+/// How long the result of checking a key's DNS records is cached.
+const SIGNER_CACHE_TTL: Duration = Duration::from_secs(600);
+
+/// For each domain, the time of the last DNS check, and the signer if the records are published.
+type SignersByDomain = HashMap<DomainId, (Duration, Option<Arc<DomainSigner>>)>;
+
+/// The cache of DKIM signers for local domains.
+#[derive(Default)]
+pub(super) struct SignerCache(Mutex<SignersByDomain>);
+
+/// Returns whether a local user, device or calendar originated the message. No other sender can
+/// produce these header fields.
+pub(super) fn is_locally_submitted(header: &Header<'_>) -> bool {
+    header.all("X-Posthouse-Sender").next().is_some()
+        || header.all("Received").next().is_some_and(|field| {
+            let text = header.text(&field);
+            let with = text.split("(Posthouse) with ").nth(1).unwrap_or_default();
+            text.trim_start().starts_with("by ")
+                && with.split_ascii_whitespace().next().is_some_and(|with| with.ends_with('A'))
+        })
+}
+
+impl QueueContext {
+    /// Returns the DKIM-Signature fields for a locally submitted message, or an empty string if it
+    /// is not signed.
+    pub(super) async fn dkim_signatures(&self, message: &[u8], dkim: RelayDkim) -> String {
+        let sign = match dkim {
+            RelayDkim::Both => DomainSigner::sign,
+            RelayDkim::Rsa => DomainSigner::sign_for_relay,
+            RelayDkim::None => return String::new(),
+        };
+        let header = Header::parse(message);
+        let by_user = is_locally_submitted(&header);
+        let from = header.all("From").next().filter(|_| by_user).map(|field| header.text(&field));
+        let Some(from) = from else { return String::new() };
+        let host = parse_addresses(&from, 1).into_iter().find_map(|one| one.host);
+        let Some(domain) = host.and_then(|host| self.directory.domain_by_name(&host)) else {
+            return String::new();
+        };
+        let Some(signer) = self.signer(domain.id, &domain.name).await else { return String::new() };
+        sign(&signer, message).unwrap_or_else(|error| {
+            tracing::warn!(target: "warning", domain = %domain.name, error, "a message is not signed");
+            String::new()
+        })
+    }
+
+    /// Returns the signer for a domain. A key is not used until its public key is published in DNS.
+    async fn signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
+        let now = self.env.clock.monotonic();
+        let cached = self.signing.0.lock().get(&domain).cloned();
+        if let Some((at, signer)) = cached
+            && now.saturating_sub(at) < SIGNER_CACHE_TTL
+        {
+            return signer;
+        }
+        let signer = self.load_signer(domain, name).await;
+        self.signing.0.lock().insert(domain, (now, signer.clone()));
+        signer
+    }
+
+    async fn load_signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
+        let secret = self.auth.as_ref()?.secret(&dkim_secret_name(domain))?;
+        let keys: DkimKeys = serde_json::from_slice(&secret).ok()?;
+        let are_published = self.are_keys_published(name, &keys).await;
+        if are_published { DomainSigner::new(name, &keys).ok().map(Arc::new) } else { None }
+    }
+
+    /// Returns whether DNS publishes all of these keys, so that others can verify the signatures.
+    pub async fn are_keys_published(&self, domain: &str, keys: &DkimKeys) -> bool {
+        let Ok(records) = keys.records() else { return false };
+        for record in records {
+            let texts = self.resolver.txt_records(&format!("{}.{domain}", record.name)).await;
+            let key = record.value.rsplit("p=").next().unwrap_or_default();
+            if !texts.iter().any(|text| text.replace([' ', '\t'], "").contains(key)) {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+/// Returns the name of the directory secret that holds a domain's DKIM keys.
+pub fn dkim_secret_name(domain: DomainId) -> String {
+    format!("dkim.{}", domain.0)
+}

@@ -1,0 +1,107 @@
+//! Releases messages that their senders have put on hold into the spool at the scheduled time.
+
+use posthouse_directory::AccountId;
+use posthouse_filter::rules::sending_lock::is_locked;
+use posthouse_store::{
+    LocalRecipient, MailboxId, OutgoingMessage, Request, Response, SharedMailboxAuditEntry, Store,
+    Submission, SubmissionChange, SubmissionQuery,
+};
+
+use super::{
+    QueueContext,
+    local_delivery::{STORE_TIMEOUT, derive_id},
+};
+use crate::{
+    codec::Address,
+    message::{build_notification, date_time},
+    tracking::TrackingEvent,
+};
+
+impl QueueContext {
+    /// Releases or cancels the held messages that are due. A failed release stays due for the next
+    /// scan, on whichever node is then the leader.
+    pub(super) async fn release_due(&self, store: &Store) {
+        if self.stores.level() < Submission::LEVEL {
+            return;
+        }
+        let now = self.env.clock.now();
+        let response = store.request(Request::Submissions(SubmissionQuery::Due(now))).await;
+        let Ok(Response::Submissions(due)) = response else { return };
+        for held in due {
+            let hindrance = self.cancel_reason(AccountId(held.owner.0), &held.sender);
+            let change = match hindrance {
+                Some(_) if !self.notify_unsent(&held).await => continue,
+                Some(_) => SubmissionChange::Cancel(held.id),
+                None => SubmissionChange::Release(held.id),
+            };
+            match (store.request(Request::ChangeSubmission(change)).await, hindrance) {
+                (Ok(Response::Submissions(_)), None) => self.audit_release(&held),
+                (Ok(Response::Submissions(_)), Some(reason)) => {
+                    let event = TrackingEvent::cancelled(&held, now, reason);
+                    self.tracker.iter().for_each(|tracker| tracker.record(event.clone()));
+                }
+                // The sender cancelled the message at the last moment.
+                (Ok(_), _) => {}
+                (Err(_), _) => return,
+            }
+        }
+    }
+
+    /// Returns the reason why a held message must not be sent. Disabling or locking a compromised
+    /// account also stops the messages that it has scheduled.
+    fn cancel_reason(&self, owner: AccountId, from: &str) -> Option<&'static str> {
+        let now = self.env.clock.now();
+        if self.directory.account(owner).is_none_or(|account| account.has_left(now)) {
+            return Some("it was held, and its sender's account is disabled or removed");
+        }
+        let directory = &self.directory;
+        let is_authorised =
+            directory.may_send_as(owner, from) || directory.sends_for(owner, from).is_some();
+        if !from.is_empty() && !is_authorised {
+            return Some("it was held, and its sender may not use the address any more");
+        }
+        is_locked(directory, owner).then_some("it was held, and its sender is locked")
+    }
+
+    /// Notifies the owner that a held message will not be sent, because it still appears in the
+    /// Sent folder. This must precede the cancellation and is idempotent. Returns `false` if it
+    /// must be retried.
+    async fn notify_unsent(&self, held: &Submission) -> bool {
+        let delivery = derive_id(&format!("{:032x} unsent", held.id.0));
+        let from = Address::postmaster(&self.directory.cluster_name()).to_string();
+        let text = format!(
+            "Your message that was to go on {} was sent to nobody: by then your account was disabled or locked for sending, or the address was no longer yours.\n\n\
+             It is still among your sent mail. Ask your administrator, and send it again.\n",
+            date_time(held.send_at)
+        );
+        let stamp = (self.host.as_str(), delivery.0, self.env.clock.now());
+        let message = build_notification(
+            stamp,
+            (&from, &held.sender),
+            "A waiting message was not sent",
+            &text,
+        );
+        let OutgoingMessage { envelope, message, .. } =
+            OutgoingMessage::new(delivery.0, "", &[], message);
+        let local = vec![LocalRecipient { mailbox: held.owner, address: held.sender.clone() }];
+        let request =
+            Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message };
+        match self.stores.with_timeout(STORE_TIMEOUT).request(request).await {
+            Ok(Response::Refused(refusal)) => !refusal.is_transient(),
+            answer => answer.is_ok(),
+        }
+    }
+
+    /// Records in the audit log of a shared mailbox who sent the message. The write runs in the
+    /// background.
+    fn audit_release(&self, held: &Submission) {
+        let Ok((mailbox, entry)) =
+            serde_json::from_str::<(MailboxId, SharedMailboxAuditEntry)>(&held.audit_entry)
+        else {
+            return;
+        };
+        let (stores, now) = (self.stores.clone(), self.env.clock.now());
+        let write = async move { stores.record_audit_entry(mailbox, &entry, now).await };
+        self.env.spawner.spawn("note-sent", Box::pin(write));
+    }
+}

@@ -1,0 +1,344 @@
+//! Automatic booking: rooms and equipment reply to invitations from internal users.
+
+use std::sync::Arc;
+
+use posthouse_cluster::GroupId;
+use posthouse_directory::{AccountId, AccountKind};
+use posthouse_groupware::{
+    Calendar,
+    booking::{self, Room},
+    filter::TimeRange,
+    imip,
+    itip::{self, IgnoreReason, ParticipationStatus},
+};
+use posthouse_store::{
+    MailboxId, Object, ObjectSelector, OutgoingMessage, Precondition, Request, Response, SpoolEntry,
+};
+
+use super::{
+    CalendarUpdate, Invitation, ItipProcessor, MAX_CONFLICT_RETRIES, UpdateResult, object_name,
+};
+use crate::queue::{
+    QueueContext,
+    local_delivery::derive_id,
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+
+const TENTATIVE_NOTE: &str = "The time is held until those who look after it have decided.";
+const NOT_ALLOWED_NOTE: &str = "Only some people may book it, and the organiser is none of them.";
+
+/// The result of a room's processing of a message.
+pub(crate) enum BookingResult {
+    Done(DeliveryOutcome),
+    /// The message is delivered to the room's managers. The string is the tracking note.
+    ForManagers(String),
+}
+
+impl BookingResult {
+    fn handled(note: &str) -> Self {
+        Self::Done(DeliveryOutcome::Delivered(Some(format!("to the room. {note}"))))
+    }
+
+    fn for_managers(reason: impl std::fmt::Display) -> Self {
+        Self::ForManagers(format!("to those who look after the room. {reason}"))
+    }
+}
+
+/// A message to a room, with the room's stored copy of the same meeting.
+#[derive(Clone)]
+struct BookingRequest {
+    room: AccountId,
+    invitation: Arc<Invitation>,
+    existing: Option<Object>,
+    /// A stable id, so that repeating the request after a lost response sends the reply only once.
+    id: u128,
+}
+
+/// The next step in processing a booking.
+enum BookingStep {
+    /// No further action is needed.
+    Done(BookingResult),
+    /// The room's bookings in this time span must be loaded first.
+    FetchBookings(TimeRange),
+    /// The room replies without changing its calendar.
+    Reply(Vec<OutgoingMessage>, BookingResult),
+    Store(CalendarUpdate, BookingResult),
+}
+
+impl ItipProcessor {
+    /// Computes the next step. `others` holds the room's bookings once they are loaded. The error
+    /// explains why the room cannot process the message.
+    fn book(
+        &self,
+        request: &BookingRequest,
+        others: Option<&[Object]>,
+    ) -> Result<BookingStep, String> {
+        let parse = |text| Calendar::parse(text).map_err(|error| error.to_string());
+        let incoming = request.invitation.event()?;
+        let sender = request
+            .invitation
+            .effective_sender(&self.directory)
+            .map_err(|reason| reason.to_string())?;
+        let stored = request.existing.as_ref().and_then(|object| object.content.as_deref());
+        let stored = stored.and_then(|text| Calendar::parse(text).ok());
+        let named = stored.iter().chain([&incoming]).flat_map(itip::participants);
+        let own = self.directory.own_addresses_among(request.room, named);
+        let mut all = self.directory.addresses_of(request.room);
+        all.iter_mut().for_each(|address| *address = address.to_lowercase());
+        all.extend(own.iter().cloned());
+        let room = Room { addresses: &all, zones: &self.zones, now: self.now };
+        let is_request = incoming.root().has_value("METHOD", "REQUEST");
+        let merged = match self.merge(request.room, &incoming, stored.as_ref(), sender) {
+            Ok(merged) => merged,
+            // The previous attempt may have ended before the managers received the message.
+            Err(IgnoreReason::Unchanged)
+                if stored.as_ref().is_some_and(|one| room.is_pending(one)) =>
+            {
+                return Ok(BookingStep::Done(BookingResult::for_managers(TENTATIVE_NOTE)));
+            }
+            Err(
+                reason @ (IgnoreReason::Unchanged
+                | IgnoreReason::Outdated
+                | IgnoreReason::UnknownEvent),
+            ) => {
+                return Ok(BookingStep::Done(BookingResult::handled(&reason.to_string())));
+            }
+            Err(reason) => return Err(reason.to_string()),
+        };
+        if !is_request {
+            return Ok(BookingStep::Store(
+                self.build_update(merged)?,
+                BookingResult::handled("Its calendar has it."),
+            ));
+        }
+        let open = parse(&merged.0)?;
+        let previous_stamp = request.existing.as_ref().map(posthouse_calendar::modified);
+        let owner = itip::CalendarOwner {
+            addresses: &own,
+            zones: &self.zones,
+            now: self.now,
+            previous_stamp,
+        };
+        let respond = |answer| {
+            apply_response(&incoming, &open, owner, answer).ok_or("There is no such date.")
+        };
+        // The conflict check uses the object that would be stored, whatever the message claims.
+        let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted)?);
+        let requested = parse(&requested)?;
+        let Some(others) = others else {
+            return Ok(BookingStep::FetchBookings(booking::conflict_range(
+                &requested,
+                &self.zones,
+                self.now,
+            )));
+        };
+        let (answer, reason) =
+            self.decide((request, sender), room, (&requested, stored.as_ref()), others);
+        let response = respond(answer)?;
+        let explained = booking::with_comment(&response, &reason);
+        let scheduled = itip::on_store(Some(&open), &parse(&explained)?, owner);
+        let mail =
+            self.build_replies(&scheduled.map_err(|error| error.to_string())?.messages, request.id);
+        let result = match answer {
+            ParticipationStatus::Accepted => BookingResult::handled("It accepts."),
+            ParticipationStatus::Tentative => BookingResult::for_managers(TENTATIVE_NOTE),
+            ParticipationStatus::Declined => {
+                BookingResult::handled(&format!("It declines. {reason}"))
+            }
+        };
+        let stamp = itip::next_stamp(Some(&open), owner);
+        let mut to_store = if answer == ParticipationStatus::Declined {
+            // A meeting whose move is declined does not keep its previous time slot.
+            let cancellation = booking::to_cancel(&incoming);
+            match self.merge(request.room, &parse(&cancellation)?, stored.as_ref(), sender) {
+                Ok(cancellation) => cancellation,
+                Err(_) => return Ok(BookingStep::Reply(mail, result)),
+            }
+        } else {
+            (booking::mark_busy(&response), false)
+        };
+        let recorded = Calendar::parse(&to_store.0).ok();
+        let recorded = recorded.and_then(|object| itip::with_last_sent(&object, stamp, self.now));
+        to_store.0 = recorded.unwrap_or(to_store.0);
+        Ok(BookingStep::Store(CalendarUpdate { mail, ..self.build_update(to_store)? }, result))
+    }
+
+    /// Returns the room's response and the reason for it.
+    fn decide(
+        &self,
+        (request, sender): (&BookingRequest, &str),
+        room: Room<'_>,
+        (requested, stored): (&Calendar<'_>, Option<&Calendar<'_>>),
+        others: &[Object],
+    ) -> (ParticipationStatus, String) {
+        let directory = &self.directory;
+        let policy = directory.booking_policy(request.room);
+        let has_recipients = |address: &String| !directory.resolve(address).targets.is_empty();
+        let can_ask = policy.ask_managers && room.addresses.iter().any(has_recipients);
+        let is_granted = stored.is_some_and(|stored| room.has_accepted(requested, stored));
+        let writers = request.invitation.responsible_accounts(directory, sender);
+        let is_allowed = is_granted
+            || policy.bookers.is_none()
+            || writers.iter().any(|one| directory.may_book(*one, request.room));
+        if !is_allowed && !can_ask {
+            return (ParticipationStatus::Declined, NOT_ALLOWED_NOTE.to_owned());
+        }
+        let others = others.iter().filter(|other| other.row.facts.ident != request.invitation.uid);
+        let others = others.filter_map(|other| Calendar::parse(other.content.as_deref()?).ok());
+        let others =
+            others.filter(|other| !posthouse_calendar::is_orphaned_booking(&self.directory, other));
+        let days = policy.window_days.map_or(booking::DEFAULT_WINDOW_DAYS, i64::from);
+        match room.decide(requested, others, days) {
+            booking::BookingDecision::Accepted if is_allowed => {
+                (ParticipationStatus::Accepted, String::new())
+            }
+            booking::BookingDecision::OutsideWindow { .. } if is_granted => {
+                (ParticipationStatus::Accepted, String::new())
+            }
+            booking::BookingDecision::Accepted | booking::BookingDecision::OutsideWindow { .. }
+                if can_ask =>
+            {
+                (ParticipationStatus::Tentative, TENTATIVE_NOTE.to_owned())
+            }
+            other => (ParticipationStatus::Declined, other.to_string()),
+        }
+    }
+
+    /// Builds the iMIP messages that the server sends for a calendar. Their ids derive from the id
+    /// of the change.
+    fn build_replies(&self, messages: &[itip::ItipMessage], id: u128) -> Vec<OutgoingMessage> {
+        let build = |(number, one): (usize, &itip::ItipMessage)| {
+            let id = derive_id(&format!("{id:032x} {number}")).0;
+            let named = format!("<{id:032x}@{}>", self.host);
+            OutgoingMessage::new(
+                id,
+                &one.from,
+                &one.to,
+                imip::build_email(one, &self.zones, self.now, &named),
+            )
+        };
+        messages.iter().enumerate().map(build).collect()
+    }
+}
+
+impl QueueContext {
+    /// Returns the room or equipment account with this address.
+    pub(in crate::queue) fn room_for_address(&self, address: &str) -> Option<AccountId> {
+        let found = self.directory.address_owner(address)?;
+        matches!(found.kind, AccountKind::Resource(_)).then_some(found.id)
+    }
+
+    /// Processes a scheduling message addressed to a room.
+    pub(in crate::queue) async fn book(
+        &self,
+        room: AccountId,
+        (store, entry): (GroupId, &SpoolEntry),
+        invitation: &Arc<Invitation>,
+    ) -> BookingResult {
+        if self.stores.level() < Request::OBJECTS_LEVEL || !invitation.is_internal {
+            return BookingResult::for_managers("It does not answer this by itself.");
+        }
+        let id = derive_id(&format!("{} {} {} room", store.0, entry.id.0, room.0)).0;
+        let request = BookingRequest { room, invitation: invitation.clone(), existing: None, id };
+        let result = self.try_to_book(request, store).await;
+        result.unwrap_or_else(|error| {
+            BookingResult::Done(DeliveryOutcome::StoreUnavailable(DeliveryFailure::local(
+                "4.3.0", error,
+            )))
+        })
+    }
+
+    async fn step(
+        &self,
+        request: &BookingRequest,
+        others: Option<Vec<Object>>,
+    ) -> Result<BookingStep, String> {
+        let request = request.clone();
+        let step = self
+            .run_calendar_task(move |planner| planner.book(&request, others.as_deref()))
+            .await?;
+        Ok(step.unwrap_or_else(|reason| BookingStep::Done(BookingResult::for_managers(reason))))
+    }
+
+    async fn try_to_book(
+        &self,
+        mut request: BookingRequest,
+        store: GroupId,
+    ) -> Result<BookingResult, String> {
+        let (mailbox, uid) = (MailboxId(request.room.0), request.invitation.uid.clone());
+        for attempt in 0..MAX_CONFLICT_RETRIES {
+            let Some((folder, existing)) = self.find_event(mailbox, &uid).await? else {
+                self.create_mailbox(mailbox).await?;
+                continue;
+            };
+            request.existing = existing;
+            let mut others = None;
+            let (change, result) = loop {
+                match self.step(&request, others.take()).await? {
+                    BookingStep::FetchBookings(TimeRange { from, to }) => {
+                        let which = ObjectSelector::TimeRange { from, to };
+                        others = Some(self.objects(mailbox, &folder, which).await?);
+                    }
+                    BookingStep::Done(result) => return Ok(result),
+                    BookingStep::Reply(mail, result) => {
+                        return self.queue_replies(store, mail).await.map(|()| result);
+                    }
+                    BookingStep::Store(change, result) => break (change, result),
+                }
+            };
+            // The modseq precondition ensures that no other booking was made since the calendar was
+            // read.
+            let precondition = Precondition::Folder(folder.modseq);
+            let name = request.existing.take().map(|object| object.row.name);
+            let name = name.unwrap_or_else(|| object_name(&uid, attempt > 0));
+            match self.store_update(mailbox, &folder, (name, precondition), change).await? {
+                UpdateResult::Stored => return Ok(result),
+                UpdateResult::Conflict => {}
+                UpdateResult::Rejected(reason) => return Ok(BookingResult::for_managers(reason)),
+            }
+        }
+        Err("others book the same room all the time".to_owned())
+    }
+
+    /// Queues the replies in the store of the incoming message, which deduplicates them.
+    async fn queue_replies(
+        &self,
+        store: GroupId,
+        mail: Vec<OutgoingMessage>,
+    ) -> Result<(), String> {
+        for OutgoingMessage { delivery, envelope, recipients: relay, message } in mail {
+            let local = Vec::new();
+            let request = Request::DeliverOnce { delivery, envelope, local, relay, message };
+            match self.stores.request_in(store, request).await {
+                Ok(Response::Accepted { .. }) => {}
+                Ok(other) => return Err(format!("the answer is not sent: {other:?}")),
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Applies a room's response to the requested occurrences: either the whole recurrence set, except
+/// for occurrences that the room declined earlier, or the single occurrences in the message.
+fn apply_response(
+    incoming: &Calendar<'_>,
+    current: &Calendar<'_>,
+    owner: itip::CalendarOwner<'_>,
+    answer: ParticipationStatus,
+) -> Option<Vec<u8>> {
+    let dates: Vec<(ParticipationStatus, Option<i64>)> =
+        match itip::recurrence_ids(incoming, current, owner.zones) {
+            Some(dates) => dates.into_iter().map(|date| (answer, Some(date))).collect(),
+            None => {
+                let before = itip::declined_instances(incoming, owner).into_iter();
+                let before = before.map(|date| (ParticipationStatus::Declined, Some(date)));
+                std::iter::once((answer, None)).chain(before).collect()
+            }
+        };
+    let mut text = current.to_bytes();
+    for (answer, date) in dates {
+        text = itip::with_partstat(&Calendar::parse(&text).ok()?, owner, answer, date)?;
+    }
+    Some(text)
+}

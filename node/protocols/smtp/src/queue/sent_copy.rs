@@ -1,0 +1,64 @@
+//! Saves a copy of mail sent by a delegate or a shared mailbox member in the Sent folder of the
+//! mailbox that owns the address.
+
+use posthouse_directory::AccountId;
+use posthouse_store::{
+    DeliveryFolder, DeliveryId, Flags, FolderDelivery, FolderUse, LocalRecipient, MailboxId,
+    Message, Refusal, RelayRecipient, Request, Response, SpoolEntry,
+};
+
+use super::{
+    QueueContext,
+    local_delivery::{STORE_TIMEOUT, derive_id, store_error_outcome},
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+
+impl QueueContext {
+    /// Delivers the copy to the Sent folder. The copy has its own delivery id, because the same
+    /// mailbox may also be a recipient.
+    pub(super) async fn save_sent_copy(
+        &self,
+        (delivery, entry): (DeliveryId, &SpoolEntry),
+        copy: &RelayRecipient,
+        message: &Message,
+    ) -> DeliveryOutcome {
+        let author = copy.original.as_ref().and_then(|id| id.parse().ok()).map(AccountId);
+        let Some(author) = author.filter(|id| self.directory.account(*id).is_some()) else {
+            return DeliveryOutcome::Failed(DeliveryFailure::local(
+                "5.1.1",
+                "there is no such mailbox",
+            ));
+        };
+        let mailbox = MailboxId(author.0);
+        let recipient = LocalRecipient { mailbox, address: copy.address.clone() };
+        let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
+        let request = Request::DeliverTo {
+            delivery: derive_id(&format!("{:032x} sent", delivery.0)),
+            envelope: entry.envelope.clone(),
+            local: vec![FolderDelivery {
+                recipient,
+                destination: DeliveryFolder::SpecialUse(FolderUse::Sent),
+                flags,
+            }],
+            relay: Vec::new(),
+            message: message.clone(),
+        };
+        let store = self.stores.store_of(mailbox);
+        match self
+            .stores
+            .with_timeout(STORE_TIMEOUT)
+            .without_archiving()
+            .request_in(store, request)
+            .await
+        {
+            Ok(Response::Refused(Refusal::OverQuota(_))) => {
+                DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.2", "the mailbox is full"))
+            }
+            Ok(Response::Refused(refusal)) => DeliveryOutcome::StoreUnavailable(
+                DeliveryFailure::local("4.3.0", refusal.to_string()),
+            ),
+            Ok(_) => DeliveryOutcome::Delivered(None),
+            Err(error) => store_error_outcome(&error),
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! The outbound rate limit: caps the number of external recipients per user, which bounds the mail
+//! that a compromised account can send.
+//!
+//! The limit is cluster-wide. A node claims a slice of the allowance and claims another when that
+//! slice is used up.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use posthouse_cluster::{Environment, Timestamp};
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, key,
+};
+use posthouse_filter::rules::sending_lock;
+use posthouse_store::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Stores};
+
+use crate::{
+    codec::{Address, Rejection, Reply},
+    message::build_notification,
+};
+
+/// The number of slices into which a limit is divided.
+const SLICES: u64 = 20;
+/// The ephemeral key space in which slices are claimed.
+const EPHEMERAL_SPACE: &str = "recipients outside";
+const HOUR: u64 = 3_600_000;
+/// Maximum number of windows cached on this node.
+const MAX_WINDOWS: usize = 50_000;
+/// An account is locked when its attempts reach this multiple of its limit.
+const LOCK_FACTOR: u64 = 3;
+/// The counter name for messages forwarded by Sieve scripts.
+const FORWARDED: &str = "passed on";
+/// How long a counted forward is remembered, because the queue may retry it for days.
+const FORWARD_DEDUP_MS: u64 = 5 * 24 * HOUR;
+
+/// Returns a hash that identifies a message when the client retries it.
+pub(crate) fn fingerprint(recipients: &[String], message: &[u8]) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(recipients.join("\n").as_bytes()).update(&[0]).update(message);
+    let mut bytes = [0; 8];
+    hasher.finalize_xof().fill(&mut bytes);
+    u64::from_be_bytes(bytes)
+}
+
+/// One of a user's counters for one hour or one day.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct RateWindow {
+    account: AccountId,
+    length: u64,
+    index: u64,
+    counter: &'static str,
+}
+
+impl RateWindow {
+    fn span(self) -> &'static str {
+        if self.length == HOUR { "an hour" } else { "a day" }
+    }
+}
+
+/// Enforces the hourly and daily limits on external recipients.
+pub(crate) struct OutboundLimiter {
+    directory: Directory,
+    stores: Stores,
+    host: String,
+    env: Environment,
+    /// The allowance that this node has claimed and not yet used.
+    remaining: Mutex<HashMap<RateWindow, u64>>,
+}
+
+impl OutboundLimiter {
+    pub(crate) fn new(
+        directory: Directory,
+        stores: Stores,
+        host: String,
+        env: Environment,
+    ) -> Self {
+        Self { directory, stores, host, env, remaining: Mutex::default() }
+    }
+
+    /// Counts a user's external recipients and rejects them if they exceed a limit. An account that
+    /// continues far beyond the limit is locked. `message` is the message's [`fingerprint`].
+    pub(crate) async fn count(
+        &self,
+        account: AccountId,
+        count: u64,
+        message: u64,
+    ) -> Result<(), Rejection> {
+        if count == 0 {
+            return Ok(());
+        }
+        if sending_lock::is_locked(&self.directory, account) {
+            return Err(Reply::SendingLocked.into());
+        }
+        let Some((window, limit)) = self.charge(account, count, "").await else { return Ok(()) };
+        let refused = RateWindow { counter: "refused", ..window };
+        // Clients retry after a temporary failure, so each message counts once, and never so much
+        // that it alone locks the account.
+        if self.claim_once(RateWindow { counter: "tried", ..window }, message).await == Ok(true)
+            && !self.acquire(refused, limit * (LOCK_FACTOR - 1) - 1, count.min(limit)).await
+            && self.lock(window, limit).await
+        {
+            return Err(Reply::SendingLocked.into());
+        }
+        Err(Rejection::new(Reply::OutboundLimitExceeded, format!("{limit} are allowed")))
+    }
+
+    /// Counts a forward by a Sieve script, once per `delivery`, and returns whether it is allowed.
+    /// External senders trigger forwards, so forwards never lock the account and do not reduce the
+    /// user's own allowance.
+    pub(crate) async fn may_forward(&self, account: AccountId, delivery: DeliveryId) -> bool {
+        if sending_lock::is_locked(&self.directory, account) {
+            return false;
+        }
+        let key = [account.0.as_bytes().as_slice(), &delivery.0.to_be_bytes()].concat();
+        if self.directory.ephemeral(EPHEMERAL_SPACE, &key).is_some() {
+            return true;
+        }
+        if self.charge(account, 1, FORWARDED).await.is_some() {
+            return false;
+        }
+        // If this write fails, a retry counts the forward again.
+        let _ =
+            self.insert_if_absent(key, Timestamp(self.env.clock.now().0 + FORWARD_DEDUP_MS)).await;
+        true
+    }
+
+    /// Charges `count` recipients to the hourly and daily windows. Returns the window and limit
+    /// that were exceeded, if any.
+    async fn charge(
+        &self,
+        account: AccountId,
+        count: u64,
+        counter: &'static str,
+    ) -> Option<(RateWindow, u64)> {
+        let now = self.env.clock.now();
+        for (setting, length) in
+            [(key::EXTERNAL_RECIPIENTS_HOURLY, HOUR), (key::EXTERNAL_RECIPIENTS_DAILY, 24 * HOUR)]
+        {
+            let limit = self.directory.integer(setting);
+            let window = RateWindow { account, length, index: now.0 / length, counter };
+            if limit > 0 && !self.acquire(window, limit, count).await {
+                self.notify_limit_reached(window, limit).await;
+                return Some((window, limit));
+            }
+        }
+        None
+    }
+
+    async fn acquire(&self, window: RateWindow, limit: u64, count: u64) -> bool {
+        let size = limit.div_ceil(SLICES);
+        let mut slice = 0;
+        loop {
+            {
+                let mut all = self.remaining.lock();
+                if all.len() >= MAX_WINDOWS {
+                    all.clear();
+                }
+                let remaining = all.entry(window).or_default();
+                if *remaining >= count {
+                    *remaining -= count;
+                    return true;
+                }
+            }
+            let granted = loop {
+                if slice * size >= limit {
+                    return false;
+                }
+                slice += 1;
+                match self.claim_once(window, slice).await {
+                    Ok(true) => break size.min(limit - (slice - 1) * size),
+                    Ok(false) => {}
+                    // The cluster-wide counter is unavailable. The limit fails open, so that mail
+                    // is not delayed.
+                    Err(()) => return true,
+                }
+            };
+            *self.remaining.lock().entry(window).or_default() += granted;
+        }
+    }
+
+    /// Claims a key that can be claimed once per window. Returns whether this call claimed it.
+    async fn claim_once(&self, window: RateWindow, slice: u64) -> Result<bool, ()> {
+        let RateWindow { account, length, index, counter } = window;
+        let numbers = [length, index, slice].map(u64::to_be_bytes).concat();
+        let key = [account.0.as_bytes().as_slice(), &numbers, counter.as_bytes()].concat();
+        self.insert_if_absent(key, Timestamp((index + 1) * length)).await
+    }
+
+    async fn insert_if_absent(&self, key: Vec<u8>, expires: Timestamp) -> Result<bool, ()> {
+        if self.directory.ephemeral(EPHEMERAL_SPACE, &key).is_some() {
+            return Ok(false);
+        }
+        let change = Change::PutEphemeral {
+            space: EPHEMERAL_SPACE.to_owned(),
+            key,
+            value: Some(Vec::new()),
+            expires,
+            only_new: true,
+        };
+        match self.change(change).await {
+            Ok(()) => Ok(true),
+            Err(ChangeError::Refused(ChangeRefusedError::Exists)) => Ok(false),
+            Err(_) => Err(()),
+        }
+    }
+
+    async fn change(&self, change: Change) -> Result<(), ChangeError> {
+        self.directory.change(Actor::System("mail to outside".to_owned()), change).await
+    }
+
+    /// Locks the account for sending, at most once per window, so that an unlocked account is not
+    /// locked again for earlier attempts.
+    async fn lock(&self, window: RateWindow, limit: u64) -> bool {
+        if self.claim_once(RateWindow { counter: "locked", ..window }, 0).await != Ok(true) {
+            return false;
+        }
+        let name = self.name(window.account);
+        let lock = sending_lock::set_locked(window.account, true, self.env.clock.now());
+        let audit = Change::Audit(format!("locked mail of {name} to outside"));
+        if self.change(Change::All(vec![lock, audit])).await.is_err() {
+            return false;
+        }
+        tracing::warn!(target: "security", user = ?name, "mail to outside is locked: was the password stolen?");
+        let text = format!(
+            "{name} has tried to write to {} recipients outside within {}. The account can no longer write to outside; \
+             it still gets mail, and can write to colleagues.\n\n\
+             The password is probably stolen. An administrator sets a new one, ends the sessions, looks at the queue and at the mail rules \
+             of the account, and then ends the lock: posthouse user unlock {name}",
+            limit * LOCK_FACTOR,
+            window.span(),
+        );
+        self.notify(window.account, &format!("Mail of {name} to outside is locked"), &text).await;
+        true
+    }
+
+    /// Notifies the user and the administrators, once per window, that a limit was reached.
+    async fn notify_limit_reached(&self, window: RateWindow, limit: u64) {
+        let name = self.name(window.account);
+        if window.counter == FORWARDED {
+            return self.notify_forward_limit_reached(window, limit, &name).await;
+        }
+        tracing::warn!(target: "security", user = ?name, limit, "too many recipients outside: was the password stolen?");
+        if self.claim_once(RateWindow { counter: "told", ..window }, 0).await != Ok(true) {
+            return;
+        }
+        let text = format!(
+            "{name} has written to {limit} recipients outside within {} and can write to no more until that time is over.\n\n\
+             If nobody there sends a newsletter, the password may be stolen: set a new one, and end the sessions.\n\
+             If the mail is wanted, an administrator can raise smtp.outside_recipients_hourly or smtp.outside_recipients_daily.",
+            window.span(),
+        );
+        self.notify(window.account, &format!("{name} writes to many recipients outside"), &text)
+            .await;
+    }
+
+    /// Notifies the user and the administrators, once per window, that the forwarding limit was
+    /// reached.
+    async fn notify_forward_limit_reached(&self, window: RateWindow, limit: u64, name: &str) {
+        if self.claim_once(RateWindow { counter: "told of rules", ..window }, 0).await != Ok(true) {
+            return;
+        }
+        tracing::warn!(target: "security", user = ?name, limit, "mail rules pass on too much to outside");
+        let text = format!(
+            "The mail rules of {name} have passed on {limit} messages to outside within {}. Further ones stay in the mailbox until \
+             that time is over.\n\n\
+             If the mail is wanted, an administrator can raise smtp.outside_recipients_hourly or smtp.outside_recipients_daily.",
+            window.span(),
+        );
+        self.notify(
+            window.account,
+            &format!("Mail rules of {name} pass on much to outside"),
+            &text,
+        )
+        .await;
+    }
+
+    fn address(&self, account: AccountId) -> Option<String> {
+        self.directory.address_of(&*self.directory.account(account)?)
+    }
+
+    fn name(&self, account: AccountId) -> String {
+        let name = || Some(self.directory.account(account)?.name.clone());
+        self.address(account).or_else(name).unwrap_or_default()
+    }
+
+    /// Sends a notification to the user and the postmaster through the spool.
+    async fn notify(&self, account: AccountId, subject: &str, text: &str) {
+        let postmaster = Address::postmaster(&self.directory.cluster_name()).to_string();
+        let (id, own) = (self.env.random.u128(), self.address(account));
+        let to = own.as_ref().unwrap_or(&postmaster);
+        let message = build_notification(
+            (&self.host, id, self.env.clock.now()),
+            (&postmaster, to),
+            subject,
+            text,
+        );
+        let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
+        let request = Request::DeliverOnce {
+            delivery: DeliveryId(id),
+            envelope: Envelope {
+                sender: String::new(),
+                envelope_id: None,
+                return_full: false,
+                eight_bit: true,
+                utf8: false,
+            },
+            local: Vec::new(),
+            relay: own.into_iter().chain([postmaster]).map(recipient).collect(),
+            message: Message(message.into()),
+        };
+        let store = self.stores.store_of(MailboxId(account.0));
+        if let Err(error) = self.stores.request_in(store, request).await {
+            tracing::warn!(target: "warning", %error, subject, "nobody is told");
+        }
+    }
+}

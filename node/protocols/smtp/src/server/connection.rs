@@ -1,0 +1,323 @@
+//! A client connection: moves bytes between the socket and the session, and performs the session's
+//! actions.
+
+use std::{io, net::IpAddr, sync::Arc, time::Duration};
+
+use posthouse_auth::{
+    ConnectionPermit, Exchange, LoginOrigin, Service, SessionEndReason, SessionWatch,
+    TlsSessionInfo,
+};
+use posthouse_directory::key;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::{Instant, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    SmtpContext,
+    memory_budget::MemoryReservation,
+    restrictions::SenderKind,
+    stream::{Stream, accept_tls},
+};
+use crate::{
+    codec::{Rejection, Reply},
+    session::{
+        ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig,
+        SessionLimits,
+    },
+};
+
+/// The read buffer size in bytes, which also bounds how much pipelined input is buffered.
+const READ_SIZE: usize = 32 * 1024;
+
+/// The client of a connection.
+#[derive(Clone, Debug)]
+pub(super) struct Peer {
+    pub(super) address: IpAddr,
+    /// The local address of the connection.
+    pub(super) local: Option<IpAddr>,
+    /// The client's HELO name.
+    pub(super) helo: String,
+    /// The client sent EHLO.
+    pub(super) extended: bool,
+    /// The TLS version and cipher suite.
+    pub(super) tls: Option<String>,
+}
+
+pub(super) struct SmtpConnection {
+    pub(super) context: Arc<SmtpContext>,
+    pub(super) exchange: Option<Exchange>,
+    /// Signals when the authenticated user's access is revoked.
+    pub(super) auth_watch: Option<SessionWatch>,
+    mode: ListenerMode,
+    peer: Peer,
+    tls: Option<TlsSessionInfo>,
+    session: Session,
+    reservation: MemoryReservation,
+    pub(super) permit: ConnectionPermit,
+}
+
+/// Serves a connection until it ends. An error affects only this connection.
+pub(super) async fn run(
+    socket: TcpStream,
+    mode: ListenerMode,
+    context: Arc<SmtpContext>,
+    stop: CancellationToken,
+    permit: ConnectionPermit,
+) {
+    let Ok(address) = socket.peer_addr().map(|peer| peer.ip().to_canonical()) else { return };
+    let local = socket.local_addr().ok().map(|local| local.ip().to_canonical());
+    let _ = socket.set_nodelay(true);
+    let mut stream: Box<dyn Stream> = Box::new(socket);
+    let (mut tls, mut facts) = (None, None);
+    if mode == ListenerMode::SubmissionTls {
+        let secured = handshake(stream, &context, address).await;
+        let Ok((secured, tls_description, seen)) = secured else { return };
+        (stream, tls, facts) = (secured, Some(tls_description), Some(seen));
+    }
+    let peer = Peer { address, local, helo: String::new(), extended: false, tls };
+    let limit = |name| context.directory.integer(name);
+    let settings = SessionConfig {
+        host: context.host.clone(),
+        mode,
+        // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
+        // offered to it after a failed handshake.
+        tls_available: mode != ListenerMode::Transfer || !context.tls.is_incompatible_peer(address),
+        tls: peer.tls.is_some(),
+        limits: SessionLimits {
+            max_message_size: limit(key::SMTP_MAX_MESSAGE),
+            max_recipients: usize::try_from(limit(key::SMTP_MAX_RECIPIENTS)).unwrap_or(usize::MAX),
+            max_hops: usize::try_from(limit(key::SMTP_MAX_HOPS)).unwrap_or(usize::MAX),
+        },
+        mechanisms: Vec::new(),
+        default_domain: context.default_domain(&peer),
+        client_literal: match address {
+            IpAddr::V4(address) => format!("[{address}]"),
+            IpAddr::V6(address) => format!("[IPv6:{address}]"),
+        },
+    };
+    let reservation = MemoryReservation::new(context.budget.clone());
+    let session = Session::new(settings);
+    let mut connection = SmtpConnection {
+        context,
+        exchange: None,
+        auth_watch: None,
+        mode,
+        peer,
+        tls: facts,
+        session,
+        reservation,
+        permit,
+    };
+    connection.update_mechanisms();
+    if let Err(error) = connection.run_session(stream, stop).await {
+        tracing::debug!(target: "debug", ?error, from = %address, "connection ended");
+    }
+}
+
+async fn handshake(
+    stream: Box<dyn Stream>,
+    context: &SmtpContext,
+    address: IpAddr,
+) -> io::Result<(Box<dyn Stream>, String, TlsSessionInfo)> {
+    let accept = accept_tls(stream, &context.tls, address);
+    let result = timeout(context.timeouts.handshake, accept).await.map_err(io::Error::from);
+    result.flatten().inspect_err(|error| {
+        tracing::info!(target: "security", from = %address, ?error, "TLS handshake failed");
+    })
+}
+
+impl SmtpConnection {
+    pub(super) fn origin(&self) -> LoginOrigin {
+        LoginOrigin::from_connection(Service::Submission, self.peer.address, self.tls.as_ref())
+            .with_local_address(self.peer.local)
+    }
+
+    fn track_rejections(&mut self) {
+        for rejection in self.session.take_rejections() {
+            self.context.track_rejection(self.peer.address, self.session.user(), rejection);
+        }
+    }
+
+    /// Updates the SASL mechanisms that the session advertises.
+    fn update_mechanisms(&mut self) {
+        if self.mode.is_submission() {
+            let mechanisms = self.context.auth.offered_mechanisms(&self.origin());
+            self.session.set_mechanisms(mechanisms);
+        }
+    }
+
+    async fn run_session(
+        &mut self,
+        mut stream: Box<dyn Stream>,
+        stop: CancellationToken,
+    ) -> io::Result<()> {
+        let mut buffer = vec![0; READ_SIZE];
+        let mut since = Instant::now();
+        let mut expected = self.session.expects();
+        loop {
+            while let Some(action) = self.session.advance() {
+                match action {
+                    SessionAction::Close => {
+                        self.track_rejections();
+                        self.flush(&mut stream).await?;
+                        return stream.shutdown().await;
+                    }
+                    SessionAction::StartTls => {
+                        self.flush(&mut stream).await?;
+                        stream = self.start_tls(stream).await?;
+                    }
+                    action => self.perform(action).await,
+                }
+            }
+            self.track_rejections();
+            if self.flush(&mut stream).await? || expected != self.session.expects() {
+                since = Instant::now();
+                expected = self.session.expects();
+            }
+            if !self.reservation.set(self.session.buffered_len()) {
+                self.session.drop_message();
+                self.reservation.set(self.session.buffered_len());
+            }
+            match self.read(&mut stream, &mut buffer, since, &stop).await? {
+                Some(0) => return Ok(()),
+                Some(count) => self.session.receive(buffer.get(..count).unwrap_or_default()),
+                None => {}
+            }
+        }
+    }
+
+    /// Reads from the client. Returns `None` after notifying the session of a timeout, a revocation
+    /// or a shutdown.
+    async fn read(
+        &mut self,
+        stream: &mut Box<dyn Stream>,
+        buffer: &mut [u8],
+        since: Instant,
+        stop: &CancellationToken,
+    ) -> io::Result<Option<usize>> {
+        let expects = self.session.expects();
+        let (idle, total) = self.timeouts_for(expects);
+        let deadline = (since + total).min(Instant::now() + idle);
+        let revoked = async {
+            match &self.auth_watch {
+                Some(auth_watch) => auth_watch.ended().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            read = stream.read(buffer) => read.map(Some),
+            () = tokio::time::sleep_until(deadline) => {
+                self.session.timed_out();
+                Ok(None)
+            }
+            cause = revoked, if expects == ExpectedInput::Line => {
+                self.session.revoke(revocation_reply(&cause));
+                Ok(None)
+            }
+            () = stop.cancelled(), if expects == ExpectedInput::Line => {
+                self.session.stop();
+                Ok(None)
+            }
+        }
+    }
+
+    /// Returns the idle timeout and the total timeout.
+    fn timeouts_for(&self, expects: ExpectedInput) -> (Duration, Duration) {
+        let timeouts = &self.context.timeouts;
+        match expects {
+            ExpectedInput::Line => (timeouts.command, timeouts.command),
+            ExpectedInput::Data => (timeouts.data_idle, timeouts.data_total),
+            ExpectedInput::BareTerminator => (timeouts.bare_terminator, timeouts.data_total),
+        }
+    }
+
+    /// Sends the session's pending output and returns whether there was any.
+    async fn flush(&mut self, stream: &mut Box<dyn Stream>) -> io::Result<bool> {
+        let output = self.session.take_output();
+        if output.is_empty() {
+            return Ok(false);
+        }
+        let write = async {
+            stream.write_all(&output).await?;
+            stream.flush().await
+        };
+        timeout(self.context.timeouts.write, write).await.map_err(io::Error::from).flatten()?;
+        Ok(true)
+    }
+
+    async fn start_tls(&mut self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
+        let secured = handshake(stream, &self.context, self.peer.address).await?;
+        let (stream, tls_description, facts) = secured;
+        (self.peer.tls, self.tls) = (Some(tls_description), Some(facts));
+        (self.exchange, self.auth_watch) = (None, None);
+        self.session.tls_started(Vec::new());
+        self.update_mechanisms();
+        Ok(stream)
+    }
+
+    async fn perform(&mut self, action: SessionAction) {
+        let answer = match action {
+            SessionAction::StartAuth(auth) => ActionResult::Auth(self.start_auth(auth).await),
+            SessionAction::Sasl(message) => ActionResult::Auth(self.continue_auth(&message).await),
+            SessionAction::CheckSender(address) => self.check_sender(&address.to_string()),
+            SessionAction::Flush(domain) => {
+                ActionResult::Checked(self.context.flush_domain(&domain).await)
+            }
+            SessionAction::Resolve { rcpt, size, null_sender } => {
+                let from = (self.peer.address, SenderKind::new(self.session.user(), null_sender));
+                ActionResult::Resolved(
+                    self.context.check_recipient(self.mode, from, *rcpt, size).await,
+                )
+            }
+            SessionAction::Accept(transaction) => {
+                self.peer.helo = self.session.helo();
+                self.peer.extended = self.session.is_extended();
+                let user = self.session.user();
+                match self.auth_watch.as_ref().map(SessionWatch::check) {
+                    Some(Err(cause)) => ActionResult::Rejected(revocation_reply(&cause).into()),
+                    _ => self.context.accept(&self.peer, user, *transaction, None).await,
+                }
+            }
+            SessionAction::CancelAuth => {
+                self.exchange = None;
+                return;
+            }
+            SessionAction::StartTls | SessionAction::Close => return,
+        };
+        self.session.answer(answer);
+    }
+
+    fn check_sender(&self, address: &str) -> ActionResult {
+        if let Some(Err(cause)) = self.auth_watch.as_ref().map(SessionWatch::check) {
+            return ActionResult::Checked(revocation_reply(&cause));
+        }
+        match self.session.user() {
+            Some(user) if self.context.may_send_from(user.account, address) => {
+                ActionResult::Checked(Reply::SenderOk)
+            }
+            Some(user) => {
+                let detail = Some(self.context.explain_unowned_address(user.account, address));
+                ActionResult::Rejected(Rejection { reply: Reply::SenderNotOwned, detail })
+            }
+            None => ActionResult::Checked(Reply::SenderNotOwned),
+        }
+    }
+}
+
+/// Logs the revocation of a user's access and returns the reply for it.
+fn revocation_reply(cause: &SessionEndReason) -> Reply {
+    tracing::info!(target: "security", cause = ?cause.to_string(), "submission ended");
+    match cause {
+        SessionEndReason::Removed | SessionEndReason::Disabled(_) | SessionEndReason::Expired => {
+            Reply::AccountDisabled
+        }
+        SessionEndReason::PasswordChanged
+        | SessionEndReason::CredentialRevoked
+        | SessionEndReason::SignedOut
+        | SessionEndReason::NotAllowedHere
+        | SessionEndReason::ProxyRevoked => Reply::AuthRevoked,
+    }
+}

@@ -1,0 +1,252 @@
+//! The SQLite database of the message tracking log.
+
+use std::{collections::HashSet, path::Path, time::Duration};
+
+use posthouse_directory::TrainingSample;
+use posthouse_filter::reports::{ReceivedReport, ReportRow};
+use rusqlite::{Connection, OptionalExtension, Result, params};
+
+use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
+
+/// The retention period of events, in milliseconds.
+const EVENT_RETENTION_MS: u64 = 30 * DAY;
+/// The retention period of daily totals and received reports, in days.
+const STATS_RETENTION_DAYS: u64 = 400;
+const DAY: u64 = 24 * 3600 * 1000;
+/// Maximum number of stored events.
+const MAX_EVENTS: i64 = 1_000_000;
+/// Maximum number of rejected messages whose Bayes tokens are stored.
+const MAX_TOKEN_SETS: i64 = 20_000;
+/// Maximum number of events scanned for one search.
+const MAX_SCANNED_EVENTS: usize = 20_000;
+/// Maximum number of distinct sources returned from received reports.
+const MAX_SOURCES: usize = 5_000;
+
+const SCHEMA: &str = "
+    pragma journal_mode = wal;
+    pragma synchronous = off;
+    create table if not exists event (sequence integer primary key, at integer not null, id text not null, data text not null);
+    create index if not exists event_id on event (id);
+    create index if not exists event_at on event (at);
+    create table if not exists address (address text, sequence integer, primary key (address, sequence)) without rowid;
+    create table if not exists daily (
+        day integer, what text, messages integer not null, bytes integer not null, primary key (day, what)
+    ) without rowid;
+    create table if not exists words (sequence integer primary key, id text not null unique, lessons text not null);
+    create table if not exists report (sender text, id text, at integer not null, rows text not null, primary key (sender, id)) without rowid;
+";
+
+pub(super) struct TrackingDb(Connection);
+
+fn to_i64(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}
+
+/// Returns the keys under which an event is indexed: its addresses, their domains and the host.
+fn search_keys(event: &TrackingEvent) -> HashSet<String> {
+    let all = event.to.iter().chain([&event.from, &event.user, &event.author, &event.host]);
+    let all = all.map(|address| address.to_lowercase()).filter(|address| !address.is_empty());
+    all.flat_map(|address| {
+        let domain = address.rsplit_once('@').map(|(_, domain)| format!("@{domain}"));
+        [Some(address), domain].into_iter().flatten()
+    })
+    .collect()
+}
+
+/// Returns the names of the daily counters that an event increments.
+fn counter_names(event: &TrackingEvent) -> Vec<String> {
+    let mut kinds = vec![event.what.as_str().to_owned()];
+    let mut last = event.what.as_str();
+    if event.what == EventKind::Accepted && event.junk {
+        last = "junk";
+        kinds.push(last.to_owned());
+    }
+    if !event.cause.is_empty() {
+        kinds.push(format!("{last}:{}", event.cause));
+    }
+    kinds
+}
+
+impl TrackingDb {
+    pub(super) fn open(path: &Path) -> Result<Self> {
+        let db = Connection::open(path)?;
+        db.busy_timeout(Duration::from_secs(5))?;
+        db.execute_batch(SCHEMA)?;
+        Ok(Self(db))
+    }
+
+    /// Stores received reports and ignores duplicates.
+    pub(super) fn write_reports(&mut self, reports: &[ReceivedReport]) -> Result<()> {
+        for report in reports {
+            let rows = serde_json::to_string(&report.rows).unwrap_or_default();
+            let sql = "insert or ignore into report (sender, id, at, rows) values (?, ?, ?, ?)";
+            self.0.execute(sql, params![report.reporter, report.id, to_i64(report.until), rows])?;
+            let old = to_i64(report.until.saturating_sub(STATS_RETENTION_DAYS * DAY / 1000));
+            self.0.execute("delete from report where at < ?", [old])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn write_tokens(&mut self, all: &[(String, Vec<TrainingSample>)]) -> Result<()> {
+        if all.is_empty() {
+            return Ok(());
+        }
+        let transaction = self.0.transaction()?;
+        for (id, samples) in all {
+            let sql = "insert or replace into words (id, lessons) values (?, ?)";
+            let samples = serde_json::to_string(samples).unwrap_or_default();
+            transaction.prepare_cached(sql)?.execute(params![id, samples])?;
+        }
+        let old = transaction.last_insert_rowid() - MAX_TOKEN_SETS;
+        transaction.execute("delete from words where sequence <= ?", [old])?;
+        transaction.commit()
+    }
+
+    pub(super) fn tokens(&self, id: &str) -> Result<Vec<TrainingSample>> {
+        let sql = "select lessons from words where id = ?";
+        let text: Option<String> = self.0.query_row(sql, [id], |row| row.get(0)).optional()?;
+        Ok(text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default())
+    }
+
+    pub(super) fn reports(&self, since: u64) -> Result<Vec<ReportRow>> {
+        let mut statement = self.0.prepare_cached("select rows from report where at >= ?")?;
+        let rows = statement.query_map([to_i64(since)], |row| row.get::<_, String>(0))?;
+        let mut all: Vec<ReportRow> = Vec::new();
+        for text in rows {
+            for row in serde_json::from_str::<Vec<ReportRow>>(&text?).unwrap_or_default() {
+                let same = |one: &&mut ReportRow| {
+                    (one.about, &one.domain, &one.source) == (row.about, &row.domain, &row.source)
+                };
+                if let Some(one) = all.iter_mut().find(same) {
+                    one.passed += row.passed;
+                    one.failed += row.failed;
+                } else if all.len() < MAX_SOURCES {
+                    all.push(row);
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    pub(super) fn write(&mut self, events: &[TrackingEvent]) -> Result<()> {
+        let transaction = self.0.transaction()?;
+        {
+            let mut event_row =
+                transaction.prepare_cached("insert into event (at, id, data) values (?, ?, ?)")?;
+            let mut address_row = transaction
+                .prepare_cached("insert into address (address, sequence) values (?, ?)")?;
+            let mut day_row = transaction.prepare_cached(
+                "insert into daily (day, what, messages, bytes) values (?, ?, 1, ?)
+                 on conflict (day, what) do update set messages = messages + 1, bytes = bytes + excluded.bytes",
+            )?;
+            for event in events {
+                let data = serde_json::to_string(event).unwrap_or_default();
+                event_row.execute(params![to_i64(event.at), event.id, data])?;
+                let sequence = transaction.last_insert_rowid();
+                for address in search_keys(event) {
+                    address_row.execute(params![address, sequence])?;
+                }
+                for what in counter_names(event) {
+                    day_row.execute(params![to_i64(event.at / DAY), what, to_i64(event.size)])?;
+                }
+            }
+        }
+        let now = events.iter().map(|event| event.at).max().unwrap_or(0);
+        let last = transaction.last_insert_rowid();
+        transaction.execute(
+            "delete from event where sequence in (select sequence from event where at < ?1 limit 2000)",
+            [to_i64(now.saturating_sub(EVENT_RETENTION_MS))],
+        )?;
+        transaction.execute("delete from event where sequence <= ?", [last - MAX_EVENTS])?;
+        let first: Option<i64> =
+            transaction.query_row("select min(sequence) from event", [], |row| row.get(0))?;
+        if last % 64 < events.len() as i64 {
+            transaction.execute("delete from address where sequence < ?", [first.unwrap_or(0)])?;
+            let old = to_i64((now / DAY).saturating_sub(STATS_RETENTION_DAYS));
+            transaction.execute("delete from daily where day < ?", [old])?;
+        }
+        transaction.commit()
+    }
+
+    pub(super) fn find(&self, search: &TrackingQuery) -> Result<Vec<TrackingEvent>> {
+        let text = search.text.trim().to_lowercase();
+        let before = if search.before == 0 { i64::MAX } else { to_i64(search.before) };
+        let sql = match text.is_empty() {
+            true => {
+                "select id, data from event where at >= ?1 and at < ?2 and ?3 = ''
+                     order by sequence desc limit ?4"
+            }
+            false => {
+                "select id, data from event where at >= ?1 and at < ?2 and sequence in (
+                        select sequence from address where address = ?3
+                        union select sequence from event where id = ?3)
+                      order by sequence desc limit ?4"
+            }
+        };
+        let mut statement = self.0.prepare_cached(sql)?;
+        let limit = search.limit.clamp(1, TrackingQuery::MAX_RESULTS);
+        let mut rows = statement.query(params![
+            to_i64(search.since),
+            before,
+            text,
+            MAX_SCANNED_EVENTS as i64
+        ])?;
+        let mut ids: Vec<String> = Vec::new();
+        while ids.len() < limit
+            && let Some(row) = rows.next()?
+        {
+            let (id, data): (String, String) = (row.get(0)?, row.get(1)?);
+            let Ok(event) = serde_json::from_str::<TrackingEvent>(&data) else { continue };
+            let is_match =
+                search.what.is_none_or(|what| event.what == what) && (!search.junk || event.junk);
+            if is_match && !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
+        let mut of_id =
+            self.0.prepare_cached("select data from event where id = ? order by sequence")?;
+        let mut found: Vec<TrackingEvent> = Vec::new();
+        for id in ids {
+            let events = of_id.query_map([id], |row| row.get::<_, String>(0))?;
+            let (begin, mut discarded) = (found.len(), HashSet::new());
+            for data in events {
+                let Ok(event) = serde_json::from_str::<TrackingEvent>(&data?) else { continue };
+                if event.what == EventKind::Discarded {
+                    discarded.insert(event.to.clone());
+                }
+                // The queue records a discarded message as delivered, so that event is hidden.
+                if event.what != EventKind::Delivered || !discarded.contains(&event.to) {
+                    found.push(event);
+                }
+            }
+            // Delivery can be recorded before acceptance, because a mailbox may have the message
+            // before the client gets its reply.
+            if let Some(own) = found.get_mut(begin..)
+                && let Some(accepted) = own.iter().position(|one| one.what == EventKind::Accepted)
+                && let Some(first) = own.iter().position(|one| one.what.follows_acceptance())
+                && first < accepted
+                && let Some(early) = own.get_mut(first..=accepted)
+            {
+                let at = early.first().map_or(0, |one| one.at);
+                early.rotate_right(1);
+                early.iter_mut().take(1).for_each(|accepted| accepted.at = at);
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) fn counts(&self, since: u64) -> Result<Vec<DailyCount>> {
+        let sql = "select day, what, messages, bytes from daily where day >= ? order by day, what";
+        let mut statement = self.0.prepare_cached(sql)?;
+        let counts = statement.query_map([to_i64(since)], |row| {
+            let number = |at| row.get::<_, i64>(at).map(i64::unsigned_abs);
+            Ok(DailyCount {
+                day: number(0)?,
+                what: row.get(1)?,
+                messages: number(2)?,
+                bytes: number(3)?,
+            })
+        })?;
+        counts.collect()
+    }
+}

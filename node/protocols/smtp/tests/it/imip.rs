@@ -1,0 +1,266 @@
+//! Tests for iMIP: which invitations update a calendar, how rooms reply, and what message tracking
+//! records.
+
+use std::{sync::LazyLock, time::Duration};
+
+use posthouse_directory::{
+    AccountId, AccountKind, Actor, BookingPolicy, Change, Delegate, ResourceInfo, key, new_id,
+};
+use posthouse_smtp::tracking::{EventKind, TrackingQuery};
+use posthouse_store::{FolderUse, MailboxId, ObjectSelector, Request, Response};
+
+use crate::support::{NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};
+
+async fn change(site: &TestServer, change: Change) {
+    site.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+fn id(site: &TestServer, name: &str) -> AccountId {
+    AccountId(site.mailbox(name).0)
+}
+
+/// Creates an account that is a copy of Ben's.
+async fn add(site: &TestServer, name: &str, kind: Option<AccountKind>) -> AccountId {
+    let mut account = (*site.directory.user_by_login("ben").unwrap()).clone();
+    (account.id, account.name) = (AccountId(new_id()), name.into());
+    if let Some(kind) = kind {
+        (account.kind, account.addresses) = (kind, vec![name.into()]);
+    }
+    let id = account.id;
+    change(site, Change::PutAccount(Box::new(account))).await;
+    id
+}
+
+/// Returns a DTSTART line for the morning `days` days from now.
+fn day(days: i64) -> String {
+    // The date is fixed for the whole run, even if it crosses midnight.
+    static TODAY: LazyLock<time::Date> = LazyLock::new(|| time::OffsetDateTime::now_utc().date());
+    let day = *TODAY + time::Duration::days(days);
+    format!("DTSTART:{}T090000Z", day.to_string().replace('-', ""))
+}
+
+fn mail(from: &str, method: &str, uid: &str, lines: &str) -> String {
+    format!(
+        "From: {from}\r\nSubject: {uid}\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\nMessage-ID: <{}@x>\r\n\
+         Content-Type: text/calendar; method={method}\r\n\r\nBEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:{method}\r\n\
+         BEGIN:VEVENT\r\nUID:{uid}\r\nDURATION:PT1H\r\n{}\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n",
+        new_id(),
+        lines.replace('\n', "\r\n")
+    )
+}
+
+/// Submits a message as a local user and waits until the spool is empty.
+async fn submit(site: &TestServer, who: &str, to: &str, message: &str) {
+    let (from, to) = (format!("{who}@example.test"), format!("{to}@example.test"));
+    let reply = site.authenticated(who).await.transaction(&from, &[&to], message).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+/// Returns the unfolded event from the owner's calendar, or an empty string if there is none.
+async fn stored_event(site: &TestServer, owner: AccountId, uid: &str) -> String {
+    let mailbox = MailboxId(owner.0);
+    let Ok(folders) = site.stores.object_folders(mailbox, None).await.unwrap() else {
+        return String::new();
+    };
+    let folder = folders.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id;
+    let (selector, after) = (ObjectSelector::Uid(uid.into()), String::new());
+    let request = Request::Objects { mailbox, folder, selector, after, content: true };
+    let Ok(Response::Objects { objects, .. }) = site.stores.request(request).await else {
+        panic!()
+    };
+    let text = objects.into_iter().find_map(|object| object.content).unwrap_or_default();
+    String::from_utf8_lossy(&text).replace("\r\n ", "")
+}
+
+/// Waits until the delivery events in message tracking contain all of `texts`.
+async fn wait_for_notes(site: &TestServer, texts: &[&str]) {
+    let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
+    loop {
+        let events = site.tracker.find(&TrackingQuery { limit: 100, ..TrackingQuery::default() });
+        let events = events.into_iter().filter(|event| event.what == EventKind::Delivered);
+        let notes: Vec<String> = events.map(|event| event.text).collect();
+        if texts.iter().all(|text| notes.iter().any(|notes| notes.contains(text))) {
+            return;
+        }
+        assert!(tokio::time::Instant::now() < deadline, "{notes:#?}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_internal_or_authenticated_known_senders_update_calendars() {
+    let site = TestServer::new().await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
+    site.dns.text("_dmarc.good.test", "v=DMARC1; p=reject");
+    site.dns.text("_dmarc.shop.test", "v=DMARC1; p=quarantine");
+    let _hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+    site.dns.domain("good.test", "127.0.0.6");
+    site.dns.domain("plain.test", "127.0.0.6");
+    let known = ["pal@good.test", "pal@plain.test"];
+    let hello = "From: anna@example.test\r\nSubject: hello\r\n\r\nx\r\n";
+    site.authenticated("anna").await.transaction("anna@example.test", &known, hello).await;
+    let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
+    while !known
+        .iter()
+        .all(|one| posthouse_filter::bayes_training::is_known_correspondent(&site.directory, one))
+    {
+        assert!(tokio::time::Instant::now() < deadline);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let receive = async |message: String| {
+        let hop =
+            "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\n";
+        let (to, message) = (["anna@example.test"], format!("{hop}{message}"));
+        let reply = site.transfer().await.mail("pal@good.test", &to, &message).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        site.wait_for_spool(<[_]>::is_empty).await;
+    };
+    let by_pal = "ORGANIZER;SENT-BY=\"mailto:pal@good.test\":mailto:boss";
+    for (uid, from, organizer, is_stored) in [
+        ("known", "pal@good.test", "ORGANIZER:mailto:pal@good.test".to_owned(), true),
+        ("stranger", "new@good.test", "ORGANIZER:mailto:new@good.test".to_owned(), false),
+        ("unproven", "pal@plain.test", "ORGANIZER:mailto:pal@plain.test".to_owned(), false),
+        ("junk", "pal@shop.test", "ORGANIZER:mailto:pal@shop.test".to_owned(), false),
+        ("assistant", "pal@good.test", format!("{by_pal}@good.test"), true),
+        ("pretender", "pal@good.test", format!("{by_pal}@bank.test"), false),
+    ] {
+        let lines = format!("{}\n{organizer}\nATTENDEE:mailto:anna@example.test", day(3));
+        receive(mail(from, "REQUEST", uid, &lines)).await;
+        assert_eq!(
+            !stored_event(&site, id(&site, "anna"), uid).await.is_empty(),
+            is_stored,
+            "{uid}"
+        );
+    }
+    // The data is the TNEF signature followed by the message class of a meeting request.
+    let winmail = "eJ8+IgAAAQiABwAfAAAASVBNLk1pY3Jvc29mdCBTY2hlZHVsZS5NdGdSZXEA";
+    let head = "From: pal@good.test\r\nContent-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64";
+    receive(format!("{head}\r\n\r\n{winmail}\r\n")).await;
+    let reasons = [
+        "The calendar has it.",
+        "Nobody here has written to its sender.",
+        "Nothing proves who has sent",
+        "The message is in Junk.",
+        "It was not sent by the organiser",
+        "inside winmail.dat",
+    ];
+    wait_for_notes(&site, &reasons).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
+    let site = TestServer::new().await;
+    let (anna, ben, chen) = (id(&site, "anna"), id(&site, "ben"), add(&site, "chen", None).await);
+    let people = "ORGANIZER;SENT-BY=\"mailto:ben@example.test\":mailto:anna@example.test\n\
+                  ATTENDEE:mailto:chen@example.test";
+    let for_anna = || mail("ben@example.test", "REQUEST", "a", &format!("{}\n{people}", day(3)));
+    submit(&site, "ben", "chen", &for_anna()).await;
+    assert_eq!(stored_event(&site, chen, "a").await, "");
+    change(&site, Delegate { owner: anna, delegate: ben }.set(true)).await;
+    change(&site, Delegate { owner: anna, delegate: id(&site, "full") }.set(true)).await;
+    submit(&site, "ben", "chen", &for_anna()).await;
+    assert!(stored_event(&site, chen, "a").await.contains("NEEDS-ACTION"));
+
+    let people = "ORGANIZER:mailto:chen@example.test\nATTENDEE:mailto:anna@example.test";
+    for (uid, class) in [("open", "PUBLIC"), ("private", "PRIVATE")] {
+        let lines = format!("{}\nCLASS:{class}\n{people}", day(3));
+        submit(&site, "chen", "anna", &mail("chen@example.test", "REQUEST", uid, &lines)).await;
+        assert!(
+            !stored_event(&site, anna, uid).await.is_empty()
+                && stored_event(&site, ben, uid).await.is_empty()
+        );
+    }
+    // Delegates get no copy of a plain calendar file, of an event that only the calendar marks as
+    // private, or of an unauthenticated message.
+    let lines = format!("{}\nSEQUENCE:1\n{people}", day(3));
+    let of_chen = |method: &str, uid: &str| mail("chen@example.test", method, uid, &lines);
+    submit(&site, "chen", "anna", &of_chen("PUBLISH", "file")).await;
+    submit(&site, "chen", "anna", &of_chen("CANCEL", "private")).await;
+    assert!(stored_event(&site, anna, "private").await.contains("CANCELLED"));
+    let resent = "Resent-From: ben@example.test\r\nX-Posthouse-Proven: example.test\r\n";
+    submit(&site, "ben", "anna", &format!("{resent}{}", of_chen("CANCEL", "open"))).await;
+    assert!(!stored_event(&site, anna, "open").await.contains("CANCELLED"));
+    let copies = site.inbox("ben").await;
+    assert!(copies.len() == 1 && copies[0].contains("UID:open"), "{copies:?}");
+}
+
+/// Sends a booking request and returns the room's reply.
+async fn book(site: &TestServer, who: &str, uid: &str, lines: &str) -> String {
+    let from = format!("{who}@example.test");
+    let organizer = if lines.contains("ORGANIZER") {
+        String::new()
+    } else {
+        format!("\nORGANIZER:mailto:{from}")
+    };
+    let lines = format!("{lines}{organizer}\nATTENDEE:mailto:room@example.test");
+    let answers = async || {
+        let all = [site.inbox("anna").await, site.inbox("ben").await].concat();
+        all.into_iter().filter(|one| one.contains("From: <room@")).collect::<Vec<_>>()
+    };
+    let before = answers().await;
+    submit(site, who, "room", &mail(&from, "REQUEST", uid, &lines)).await;
+    let new = answers().await.into_iter().find(|one| !before.contains(one));
+    let event = new.and_then(|one| posthouse_mime::calendar_part(one.as_bytes()));
+    event.unwrap_or_default().replace("\r\n ", "")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn room_follows_booking_policy_and_is_never_double_booked() {
+    let site = TestServer::new().await;
+    let room = add(&site, "room", Some(AccountKind::Resource(ResourceInfo::default()))).await;
+    let (anna, ben) = (id(&site, "anna"), id(&site, "ben"));
+    let every = |first, days| format!("{}\nRRULE:FREQ=DAILY;INTERVAL={days}", day(first));
+    assert!(book(&site, "anna", "a", &every(2, 100)).await.contains("ACCEPTED"));
+    // The two recurrence sets collide on day 202.
+    let answer = book(&site, "ben", "b", &every(4, 99)).await;
+    assert!(answer.contains("DECLINED") && answer.contains("It is taken at 1 of"), "{answer}");
+    assert_eq!(stored_event(&site, room, "b").await, "");
+
+    let policy =
+        BookingPolicy { window_days: Some(10), bookers: Some(vec![anna]), ask_managers: false };
+    change(&site, policy.set(room)).await;
+    assert!(book(&site, "anna", "c", &day(20)).await.contains("next 10 days only"));
+    assert!(book(&site, "ben", "d", &day(5)).await.contains("Only some people may book it"));
+    change(&site, Delegate { owner: anna, delegate: ben }.set(true)).await;
+    let for_anna = format!("{}\nORGANIZER:mailto:anna@example.test", day(5));
+    let first = book(&site, "ben", "e", &for_anna).await;
+    assert!(first.contains("ACCEPTED"));
+
+    // The holder of a booking may rename it under any later policy, but may not move it.
+    change(&site, BookingPolicy { bookers: Some(Vec::new()), ..policy }.set(room)).await;
+    let renamed = book(&site, "anna", "e", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(5))).await;
+    let text = stored_event(&site, room, "e").await;
+    assert!(text.contains("Other") && text.contains("ACCEPTED"), "{text}");
+    let moved = book(&site, "anna", "e", &format!("{}\nSEQUENCE:2", day(6))).await;
+    assert!(moved.contains("DECLINED"));
+    let lines = [&first, &renamed, &moved].into_iter().flat_map(|reply| reply.lines());
+    let stamps: Vec<_> = lines.filter(|line| line.starts_with("DTSTAMP")).collect();
+    assert!(stamps.len() >= 2 && stamps.is_sorted_by(|a, b| a < b), "{stamps:?}");
+    assert!(stored_event(&site, room, "e").await.contains("CANCELLED"));
+    wait_for_notes(&site, &["to the room. It accepts.", "to the room. It declines. It is taken"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn out_of_policy_booking_is_tentative_and_goes_to_managers() {
+    let site = TestServer::new().await;
+    let chen = add(&site, "chen", None).await;
+    let room = ResourceInfo { managers: vec![chen], ..ResourceInfo::default() };
+    let room = add(&site, "room", Some(AccountKind::Resource(room))).await;
+    let bookers = Some(vec![id(&site, "anna")]);
+    change(&site, BookingPolicy { window_days: Some(10), bookers, ask_managers: true }.set(room))
+        .await;
+    for (who, uid, days) in [("ben", "other", 3), ("anna", "far", 20)] {
+        assert!(book(&site, who, uid, &day(days)).await.contains("PARTSTAT=TENTATIVE"));
+        let held = stored_event(&site, room, uid).await;
+        assert!(held.contains("PARTSTAT=TENTATIVE") && !held.contains("COMMENT"), "{held}");
+        assert!(site.inbox("chen").await.pop().unwrap().contains(&format!("UID:{uid}")));
+        assert_eq!(stored_event(&site, chen, uid).await, "", "he is no guest");
+    }
+    assert!(book(&site, "anna", "late", &day(3)).await.contains("It is taken"));
+    assert!(book(&site, "anna", "free", &day(4)).await.contains("ACCEPTED"));
+    assert_eq!(site.inbox("chen").await.len(), 2);
+    wait_for_notes(&site, &["to those who look after the room. The time is held"]).await;
+}

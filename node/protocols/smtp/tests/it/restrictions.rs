@@ -1,0 +1,164 @@
+//! Tests for users who are restricted to their own domain or have a lower message size limit.
+
+use posthouse_directory::{
+    Account, AccountId, AccountKind, Actor, Change, Domain, DomainId, MailLimits, User, new_id,
+};
+
+use crate::support;
+use crate::support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED};
+
+const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
+const REPORT: &str =
+    "Subject: failed\r\nContent-Type: multipart/report; boundary=x\r\n\r\n--x--\r\n";
+const EXTERNAL_RECIPIENT_DENIED: &str = "550 5.7.1 your account sends mail inside its own domain only, and this address leads outside\r\n";
+const EXTERNAL_SENDER_DENIED: &str = "550 5.7.1 this address does not take mail from outside\r\n";
+const OWN_DOMAIN_ONLY: MailLimits = MailLimits { own_domain_only: true, message_bytes: None };
+
+async fn change(site: &TestServer, change: Change) {
+    site.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+fn id(site: &TestServer, name: &str) -> AccountId {
+    let domain = site.directory.domains()[0].id;
+    site.directory.entries_by_name(domain, name)[0].id()
+}
+
+async fn alias(site: &TestServer, name: &str, targets: &[&str]) {
+    let mut account = site.directory.account(id(site, "out")).unwrap().as_ref().clone();
+    (account.id, account.name) = (AccountId(new_id()), name.into());
+    if let AccountKind::Alias(alias) = &mut account.kind {
+        alias.targets = targets.iter().map(|target| (*target).into()).collect();
+    }
+    change(site, Change::PutAccount(Box::new(account))).await;
+}
+
+/// Sends MAIL and RCPT, and returns the reply to RCPT.
+async fn rcpt_reply(client: &mut Client, from: &str, to: &str) -> String {
+    client.expect(&format!("MAIL FROM:<{from}>"), 250).await;
+    let reply = client.command(&format!("RCPT TO:<{to}>")).await;
+    client.expect("RSET", 250).await;
+    reply
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
+    let site = TestServer::new().await;
+    // Another local domain also counts as external.
+    let branch = DomainId(new_id());
+    let domain = Domain {
+        id: branch,
+        name: "branch.test".into(),
+        aliases: Vec::new(),
+        primary: false,
+        description: String::new(),
+    };
+    change(&site, Change::PutDomain(domain)).await;
+    let mut zoe = Account::clone(&site.directory.account(id(&site, "ben")).unwrap());
+    (zoe.id, zoe.name, zoe.domain) = (AccountId(new_id()), "zoe".into(), branch);
+    zoe.kind = AccountKind::User(User {
+        password: zoe.user().unwrap().password.clone(),
+        ..User::default()
+    });
+    change(&site, Change::PutAccount(Box::new(zoe))).await;
+    alias(&site, "anna", &["anna", "anna@partner.test"]).await;
+    alias(&site, "both", &["anna", "friend@partner.test"]).await;
+    alias(&site, "self", &["ben"]).await;
+
+    let (anna, ben, bob) = ("anna@example.test", "ben@example.test", "bob@sender.test");
+    let mut external = site.transfer().await;
+    external.expect("EHLO sender.test", 250).await;
+    let mut user = site.authenticated("ben").await;
+    assert!(rcpt_reply(&mut user, ben, "friend@partner.test").await.starts_with("250"));
+    assert!(rcpt_reply(&mut external, bob, ben).await.starts_with("250"));
+
+    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    for (to, reply) in [
+        (anna, "250 2.1.5 recipient ok\r\n"),
+        ("anna@example.org", "250 2.1.5 recipient ok\r\n"),
+        ("self@example.test", "250 2.1.5 recipient ok\r\n"),
+        ("team@example.test", "250 2.1.5 recipient ok\r\n"),
+        ("postmaster@example.test", "250 2.1.5 recipient ok\r\n"),
+        ("friend@partner.test", EXTERNAL_RECIPIENT_DENIED),
+        ("out@example.test", EXTERNAL_RECIPIENT_DENIED),
+        ("both@example.test", EXTERNAL_RECIPIENT_DENIED),
+        ("zoe@branch.test", EXTERNAL_RECIPIENT_DENIED),
+        ("nobody@example.test", "550 5.1.1 no such mailbox\r\n"),
+    ] {
+        assert_eq!(rcpt_reply(&mut user, ben, to).await, reply, "{to}");
+    }
+    assert_eq!(rcpt_reply(&mut external, bob, ben).await, EXTERNAL_SENDER_DENIED);
+    // A client that claims a local sender address without authenticating is external.
+    assert_eq!(rcpt_reply(&mut external, anna, ben).await, EXTERNAL_SENDER_DENIED);
+    let mut zoe = Client::connect_tls(site.submissions).await;
+    zoe.expect("EHLO zoe.test", 250).await;
+    zoe.authenticate("zoe@branch.test", support::PASSWORD).await;
+    assert_eq!(rcpt_reply(&mut zoe, "zoe@branch.test", ben).await, EXTERNAL_SENDER_DENIED);
+
+    // A restriction on a group applies to its members, including those of nested groups.
+    change(&site, MailLimits::default().set(id(&site, "ben"))).await;
+    assert!(rcpt_reply(&mut external, bob, ben).await.starts_with("250"));
+    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "team"))).await;
+    assert_eq!(rcpt_reply(&mut external, bob, ben).await, EXTERNAL_SENDER_DENIED);
+    assert_eq!(rcpt_reply(&mut external, bob, "team@example.test").await, EXTERNAL_SENDER_DENIED);
+    assert_eq!(rcpt_reply(&mut user, ben, "friend@partner.test").await, EXTERNAL_RECIPIENT_DENIED);
+    assert!(rcpt_reply(&mut external, bob, "postmaster@example.test").await.starts_with("250"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restriction_spares_other_alias_targets_and_dsns() {
+    let site = TestServer::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    alias(&site, "pair", &["anna", "ben"]).await;
+    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    let mut external = site.transfer().await;
+    external.expect("EHLO sender.test", 250).await;
+    // A success DSN would route the message through the queue, which does not apply the
+    // restrictions.
+    for from in ["", "bob@sender.test"] {
+        external.expect(&format!("MAIL FROM:<{from}>"), 250).await;
+        external.expect("RCPT TO:<pair@example.test> NOTIFY=SUCCESS", 250).await;
+        external.expect("DATA", 354).await;
+        external.send(MESSAGE.as_bytes()).await;
+        external.expect(".", 250).await;
+    }
+    site.wait_for_inbox("anna", 2).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert!(site.inbox("ben").await.is_empty());
+
+    let reply = external.transaction("", &["ben@example.test"], MESSAGE).await;
+    assert_eq!(reply, EXTERNAL_SENDER_DENIED, "anybody can leave the sender out");
+    let reply = external.transaction("", &["ben@example.test"], REPORT).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    assert_eq!(site.inbox("ben").await.len(), 1);
+
+    // The local recipient gets the message, but no copy is forwarded externally.
+    alias(&site, "anna", &["anna", "anna@partner.test"]).await;
+    external.transaction("bob@sender.test", &["anna@example.test"], MESSAGE).await;
+    hop.wait(1).await;
+    let mut user = site.authenticated("ben").await;
+    let reply = user.transaction("ben@example.test", &["anna@example.test"], MESSAGE).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_inbox("anna", 4).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(hop.seen.lock().unwrap().messages.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn per_user_message_size_limit_is_enforced() {
+    let site = TestServer::new().await;
+    let small = MailLimits { message_bytes: Some(1000), ..MailLimits::default() };
+    change(&site, small.set(id(&site, "ben"))).await;
+    let long = format!("{MESSAGE}{}", "more of the same\r\n".repeat(80));
+    for (name, code) in
+        [("ben", "552 5.3.4 message is larger than your account may send"), ("anna", "250")]
+    {
+        let mut user = site.authenticated(name).await;
+        let from = format!("{name}@example.test");
+        let reply = user.transaction(&from, &["ben@example.test"], MESSAGE).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        let reply = user.transaction(&from, &["ben@example.test"], &long).await;
+        assert!(reply.starts_with(code), "{name}: {reply}");
+    }
+    assert_eq!(site.inbox("ben").await.len(), 3);
+}

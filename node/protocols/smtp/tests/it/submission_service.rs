@@ -1,0 +1,209 @@
+//! Tests for submission through other protocols, which is checked like SMTP submission and can be
+//! held for all recipients.
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
+use posthouse_directory::{AccountId, Change, Delegate, DocumentSpace, key};
+use posthouse_filter::rules::sending_lock::set_locked;
+use posthouse_smtp::{
+    QueueContext, Resolver, SmtpContext, message::date_time, run_queue, tracking::EventKind,
+};
+use posthouse_store::{
+    EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
+    SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService, UndoStatus,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::cluster::Cluster;
+use crate::support;
+use crate::support::{HOST, NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+const TEXT: &str = "From: anna@example.test\nDate: Thu, 1 Jan 2026 10:00:00 +0000\n\
+                    Bcc: ben@example.test\nSubject: offer\n\nHere it is.\n";
+
+fn address(text: &str) -> EnvelopeAddress {
+    EnvelopeAddress { address: text.into(), parameters: Vec::new() }
+}
+
+fn from_now(time: Duration) -> Option<Timestamp> {
+    Some(Environment::real().clock.now().after(time))
+}
+
+fn submission(
+    site: &TestServer,
+    key: u128,
+    to: &[&str],
+    hold_until: Option<Timestamp>,
+) -> SubmissionRequest {
+    let owner = site.mailbox("anna");
+    SubmissionRequest {
+        options: SubmissionOptions {
+            owner,
+            key,
+            known: Vec::new(),
+            hold_until,
+            note: String::new(),
+        },
+        delegate: None,
+        client: [127, 0, 0, 1].into(),
+        from: address("anna@example.test"),
+        to: to.iter().copied().map(address).collect(),
+        message: TEXT.into(),
+        sent_copy_mailbox: None,
+    }
+}
+
+async fn cancel(stores: &Stores, held: &Submission) -> Response {
+    let request = Request::ChangeSubmission(SubmissionChange::Cancel(held.id));
+    stores.request_in(GroupId(1), request).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
+    let mut site = TestServer::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    let (to, until) = (["ben@example.test", "friend@partner.test"], from_now(30 * DAY));
+    let held = site.context.submit(submission(&site, 1, &to, until)).await.unwrap();
+    let cancelled = site.context.submit(submission(&site, 2, &to, until)).await.unwrap();
+    assert_eq!(held.status, UndoStatus::Pending);
+    assert!(matches!(cancel(&site.stores, &cancelled).await, Response::Submissions(_)));
+
+    // Once this message has arrived, the queue runner has scanned the spool.
+    site.stores.request_in(GroupId(1), Request::SpoolRetry { id: None }).await.unwrap();
+    site.context.submit(submission(&site, 3, &["anna@example.test"], None)).await.unwrap();
+    let own = site.wait_for_inbox("anna", 1).await;
+    assert!(own[0].contains("Date: Thu, 1 Jan 2026"), "{own:?}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.inbox("ben").await, [""; 0]);
+
+    site.advance_clock(31 * DAY);
+    site.restart().await;
+    let (outside, inside) = (hop.wait(1).await, site.wait_for_inbox("ben", 1).await);
+    for text in [&outside[0], &inside[0]] {
+        assert!(text.contains(&format!("Date: {}\r\n", date_time(until.unwrap()))), "{text}");
+        assert!(!text.contains("1 Jan 2026") && !text.contains("Bcc"), "{text}");
+    }
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(cancel(&site.stores, &held).await, Response::Refused(Refusal::PreconditionFailed));
+    // No delay DSN is sent, and the cancelled message is not delivered.
+    let counts = [site.inbox("anna").await.len(), site.inbox("ben").await.len()];
+    assert_eq!((counts, hop.wait(1).await.len()), ([1, 1], 1));
+
+    let held = site.context.submit(submission(&site, 4, &to, from_now(40 * DAY))).await.unwrap();
+    site.change(set_locked(AccountId(held.owner.0), true, held.send_at)).await;
+    site.advance_clock(10 * DAY);
+    site.wait_for_event("anna@example.test", |event| event.what == EventKind::Discarded).await;
+    assert!(site.inbox("anna").await[1].contains("Subject: A waiting message was not sent"));
+    let all = site.stores.submissions(held.owner, Some(4), false).await.unwrap().all;
+    assert_eq!((all[0].1.status, site.inbox("ben").await.len()), (UndoStatus::Cancelled, 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn submission_gets_the_same_checks_as_smtp() {
+    let site = TestServer::new().await;
+    let good = submission(&site, 1, &["ben@example.test"], None);
+    let refused = async |letter: SubmissionRequest| site.context.submit(letter).await.unwrap_err();
+    let as_ben = TEXT.replace("From: anna", "From: ben");
+    let from_ben = SubmissionRequest { message: as_ben.into(), ..good.clone() };
+    assert!(matches!(refused(from_ben.clone()).await, SubmissionError::From(_)));
+    // These cases cover attack A8.
+    for bad in
+        ["ben@example.test", "anna@example.test>\r\nRCPT TO:<x@y.test", "anna\0@example.test"]
+    {
+        let reason = refused(SubmissionRequest { from: address(bad), ..good.clone() }).await;
+        assert!(matches!(reason, SubmissionError::Sender(_)), "{reason:?}");
+    }
+    for bad in ["nobody@example.test", "x@y.test\r\nDATA", "x\n@y.test", "x\0@y.test", ""] {
+        let reason = refused(submission(&site, 1, &["ben@example.test", bad], None)).await;
+        assert!(
+            matches!(&reason, SubmissionError::Recipients(all) if all.len() == 1 && all[0].0 == bad)
+        );
+    }
+    let mut odd = good.clone();
+    odd.from.parameters.push(("RET=FULL\r\nRSET".into(), None));
+    assert!(matches!(refused(odd).await, SubmissionError::Parameter(_)));
+    let with_nul = SubmissionRequest { message: format!("{TEXT}\0").into(), ..good.clone() };
+    assert!(matches!(refused(with_nul).await, SubmissionError::Malformed(_)));
+    let rule = r#"{"name": "office", "services": ["smtp"], "networks": ["127.0.0.0/8"]}"#;
+    let (space, value) = (DocumentSpace::AccessRule, Some(rule.to_owned()));
+    site.change(Change::PutDocument { space, key: vec![1; 16], value }).await;
+    let abroad = refused(SubmissionRequest { client: [192, 0, 2, 1].into(), ..good.clone() }).await;
+    assert!(
+        matches!(&abroad, SubmissionError::Forbidden(reason) if reason.contains("network")),
+        "{abroad:?}"
+    );
+    let largest = 1 << 20;
+    site.set(key::SMTP_MAX_MESSAGE, &largest.to_string()).await;
+    let large = SubmissionRequest { message: TEXT.repeat(20_000).into(), ..good.clone() };
+    assert_eq!(refused(large).await, SubmissionError::TooLarge(largest));
+    assert_eq!((site.spool().await.len(), site.inbox("ben").await.len()), (0, 0));
+
+    let [anna, ben] = ["anna", "ben"].map(|name| AccountId(site.mailbox(name).0));
+    site.change(Delegate { owner: ben, delegate: anna }.set(true)).await;
+    for (key, sent_copy_mailbox) in [(1, None), (2, Some(site.mailbox("ben")))] {
+        let mut letter = SubmissionRequest { sent_copy_mailbox, ..from_ben.clone() };
+        letter.options.key = key;
+        letter.from.parameters.push(("ENVID".into(), Some("a\r\nb".into())));
+        site.context.submit(letter).await.unwrap();
+    }
+    let got = site.wait_for_inbox("ben", 2).await;
+    assert!(got[0].contains("\r\nSender: <anna@example.test>\r\n"), "{got:?}");
+    // This Received field makes the message eligible for DKIM signing.
+    assert!(got[0].contains("(Posthouse) with ESMTPA"), "{got:?}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.folder("ben", "Sent").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn held_message_is_sent_once_after_accepting_node_fails() {
+    let (site, mut cluster) = (TestServer::new().await, Cluster::of_three().await);
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    *cluster.places.level.lock() = Some(Submission::LEVEL);
+    let service = |node| {
+        let (stores, tls) = (cluster.stores(node).clone(), support::self_signed_tls(&[HOST]).0);
+        let (directory, auth) = (site.directory.clone(), site.auth.clone());
+        SmtpContext::new(stores, directory, auth, tls, HOST.into(), Environment::real())
+    };
+    let [first, second, third] = [1, 2, 3].map(service);
+    let [kept, cancelled] =
+        [1, 2].map(|key| submission(&site, key, &["a@partner.test"], from_now(Duration::ZERO)));
+    let held = first.submit(kept.clone()).await.unwrap();
+    let cancelled = first.submit(cancelled).await.unwrap();
+    cluster.wires.cut(NodeId(1), None);
+    cluster.leader(1, &[2, 3]).await;
+    assert_eq!(second.submit(kept.clone()).await.unwrap(), held);
+    assert!(matches!(cancel(cluster.stores(3), &cancelled).await, Response::Submissions(_)));
+
+    let stop = CancellationToken::new();
+    for node in 1..=3 {
+        let (stores, directory) = (cluster.stores(node).clone(), site.directory.clone());
+        let (resolver, env) =
+            (Resolver::with_server(site.dns.address).unwrap(), Environment::real());
+        let context = QueueContext::new(stores, directory, resolver, HOST.into(), env).unwrap();
+        tokio::spawn(run_queue(Arc::new(context), stop.clone()));
+    }
+    hop.wait(1).await;
+    let again = third.submit(kept).await.unwrap();
+    assert_eq!((again.id, again.status), (held.id, UndoStatus::Final));
+    let emptied = async {
+        let all = Request::Spool { after: posthouse_store::SpoolId(0), limit: 9, due: None };
+        let ask = || cluster.stores(3).request_in(GroupId(1), all.clone());
+        while ask().await.unwrap() != Response::Spool(Vec::new()) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, emptied).await.unwrap();
+    assert_eq!(hop.wait(1).await.len(), 1);
+    stop.cancel();
+
+    // The submissions are still found after the mailbox has moved to another store.
+    cluster.add_store(GroupId(2), &[3]).await;
+    cluster.places.mailboxes.lock().insert(held.owner, GroupId(2));
+    let found = cluster.stores(3).submissions(held.owner, None, false).await.unwrap();
+    let found: Vec<_> = found.all.iter().map(|(store, one)| (store.0, one.status)).collect();
+    assert_eq!(found, [(1, UndoStatus::Final), (1, UndoStatus::Cancelled)]);
+}

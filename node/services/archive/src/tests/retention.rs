@@ -1,0 +1,115 @@
+//! Tests retention, holds and retired stores.
+
+use posthouse_store::Direction;
+
+use super::*;
+use crate::{ArchiveRetentionRule, Hold, MailboxHolds, SealState};
+
+fn days(days: u32) -> ArchiveRetentionRule {
+    ArchiveRetentionRule { days: Some(days), ..ArchiveRetentionRule::default() }
+}
+
+impl ArchiveFixture {
+    pub(super) async fn set_retention(&self, retention: Vec<ArchiveRetentionRule>) {
+        self.change(ArchivePolicy { retention, ..ArchivePolicy::everything() }.set()).await;
+    }
+}
+
+#[tokio::test]
+async fn longest_rule_applies_and_mail_without_a_rule_is_kept() {
+    let fixture = ArchiveFixture::enabled().await;
+    fixture.receive(0, ANNA, "one").await;
+    fixture.receive(1, CHEN, "two").await;
+    fixture.receive_at(2 * DAY, ("tax@state.test", ANNA), &text("tax")).await;
+    let both =
+        fixture.stores.with_provenance(|| external_provenance(&["anna@one.test", "chen@two.test"]));
+    let (id, at) = (RequestId(fixture.id()), Timestamp(START + 3 * DAY));
+    both.call(Call { id, at, request: fixture.delivery("", ANNA, &text("both")) }).await.unwrap();
+    assert_eq!(fixture.run_maintenance(9000).await, 0);
+    let of_one = |rule| ArchiveRetentionRule { domain: Some(ONE), ..rule };
+    let tax = ArchiveRetentionRule {
+        address: Some("tax@state.test".into()),
+        ..ArchiveRetentionRule::default()
+    };
+    let out = ArchiveRetentionRule { direction: Some(Direction::Out), ..days(1) };
+    fixture.set_retention(vec![of_one(days(10)), of_one(days(30)), tax.clone(), out]).await;
+    assert_eq!(fixture.run_maintenance(30).await, 0);
+    assert_eq!(fixture.run_maintenance(9000).await, 1);
+    assert_eq!(fixture.subjects().await, ["two", "tax", "both"]);
+    fixture.set_retention(vec![days(5), tax]).await;
+    assert_eq!(fixture.run_maintenance(9000).await, 2);
+    assert_eq!(fixture.subjects().await, ["tax"]);
+    assert_eq!(fixture.problems().await, [""; 0]);
+    fixture.shutdown().await;
+}
+
+#[tokio::test]
+async fn hold_overrides_retention_and_chain_stays_intact() {
+    let fixture = ArchiveFixture::enabled().await;
+    for day in 0..12 {
+        fixture.receive(day, if day % 2 == 0 { ANNA } else { BOB }, &day.to_string()).await;
+    }
+    fixture.receive_at(12 * DAY, ("Rival@far.test", BOB), &text("rival")).await;
+    fixture.set_retention(vec![days(1)]).await;
+    let (since, before) = (Some(START + 2 * DAY), Some(START + 8 * DAY));
+    let anna = Hold { account: Some(ANNA.0), since, before, ..Hold::default() };
+    let rival = Hold { address: Some("rival@far.test".into()), ..Hold::default() };
+    fixture
+        .change(Change::All(vec![Hold::set(ONE, Some(&anna)), Hold::set(TWO, Some(&rival))]))
+        .await;
+    fixture.change(Change::RemoveAccount(ANNA)).await;
+    let held = |account| MailboxHolds::for_account(&fixture.archive.directory, account);
+    assert!(held(ANNA).covers(Timestamp(START + 2 * DAY)) && !held(ANNA).covers(Timestamp(START)));
+    assert!(!held(BOB).any());
+
+    assert_eq!(fixture.run_maintenance(100).await, 9);
+    assert_eq!(fixture.subjects().await, ["2", "4", "6", "rival"]);
+    assert_eq!(fixture.problems().await, [""; 0]);
+    let volume = fixture.volumes().await[0].id;
+    let first_seal = SealState::load(&fixture.archive.directory, volume).seal.unwrap();
+    fixture
+        .change(Change::All(vec![Hold::set(ONE, None), Hold::set(TWO, Some(&Hold::default()))]))
+        .await;
+    assert!(held(BOB).any());
+    assert_eq!(fixture.run_maintenance(100).await, 0, "everybody's mail is held");
+    fixture.change(Hold::set(TWO, None)).await;
+    assert_eq!(fixture.run_maintenance(100).await, 4);
+    let checked = fixture.archive.verify(volume, 0, &[first_seal]).await.unwrap();
+    assert_eq!((checked.messages, checked.erased, checked.problems), (0, 13, Vec::new()));
+    let envelopes =
+        "SELECT count(*) FROM small_bodies WHERE instr(bytes, CAST('pal@far.test' AS BLOB))";
+    assert_eq!(fixture.count(1, envelopes), 0);
+    fixture.shutdown().await;
+}
+
+#[tokio::test]
+async fn volumes_move_intact_after_an_interruption() {
+    let fixture = ArchiveFixture::enabled().await;
+    for day in 0..6 {
+        fixture
+            .receive_at(
+                day * 5 * DAY,
+                ("pal@far.test", CHEN),
+                &(text("moved") + &"z".repeat(day as usize * 9000)),
+            )
+            .await;
+    }
+    fixture.set_retention(vec![days(10)]).await;
+    assert_eq!(fixture.run_maintenance(11).await, 1);
+    let (before, volume) = (fixture.find(SearchQuery::default()).await, fixture.volumes().await[0]);
+    let target = Volume { store: GroupId(1), last: 0, ..volume };
+    fixture.archive.copy_volume(Volume { last: 3, ..volume }, target).await.unwrap();
+    assert_eq!(fixture.stores.volume_copies().await.unwrap().len(), 3);
+    assert_eq!(fixture.find(SearchQuery::default()).await, before, "half a copy does not show");
+
+    fixture.archive.move_volumes(GroupId(2), GroupId(1)).await.unwrap();
+    let copies = fixture.stores.volume_copies().await.unwrap();
+    assert_eq!(copies.iter().map(|one| one.store.0).collect::<Vec<_>>(), [1, 1]);
+    assert_eq!(
+        fixture.find(SearchQuery { words: "moved".into(), ..SearchQuery::default() }).await,
+        before
+    );
+    assert_eq!(fixture.run_maintenance(16).await, 1);
+    assert_eq!(fixture.problems().await, [""; 0]);
+    fixture.shutdown().await;
+}

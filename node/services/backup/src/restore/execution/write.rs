@@ -1,0 +1,255 @@
+//! The store writes of a restore step. Each write is idempotent.
+
+use std::collections::{BTreeMap, HashSet};
+
+use bytes::Bytes;
+use posthouse_store::{
+    Call, FlagChange, Flags, FolderId, FolderUse, Message, NewItem, ObjectChange, ObjectRow,
+    Precondition, Property, Request, UidSet,
+};
+use uuid::Uuid;
+
+use super::MailboxContext;
+use crate::{
+    SavedItem,
+    restore::{
+        FolderKind, RestoreCounts, RestoreError, RestoreMode,
+        compare::LiveItem,
+        jobs::RestoreStep,
+        live::{self, LiveMailbox},
+        runner::RestoreRunner,
+        target::FolderPair,
+    },
+};
+
+/// The property that excludes a calendar's events from free/busy time (RFC 6638 §9.1).
+const TRANSPARENT: (&str, &str) = (
+    "{urn:ietf:params:xml:ns:caldav}schedule-calendar-transp",
+    "<schedule-calendar-transp xmlns=\"urn:ietf:params:xml:ns:caldav\"><transparent/></schedule-calendar-transp>",
+);
+
+/// An item that is missing or differs from its saved version.
+pub(super) struct PendingItem<'a> {
+    pub(super) saved: &'a SavedItem,
+    /// The live version of the item, if it exists.
+    pub(super) current: Option<&'a LiveItem>,
+    pub(super) bytes: Option<Bytes>,
+}
+
+impl PendingItem<'_> {
+    fn needs_bytes(&self) -> bool {
+        self.current.is_none() || self.saved.object.is_some()
+    }
+
+    pub(super) fn counts(&self) -> RestoreCounts {
+        let bytes =
+            self.saved.item.size.saturating_sub(self.current.map_or(0, |current| current.size));
+        let (added, changed) = (self.current.is_none().into(), self.current.is_some().into());
+        RestoreCounts { added, changed, bytes: bytes.into(), ..RestoreCounts::default() }
+    }
+}
+
+/// Fetches the required bodies. Items whose body is unavailable are removed from `pending` and
+/// returned.
+pub(super) async fn fetch_bodies<'a>(
+    context: &MailboxContext<'_>,
+    pending: &mut Vec<PendingItem<'a>>,
+) -> Result<Vec<&'a SavedItem>, RestoreError> {
+    let needed = pending.iter().filter(|one| one.needs_bytes());
+    let addresses: Vec<_> = needed.map(|one| one.saved.address()).collect();
+    let bodies = context.repository.bodies(&addresses).await?;
+    for one in pending.iter_mut() {
+        if one.needs_bytes() {
+            one.bytes = match bodies.get(&one.saved.address()) {
+                Some(bytes) => Some(bytes.clone()),
+                // The item may merely have been moved to another folder.
+                None => context.live.body(one.saved.item.body).await?,
+            };
+        }
+    }
+    let lost = pending.extract_if(.., |one| one.needs_bytes() && one.bytes.is_none());
+    Ok(lost.map(|one| one.saved).collect())
+}
+
+/// Creates the destination folder unless it exists.
+pub(super) async fn create_folder(
+    context: &MailboxContext<'_>,
+    pair: &FolderPair,
+    mode: RestoreMode,
+) -> Result<FolderId, RestoreError> {
+    let (live, mailbox) = (&context.live, context.live.mailbox);
+    let saved = pair.saved.as_ref().map(|one| &one.saved);
+    if pair.kind == FolderKind::Mail {
+        let mut names = vec![(pair.path.as_str(), pair.purpose)];
+        // Clients show only subscribed folders, and only if their ancestors are subscribed too.
+        if mode == RestoreMode::Beside {
+            let ancestors = pair.path.rmatch_indices('/').filter_map(|(at, _)| pair.path.get(..at));
+            names.extend(ancestors.map(|name| (name, FolderUse::None)));
+        }
+        for (name, purpose) in names.into_iter().rev() {
+            let name = name.to_owned();
+            live.request(Request::CreateFolder { mailbox, name: name.clone(), purpose }).await?;
+            if mode == RestoreMode::Beside || saved.is_some_and(|one| one.state.folder.subscribed) {
+                live.request(Request::Subscribe { mailbox, name, subscribed: true }).await?;
+            }
+        }
+    } else {
+        let mut properties = saved.map(|one| one.properties.clone()).unwrap_or_default();
+        if mode == RestoreMode::Beside {
+            let set = |name: &str, value: &str| Property {
+                viewer: None,
+                name: name.to_owned(),
+                value: Some(value.to_owned()),
+            };
+            properties.retain(|one| one.viewer.is_none());
+            properties.push(set(Property::NAME, &pair.name));
+            if pair.kind == FolderKind::Calendar {
+                properties.push(set(TRANSPARENT.0, TRANSPARENT.1));
+            }
+        }
+        let slug = pair.path.rsplit('/').next().unwrap_or_default().to_owned();
+        live.change(ObjectChange::CreateFolder { purpose: pair.purpose, slug, properties }).await?;
+    }
+    let created = live.folders().await?.into_iter().find(|one| one.path == pair.path);
+    created
+        .map(|one| one.id)
+        .ok_or_else(|| RestoreError::Folder("somebody has removed it meanwhile".into()))
+}
+
+/// Returns the resource names of the live objects.
+pub(super) fn object_names(current: &[LiveItem]) -> HashSet<&str> {
+    current.iter().filter_map(|one| Some(one.object.as_ref()?.0.as_str())).collect()
+}
+
+/// Writes restored items to a folder.
+pub(super) struct FolderWriter<'a> {
+    pub(super) context: &'a MailboxContext<'a>,
+    pub(super) pair: &'a FolderPair,
+    pub(super) folder: FolderId,
+    pub(super) names: &'a HashSet<&'a str>,
+}
+
+impl FolderWriter<'_> {
+    /// Writes a batch of items. After a failure, `done` counts the items that had been written.
+    pub(super) async fn write_batch(
+        &self,
+        job: Uuid,
+        (_, _, number, batch): RestoreStep,
+        pending: Vec<PendingItem<'_>>,
+        runner: &RestoreRunner,
+        done: &mut RestoreCounts,
+    ) -> Result<(), RestoreError> {
+        let (live, mailbox, folder) = (&self.context.live, self.context.live.mailbox, self.folder);
+        let (mut messages, mut flags) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for one in &pending {
+            let (item, bytes) = (&one.saved.item, Message(one.bytes.clone().unwrap_or_default()));
+            match (&one.saved.object, one.current) {
+                (Some(row), current) => {
+                    self.write_object(row, current, bytes).await?;
+                    *done = done.plus(one.counts());
+                }
+                (None, Some(current)) => {
+                    flags
+                        .entry((item.flags.system, &item.flags.keywords))
+                        .or_default()
+                        .push(current.uid);
+                }
+                (None, None) => {
+                    let (flags, received) = (item.flags.clone(), item.received);
+                    messages.push(NewItem { message: bytes, flags, received });
+                }
+            }
+        }
+        if !messages.is_empty() {
+            // The id deduplicates the request: one sent by a crashing node may arrive after the
+            // next node has compared the folder.
+            let id = live::request_id(job, self.context.target.saved.id, number, batch);
+            let at = runner.restores.directory.environment().clock.now();
+            let request = Request::Append { mailbox, folder: self.pair.path.clone(), messages };
+            live.call(Call { id, at, request }).await?;
+        }
+        for ((system, keywords), uids) in flags {
+            let (uids, flags) =
+                (UidSet::from_uids(uids), Flags { system, keywords: keywords.clone() });
+            let (change, unchanged_since) = (FlagChange::Replace, Some(self.context.watermark));
+            live.request(Request::SetFlags {
+                mailbox,
+                folder,
+                uids,
+                change,
+                flags,
+                unchanged_since,
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Writes an event or contact without sending scheduling messages to attendees.
+    async fn write_object(
+        &self,
+        row: &ObjectRow,
+        current: Option<&LiveItem>,
+        object: Message,
+    ) -> Result<(), RestoreError> {
+        let (live, folder) = (&self.context.live, self.folder);
+        let name = match current.and_then(|current| current.object.as_ref()) {
+            Some((name, _)) => name.clone(),
+            // Another object has taken the saved name since the backup.
+            None if self.names.contains(row.name.as_str()) => {
+                let extension = if self.pair.kind == FolderKind::Contacts { "vcf" } else { "ics" };
+                format!(
+                    "{:.32}.{extension}",
+                    blake3::hash(row.facts.ident.as_bytes()).to_hex().as_str()
+                )
+            }
+            None => row.name.clone(),
+        };
+        // The object is removed, not overwritten, so that its current version stays recoverable.
+        if let Some(current) = current {
+            remove_object(live, folder, current).await?;
+        }
+        let (facts, precondition, mail) = (row.facts.clone(), Precondition::NotExists, Vec::new());
+        let put = ObjectChange::Put {
+            folder,
+            name,
+            object,
+            facts,
+            keep_schedule_tag: true,
+            by: None,
+            precondition,
+            mail,
+        };
+        live.change(put).await.map(drop)
+    }
+}
+
+async fn remove_object(
+    live: &LiveMailbox<'_>,
+    folder: FolderId,
+    current: &LiveItem,
+) -> Result<(), RestoreError> {
+    let Some((name, _)) = &current.object else { return Ok(()) };
+    let (name, precondition) = (name.clone(), Precondition::Body(current.body));
+    live.change(ObjectChange::Remove { folder, name, precondition, mail: Vec::new() })
+        .await
+        .map(drop)
+}
+
+/// Moves items to recoverable items.
+pub(super) async fn remove_items(
+    context: &MailboxContext<'_>,
+    folder: FolderId,
+    items: &[&LiveItem],
+) -> Result<(), RestoreError> {
+    let live = &context.live;
+    for current in items {
+        remove_object(live, folder, current).await?;
+    }
+    let uids =
+        UidSet::from_uids(items.iter().filter(|one| one.object.is_none()).map(|one| one.uid));
+    if !uids.is_empty() {
+        live.request(Request::Remove { mailbox: live.mailbox, folder, uids }).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,295 @@
+//! Restore tests. The newest restore point is restored in batches into a scratch store, as it would
+//! be onto a blank node, and compared with its manifests. The data that only older restore points
+//! refer to is then read and verified.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    io::Write,
+    path::Path,
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_store::{Store, StoreOptions, Stores};
+
+use crate::{
+    BackupError, BackupProgress, Repository, RestorePoint, RestoreTestReport, Result, SavedFolder,
+    SavedItem, SavedMailbox, blocking,
+    file::{
+        FullRestore,
+        point_reader::{MailboxSelection, PointReader, batches},
+    },
+    mailbox_reader::{FolderChanges, MailboxReader},
+    repository::{manifest::MailboxManifest, pack::hash_of},
+    views::add_report_line,
+};
+
+/// The maximum size of the messages in the scratch store at one time. A folder segment is never
+/// split.
+pub(crate) const BATCH_BYTES: u64 = 512 << 20;
+
+pub(crate) struct RestoreTest<'a> {
+    pub(crate) env: &'a Environment,
+    /// A repository handle with empty caches.
+    pub(crate) repository: Repository,
+    /// The scratch directory, which exists only during the test.
+    pub(crate) scratch: &'a Path,
+    /// See [`BATCH_BYTES`].
+    pub(crate) batch_bytes: u64,
+    /// Whether this cluster may write to the repository.
+    pub(crate) is_writable: bool,
+    pub(crate) progress: &'a Mutex<BackupProgress>,
+    pub(crate) report: &'a mut RestoreTestReport,
+}
+
+/// A private node with a scratch store. It is shut down even if the restore test is dropped.
+struct ScratchNode(Option<Node>);
+
+impl Drop for ScratchNode {
+    fn drop(&mut self) {
+        if let (Some(node), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
+            runtime.spawn(async move { node.shutdown().await });
+        }
+    }
+}
+
+/// Removes a directory if it exists.
+pub(crate) async fn remove_dir(folder: &Path) -> Result<()> {
+    match tokio::fs::remove_dir_all(folder).await {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+impl RestoreTest<'_> {
+    pub(crate) async fn run(&mut self) -> Result<()> {
+        remove_dir(self.scratch).await?;
+        let done = self.restore_and_read().await;
+        for pack in self.repository.damaged_packs() {
+            add_report_line(&mut self.report.damaged, &pack.display_path());
+        }
+        let marked = if self.is_writable { self.repository.report_damage().await } else { Ok(()) };
+        done.and(marked).and(remove_dir(self.scratch).await)
+    }
+
+    async fn restore_and_read(&mut self) -> Result<()> {
+        let repository = self.repository.clone();
+        repository.track_reads();
+        for id in repository.point_files().await?.into_keys() {
+            for path in repository.check_point(id, self.is_writable).await? {
+                add_report_line(&mut self.report.damaged, &path);
+            }
+        }
+        let summaries = repository.summaries().await?;
+        let newest = summaries.last().ok_or(BackupError::NotFound("restore point"))?;
+        let point = repository.point(newest.info.id).await?;
+        self.report.point = Some(point.info.clone());
+        self.set_step("restoring on trial");
+        self.progress.lock().mailboxes = point.info.mailboxes;
+        self.test_directory(&point).await?;
+        self.test_mailboxes(&point).await?;
+        let (saved, restored) = (&point.info, &*self.report);
+        if (saved.mailboxes, saved.messages, saved.bytes)
+            != (restored.mailboxes, restored.messages, restored.bytes)
+        {
+            let line = format!("{} of {} messages came back", restored.messages, saved.messages);
+            self.report.differences.insert(0, line);
+        }
+        self.set_step("reading what older points have besides");
+        let inventory = repository.inventory().await?;
+        let needed: HashSet<_> =
+            summaries.iter().flat_map(|summary| summary.packs.iter().copied()).collect();
+        for file in inventory.files().filter(|file| needed.contains(&file.pack)) {
+            repository.verify_unread(file).await?;
+        }
+        let incomplete =
+            newest.packs.iter().filter(|pack| inventory.files_of(**pack).len() < pack.copies());
+        incomplete.chain(&inventory.wrong_size).for_each(|pack| repository.record_damage(*pack));
+        Ok(())
+    }
+
+    fn set_step(&self, step: &str) {
+        self.progress.lock().step = step.into();
+    }
+
+    fn report_difference(&mut self, mailbox: &SavedMailbox, what: &str) {
+        add_report_line(
+            &mut self.report.differences,
+            &format!("{}: {what}", mailbox.owner.label()),
+        );
+    }
+
+    /// Builds the directory of a new cluster from the restore point, which reads every account.
+    async fn test_directory(&mut self, point: &Arc<RestorePoint>) -> Result<()> {
+        tokio::fs::create_dir_all(self.scratch).await?;
+        let records =
+            PointReader::selected(self.repository.clone(), point.clone(), true, Vec::new());
+        let mut file = std::fs::File::create(self.scratch.join(posthouse_directory::BACKUP_FILE))?;
+        let (folder, at) = (self.scratch.to_owned(), point.info.at);
+        let begun = match FullRestore::from_reader(records)
+            .await?
+            .read_directory(|part| file.write_all(part))
+            .await
+        {
+            Ok(()) => {
+                let begin = move || {
+                    posthouse_directory::init_cluster_from_backup(
+                        &folder,
+                        ("trial", ""),
+                        &[],
+                        0,
+                        at,
+                    )
+                };
+                blocking(move || begin().map(drop).map_err(BackupError::storage)).await
+            }
+            Err(lost @ BackupError::MissingOrDamaged(_)) => Err(lost),
+            Err(error) => return Err(error),
+        };
+        if let Err(error) = begun {
+            add_report_line(&mut self.report.differences, &format!("users and settings: {error}"));
+        }
+        Ok(())
+    }
+
+    async fn test_mailboxes(&mut self, point: &Arc<RestorePoint>) -> Result<()> {
+        let (mut batch, mut bytes): (MailboxSelection, u64) = Default::default();
+        for mailbox in &point.mailboxes {
+            let MailboxManifest { folders, audit_log } =
+                match self.repository.read_manifest(mailbox.manifest).await {
+                    Ok(list) => list,
+                    Err(BackupError::MissingOrDamaged(_)) => {
+                        self.repository.record_damage(mailbox.manifest.pack);
+                        self.report_difference(mailbox, "the list of its folders is lost");
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                };
+            let bare = |one: &SavedFolder| SavedFolder {
+                state: one.state.clone(),
+                properties: one.properties.clone(),
+                segments: Vec::new(),
+            };
+            let bare: Vec<_> = folders.iter().map(bare).collect();
+            let mut some = bare.clone();
+            for (at, folder) in folders.into_iter().enumerate() {
+                for segment in folder.segments {
+                    if bytes > 0 && bytes + segment.bytes > self.batch_bytes {
+                        let folders = std::mem::replace(&mut some, bare.clone());
+                        batch.push((
+                            mailbox.clone(),
+                            Some(MailboxManifest { folders, audit_log: Vec::new() }),
+                        ));
+                        self.test_batch(point, std::mem::take(&mut batch)).await?;
+                        bytes = 0;
+                    }
+                    bytes += segment.bytes;
+                    some[at].segments.push(segment);
+                }
+            }
+            batch.push((mailbox.clone(), Some(MailboxManifest { folders: some, audit_log })));
+            self.report.mailboxes += 1;
+            self.progress.lock().done += 1;
+        }
+        self.test_batch(point, batch).await
+    }
+
+    async fn test_batch(
+        &mut self,
+        point: &Arc<RestorePoint>,
+        batch: MailboxSelection,
+    ) -> Result<()> {
+        remove_dir(self.scratch).await?;
+        tokio::fs::create_dir_all(self.scratch).await?;
+        let segments = batch
+            .iter()
+            .flat_map(|one| one.1.iter().flat_map(|list| &list.folders))
+            .flat_map(|one| &one.segments);
+        // The data is written to both the Raft log and the store, and space must remain for
+        // incoming mail.
+        let required =
+            3 * segments.map(|segment| segment.bytes).sum::<u64>() + 4 * Store::MIN_FREE_BYTES;
+        if self.env.disk.free_space(self.scratch)? < required {
+            let text = format!("a rehearsal needs {} MB free in the data folder", required >> 20);
+            return Err(BackupError::Storage(text));
+        }
+        let options = NodeOptions::standalone(NodeId(1), self.scratch.join("log"));
+        let node = Node::open(self.env.clone(), options).await.map_err(BackupError::storage)?;
+        let mut scratch = ScratchNode(Some(node.clone()));
+        let (group, folder) = (GroupId(1), self.scratch.join("store"));
+        let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
+        let store = Store::open(&node, options).await.map_err(BackupError::storage)?;
+        let records =
+            PointReader::selected(self.repository.clone(), point.clone(), false, batch.clone());
+        let mut restore = FullRestore::from_reader(records).await?;
+        restore.restore_mailboxes(Some(&store), &|_| {}).await?;
+        for line in restore.lost() {
+            add_report_line(&mut self.report.differences, &line);
+        }
+        let stores = Stores::single(store);
+        for (mailbox, list) in batch {
+            self.compare(&stores, &mailbox, list.unwrap_or_default().folders).await?;
+        }
+        scratch.0 = None;
+        node.shutdown().await.map_err(BackupError::storage)
+    }
+
+    async fn compare(
+        &mut self,
+        stores: &Stores,
+        mailbox: &SavedMailbox,
+        saved: Vec<SavedFolder>,
+    ) -> Result<()> {
+        let source = MailboxReader::new(stores, self.env, mailbox.id, None);
+        let restored = source.snapshot(&HashMap::new()).await?.map(|index| index.folders);
+        let restored = restored.into_iter().flatten();
+        let mut restored: HashMap<_, _> = restored.map(|one| (one.0.folder.id, one)).collect();
+        for SavedFolder { state, segments, .. } in
+            saved.iter().filter(|one| one.state.folder.is_present())
+        {
+            let name = &state.folder.name;
+            let found = restored.remove(&state.folder.id).filter(|one| one.0.folder.name == *name);
+            let Some((_, Some(FolderChanges { mut items, objects, .. }))) = found else {
+                self.report_difference(mailbox, &format!("{name} has not come back"));
+                continue;
+            };
+            let objects: BTreeMap<_, _> = objects.rows.iter().map(|row| (row.uid, row)).collect();
+            for segment in segments {
+                let saved = match self.repository.items(segment).await {
+                    Ok(saved) => saved,
+                    Err(BackupError::MissingOrDamaged(_)) => {
+                        self.repository.record_damage(segment.manifest.pack);
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                };
+                for some in batches(&saved, |one| one.item.size) {
+                    let (bodies, _) =
+                        source.bodies(&some.iter().map(|one| one.item.body).collect()).await?;
+                    for SavedItem { item, object, .. } in some {
+                        let is_same = items.remove(&item.uid).as_ref() == Some(item)
+                            && objects.get(&item.uid).copied() == object.as_ref()
+                            && bodies
+                                .get(&item.body)
+                                .is_some_and(|body| hash_of(&body.0) == item.body);
+                        if is_same {
+                            self.report.messages += 1;
+                            self.report.bytes += u64::from(item.size);
+                        } else {
+                            self.report_difference(
+                                mailbox,
+                                &format!("{name}, number {}", item.uid),
+                            );
+                        }
+                    }
+                }
+                self.progress.lock().bytes = self.report.bytes;
+            }
+            if !items.is_empty() {
+                self.report_difference(mailbox, &format!("{name} has more than was saved"));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,154 @@
+//! A calendar or address book as a particular user sees it.
+
+use bytes::Bytes;
+use posthouse_directory::{AccountId, ShareAccess};
+use posthouse_groupware::{Calendar, sharing};
+use posthouse_store::{
+    FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind, ObjectMetadata,
+};
+use uuid::Uuid;
+
+use crate::CalendarError;
+
+/// The slug of a shared folder is this prefix followed by the folder ID.
+pub const SHARED_PREFIX: &str = "shared-";
+
+/// The summary that other users see for a private event.
+const REDACTED_SUMMARY: &str = "Busy";
+
+/// A folder, together with one viewer's access to it.
+#[derive(Clone, Debug)]
+pub struct CollectionView {
+    pub owner: AccountId,
+    /// The user in whose home the folder appears.
+    pub viewer: Uuid,
+    /// The last segment of the folder's path for this viewer.
+    pub slug: String,
+    /// The folder's record in the store.
+    pub folder: ObjectFolder,
+    /// The granted access, or `None` if the viewer is the owner.
+    pub access: Option<ShareAccess>,
+    /// Whether the viewer may send on behalf of the owner.
+    pub may_send: bool,
+    /// Whether the viewer may read private events.
+    pub sees_private: bool,
+    pub other_calendars: Vec<FolderId>,
+    /// For free/busy access, the key with which resource names are hashed.
+    pub masking_key: Option<[u8; 32]>,
+    /// For free/busy access, the owner's addresses. Events that the owner has declined count as
+    /// free.
+    pub(crate) owner_addresses: Vec<String>,
+}
+
+impl CollectionView {
+    /// Returns the owner's view of `folder`. `all` lists all of the owner's folders.
+    pub fn for_owner(owner: AccountId, folder: &ObjectFolder, all: &[ObjectFolder]) -> Self {
+        let is_other =
+            |one: &&ObjectFolder| one.purpose == FolderUse::Calendar && one.id != folder.id;
+        Self {
+            owner,
+            viewer: owner.0,
+            slug: folder.slug.clone(),
+            folder: folder.clone(),
+            access: None,
+            may_send: true,
+            sees_private: true,
+            other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
+            masking_key: None,
+            owner_addresses: Vec::new(),
+        }
+    }
+
+    /// Returns the suffix of ETags and sync tokens for the viewer's access level. Clients therefore
+    /// fetch everything again when their access changes.
+    pub fn access_suffix(&self) -> &'static str {
+        match self.access {
+            None => "",
+            Some(ShareAccess::Busy) => "-b",
+            Some(ShareAccess::Read) => "-r",
+            Some(ShareAccess::Write) => "-w",
+            Some(ShareAccess::Own) => "-o",
+        }
+    }
+
+    /// Returns the resource name that the viewer sees. Most clients derive names from UIDs, and
+    /// some derive UIDs from titles.
+    pub fn visible_name(&self, name: &str) -> String {
+        let Some(key) = &self.masking_key else { return name.to_owned() };
+        let hash = blake3::keyed_hash(key, name.as_bytes()).to_hex();
+        format!("{}.ics", hash.get(..32).unwrap_or_default())
+    }
+
+    /// Returns whether an object is listed for the viewer.
+    pub fn is_visible(&self, object: &Object) -> bool {
+        let ObjectMetadata { kind, flags, .. } = &object.row.facts;
+        let is_busy = flags & (ObjectMetadata::TRANSPARENT | ObjectMetadata::CLOSED) == 0;
+        self.masking_key.is_none() || *kind == ObjectKind::Event && is_busy
+    }
+
+    /// Returns the content of an object, redacted for the viewer.
+    pub fn visible_content(&self, object: &Object) -> Bytes {
+        let (text, flags) = (object.content.clone().unwrap_or_default(), object.row.facts.flags);
+        let is_hidden = self.is_redacted(object);
+        let is_same =
+            self.masking_key.is_none() && !is_hidden && flags & ObjectMetadata::ALARM == 0;
+        if self.access.is_none() || self.is_address_book() || is_same {
+            return text;
+        }
+        let Ok(calendar) = Calendar::parse(&text) else { return Bytes::new() };
+        let name = self.visible_name(&object.row.name);
+        match self.masking_key {
+            Some(_) => {
+                let calendar = sharing::free_if_declined(&calendar, &self.owner_addresses);
+                sharing::redact_to_busy(&calendar, REDACTED_SUMMARY, name.trim_end_matches(".ics"))
+            }
+            None if is_hidden => sharing::redact_private(&calendar, REDACTED_SUMMARY),
+            None => sharing::without_alarms(&calendar),
+        }
+        .into()
+    }
+
+    /// Returns the mailbox that contains the folder.
+    pub fn mailbox(&self) -> MailboxId {
+        MailboxId(self.owner.0)
+    }
+
+    /// Returns the current sync token of the folder.
+    pub fn sync_token(&self) -> String {
+        format!("{}{}", self.sync_token_prefix(), self.folder.modseq)
+    }
+
+    /// Returns the prefix that all sync tokens of this view share.
+    pub fn sync_token_prefix(&self) -> String {
+        format!(
+            "urn:posthouse:sync:{}-{}{}-",
+            self.folder.id.0,
+            self.folder.validity,
+            self.access_suffix()
+        )
+    }
+
+    pub fn is_address_book(&self) -> bool {
+        self.folder.purpose == FolderUse::Contacts
+    }
+
+    /// Returns whether the viewer has at least this access.
+    pub fn allows(&self, access: ShareAccess) -> bool {
+        self.access.is_none_or(|own| own >= access)
+    }
+
+    /// Returns whether an object is private and the viewer may not read it.
+    pub fn is_redacted(&self, object: &Object) -> bool {
+        !self.sees_private && object.row.facts.flags & ObjectMetadata::PRIVATE != 0
+    }
+
+    /// Rejects changes to a redacted object, whose content the viewer would overwrite without
+    /// seeing it.
+    pub fn check_modifiable(&self, object: &Object) -> Result<(), CalendarError> {
+        if self.is_redacted(object) {
+            Err(CalendarError::Private(object.row.name.clone()))
+        } else {
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! Stores and removes objects, together with the scheduling messages that result.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use posthouse_directory::{Account, AccountId};
+use posthouse_groupware::{
+    Calendar, Card, TimeZones, email_address, extract_metadata, imip, itip, sharing,
+};
+use posthouse_store::{
+    BodyHash, Message, ModSeq, Object, ObjectChange, ObjectId, ObjectMetadata, ObjectSelector,
+    OutgoingMessage, Precondition, Request, Response,
+};
+
+use crate::{CalendarError, CalendarService, CollectionView, are_cheap, is_cheap_data, modified};
+
+/// The number of attempts at a write that conflicts with concurrent changes.
+pub const MAX_ATTEMPTS: usize = 5;
+
+/// The recipients who are notified of a removal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotifyScope {
+    /// The attendees, or the organizer.
+    All,
+    /// Only attendees. No reply is sent to an organizer.
+    AttendeesOnly,
+    Nobody,
+}
+
+/// A request to store an object.
+pub struct PutRequest {
+    /// The resource name within the folder.
+    pub name: String,
+    /// The object to replace, with its content. If it has changed in the meantime, the store
+    /// refuses with `Changed`.
+    pub existing: Option<Object>,
+    /// The new content.
+    pub text: Bytes,
+    /// Whether scheduling messages are sent.
+    pub send_messages: bool,
+}
+
+/// A validated object that is ready to be stored, with its scheduling messages.
+pub struct PreparedPut {
+    /// The content to store.
+    pub text: Bytes,
+    /// Whether the content differs from what the client sent.
+    pub is_rewritten: bool,
+    /// The metadata that the store indexes.
+    pub facts: ObjectMetadata,
+    /// Whether the change is insignificant for scheduling, so that `Schedule-Tag` stays the same.
+    pub keeps_schedule_tag: bool,
+    /// The messages that are queued together with the change.
+    pub mail: Vec<OutgoingMessage>,
+}
+
+/// The result of storing an object.
+pub struct PutResult {
+    pub id: ObjectId,
+    /// The content hash, or `None` if the stored content differs from what the client sent.
+    pub body: Option<BodyHash>,
+    /// The modseq of the last change that was significant for scheduling.
+    pub schedule_modseq: ModSeq,
+    /// Whether the object was created rather than replaced.
+    pub is_new: bool,
+}
+
+impl CalendarService {
+    /// Stores an object. The caller must have checked that the viewer has write access.
+    pub async fn put_object(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        request: PutRequest,
+    ) -> Result<PutResult, CalendarError> {
+        let PutRequest { name, existing, text, send_messages } = request;
+        let mut precondition = existing
+            .as_ref()
+            .map_or(Precondition::NotExists, |object| Precondition::Body(object.body));
+        let existing = match existing {
+            None if view.access.is_none() => self.find_copy_of(view, &text).await?,
+            existing => existing,
+        };
+        let is_cheap = is_cheap_data(&text) && are_cheap(&existing);
+        let (actor, target) = (viewer.clone(), view.clone());
+        let prepare = move |service: &Self| match target.is_address_book() {
+            true => service.prepare_card(&text),
+            false => service.prepare_event(&actor, &target, existing.as_ref(), text),
+        };
+        let mut prepared = self.compute(is_cheap, prepare).await?;
+        prepared.mail.retain(|_| send_messages);
+        check_delegate(view, &prepared.mail)?;
+        if self.is_resource_calendar(view) {
+            self.check_booking(view, (&name, &prepared.text, &prepared.facts)).await?;
+            precondition = Precondition::Folder(view.folder.modseq);
+        }
+        self.check_may_send(viewer, view, &prepared.mail).await?;
+        self.commit_put(view, &name, prepared, precondition).await
+    }
+
+    /// Writes a prepared object to the store.
+    pub async fn commit_put(
+        &self,
+        view: &CollectionView,
+        name: &str,
+        prepared: PreparedPut,
+        precondition: Precondition,
+    ) -> Result<PutResult, CalendarError> {
+        let PreparedPut { text, is_rewritten, facts, keeps_schedule_tag, mail } = prepared;
+        let body = (!is_rewritten).then(|| BodyHash(*blake3::hash(&text).as_bytes()));
+        let (folder, name, object) = (view.folder.id, name.to_owned(), Message(text));
+        let change = ObjectChange::Put {
+            folder,
+            name,
+            object,
+            facts,
+            keep_schedule_tag: keeps_schedule_tag,
+            by: None,
+            precondition,
+            mail,
+        };
+        match self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await? {
+            Response::Stored { id, schedule: schedule_modseq, is_new, .. } => {
+                Ok(PutResult { id, body, schedule_modseq, is_new })
+            }
+            other => Err(CalendarError::Transient(format!("{other:?}"))),
+        }
+    }
+
+    /// Removes an object, unless its content has changed. The caller must have checked that the
+    /// viewer has write access.
+    pub async fn remove_object(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        object: &Object,
+        notify: NotifyScope,
+    ) -> Result<(), CalendarError> {
+        view.check_modifiable(object)?;
+        let facts = &object.row.facts;
+        let is_quiet = notify == NotifyScope::Nobody
+            || facts.flags & ObjectMetadata::MEETING > 0
+                && self.find_copy(view, &facts.ident).await?.is_some();
+        let mail = match is_quiet {
+            true => Vec::new(),
+            false => self.removal_messages(view, object, notify == NotifyScope::All).await?,
+        };
+        self.check_may_send(viewer, view, &mail).await?;
+        let (folder, name) = (view.folder.id, object.row.name.clone());
+        let change = ObjectChange::Remove {
+            folder,
+            name,
+            precondition: Precondition::Body(object.body),
+            mail,
+        };
+        self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
+        Ok(())
+    }
+
+    fn prepare_card(&self, text: &[u8]) -> Result<PreparedPut, CalendarError> {
+        let mut card = Card::parse(text)?;
+        let uid = posthouse_directory::new_id().to_string();
+        let is_rewritten = card.ensure_uid(&uid);
+        let (facts, text) = (card.metadata()?, card.to_bytes().into());
+        Ok(PreparedPut { text, is_rewritten, facts, keeps_schedule_tag: false, mail: Vec::new() })
+    }
+
+    /// Returns the meeting with the same UID in another calendar of the owner.
+    ///
+    /// Thunderbird moves an event by storing it in the new calendar and deleting it from the old
+    /// one, which must not send scheduling messages.
+    async fn find_copy(
+        &self,
+        view: &CollectionView,
+        uid: &str,
+    ) -> Result<Option<Object>, CalendarError> {
+        let mut other = view.clone();
+        for folder in &view.other_calendars {
+            other.folder.id = *folder;
+            let which = (ObjectSelector::Uid(uid.to_owned()), true);
+            if let Some(found) = self.fetch_batch(&other, which, String::new()).await?.0.pop() {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn find_copy_of(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        text: &Bytes,
+    ) -> Result<Option<Object>, CalendarError> {
+        if view.is_address_book() || view.other_calendars.is_empty() {
+            return Ok(None);
+        }
+        let (is_cheap, text) = (is_cheap_data(text), text.clone());
+        let meeting = move |_: &Self| {
+            let calendar = Calendar::parse(&text)?;
+            Ok::<_, CalendarError>(
+                calendar.uid().filter(|_| !itip::participants(&calendar).is_empty()),
+            )
+        };
+        match self.compute(is_cheap, meeting).await? {
+            Some(uid) => self.find_copy(view, &uid).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Validates an event, generates its scheduling messages, and restores the data that the client
+    /// may not change.
+    fn prepare_event(
+        &self,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        before: Option<&Object>,
+        sent: Bytes,
+    ) -> Result<PreparedPut, CalendarError> {
+        before.map_or(Ok(()), |before| view.check_modifiable(before))?;
+        let zones = self.time_zones(view);
+        let old = before.and_then(|object| object.content.as_deref());
+        let old = old.and_then(|old| Calendar::parse(old).ok());
+        let mut new = Calendar::parse(&sent)?;
+        let has_duplicates = new.remove_duplicates();
+        let other = match (view.access, &old) {
+            // Alarms belong to the owner.
+            (Some(_), Some(old)) => Some(sharing::with_owner_alarms(&new, old, &zones)),
+            (Some(_), None) => Some(sharing::without_alarms(&new)),
+            (None, _) => has_duplicates.then(|| new.to_bytes()),
+        };
+        let other = other.map(Bytes::from);
+        let calendar = other.as_deref().map_or(Ok(new), Calendar::parse)?;
+        let mut found = extract_metadata(&calendar, &zones)?;
+        if !view.folder.accepts(found.kind) {
+            return Err(CalendarError::UnsupportedKind);
+        }
+        let seen: Vec<&Calendar<'_>> = old.iter().chain([&calendar]).collect();
+        let is_meeting = seen
+            .iter()
+            .flat_map(|one| one.items())
+            .any(|item| item.property("ORGANIZER").is_some());
+        let mut scheduled = itip::SchedulingResult::default();
+        if is_meeting {
+            let addresses = self.addresses_in(view.owner, &seen);
+            if view.access.is_some() && old.is_none() {
+                self.check_organizer(viewer, &calendar, &addresses)?;
+            }
+            let removed = self.state.removals.last_sent(view.owner, &found.ident);
+            let (now, previous_stamp) = (self.now(), before.map(modified).max(removed));
+            let owner =
+                itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
+            scheduled = itip::on_store(old.as_ref(), &calendar, owner)?;
+        }
+        if let Some(instead) = &scheduled.replacement {
+            found = extract_metadata(&Calendar::parse(instead)?, &zones)?;
+        }
+        let other = scheduled.replacement.map(Bytes::from).or_else(|| other.clone());
+        Ok(PreparedPut {
+            is_rewritten: other.is_some(),
+            text: other.unwrap_or_else(|| sent.clone()),
+            facts: found,
+            keeps_schedule_tag: scheduled.only_replies,
+            mail: self.build_emails(view, scheduled.messages, &zones),
+        })
+    }
+
+    /// Rejects a meeting that the viewer organises in another user's calendar, because no
+    /// invitations would be sent for it.
+    fn check_organizer(
+        &self,
+        viewer: &Arc<Account>,
+        calendar: &Calendar<'_>,
+        owner: &[String],
+    ) -> Result<(), CalendarError> {
+        let organizers =
+            calendar.items().filter_map(|item| email_address(item.property("ORGANIZER")?));
+        let viewer_addresses = self.addresses_in(viewer.id, &[calendar]);
+        match organizers
+            .into_iter()
+            .any(|one| viewer_addresses.contains(&one) && !owner.contains(&one))
+        {
+            false => Ok(()),
+            true => Err(CalendarError::OrganizerNotOwner),
+        }
+    }
+
+    /// Returns the messages to send when an event is removed from this calendar.
+    pub async fn removal_messages(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        object: &Object,
+        send_reply: bool,
+    ) -> Result<Vec<OutgoingMessage>, CalendarError> {
+        if object.row.facts.flags & ObjectMetadata::MEETING == 0 {
+            return Ok(Vec::new());
+        }
+        let (view, text) = (view.clone(), object.content.clone().unwrap_or_default());
+        let (uid, previous_stamp) = (object.row.facts.ident.clone(), Some(modified(object)));
+        let write = move |service: &Self| {
+            let Ok(calendar) = Calendar::parse(&text) else { return Ok(Vec::new()) };
+            let zones = service.time_zones(&view);
+            let addresses = service.addresses_in(view.owner, &[&calendar]);
+            let now = service.now();
+            let owner =
+                itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
+            let messages = itip::on_remove(&calendar, owner, send_reply)?;
+            if !messages.is_empty() {
+                let stamp = itip::next_stamp(Some(&calendar), owner);
+                service.state.removals.record(view.owner, uid, stamp, now);
+            }
+            Ok(service.build_emails(&view, messages, &zones))
+        };
+        self.compute(are_cheap([object]), write).await
+    }
+
+    /// Builds the emails for iTIP messages. If the viewer is not the owner, the emails name the
+    /// viewer as their sender.
+    fn build_emails(
+        &self,
+        view: &CollectionView,
+        messages: Vec<itip::ItipMessage>,
+        zones: &TimeZones,
+    ) -> Vec<OutgoingMessage> {
+        let delegate =
+            view.access.and_then(|_| self.addresses(AccountId(view.viewer)).into_iter().next());
+        let build_email = |one: itip::ItipMessage| {
+            let one = match &delegate {
+                Some(delegate) => one.with_sent_by(delegate),
+                None => one,
+            };
+            let id = self.env.random.u128();
+            let message_id = format!("<{id:032x}@{}>", self.host);
+            OutgoingMessage::new(
+                id,
+                &one.from,
+                &one.to,
+                imip::build_email(&one, zones, self.now(), &message_id),
+            )
+        };
+        messages.into_iter().map(build_email).collect()
+    }
+
+    /// Checks that the viewer may send these messages on behalf of the owner, and to these
+    /// recipients.
+    pub async fn check_may_send(
+        &self,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        mail: &[OutgoingMessage],
+    ) -> Result<(), CalendarError> {
+        check_delegate(view, mail)?;
+        let to = mail.iter().flat_map(|one| &one.recipients);
+        let to: Vec<String> = to.map(|recipient| recipient.address.clone()).collect();
+        if to.is_empty() {
+            return Ok(());
+        }
+        (self.send_policy)(viewer.clone(), to).await.map_err(CalendarError::SendDenied)
+    }
+}
+
+fn check_delegate(view: &CollectionView, mail: &[OutgoingMessage]) -> Result<(), CalendarError> {
+    if mail.is_empty() || view.may_send { Ok(()) } else { Err(CalendarError::NotDelegate) }
+}

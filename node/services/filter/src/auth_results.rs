@@ -1,0 +1,205 @@
+//! Writes the `Authentication-Results` header field (RFC 8601), and strips the fields that external
+//! senders must not supply.
+
+use std::fmt::Write;
+
+use posthouse_mime::{Field, Header};
+
+use crate::sender_auth::{AuthResult, ConnectionInfo, SenderAuth};
+
+/// The prefix of the header fields that only this server writes.
+const INTERNAL_PREFIX: &str = "X-Posthouse-";
+pub(crate) const AUTH_RESULTS_FIELD: &str = "Authentication-Results";
+/// The field that records the authenticated sender domain, for per-user allow and block lists.
+pub const AUTHENTICATED_DOMAIN_FIELD: &str = "X-Posthouse-Proven";
+/// The field that records the client address used for filtering, for per-user allow and block
+/// lists.
+pub const CLIENT_FIELD: &str = "X-Posthouse-Client";
+/// The field that lists the ids of the domains for whose users the message is spam. It is used when
+/// the message is not spam for all recipients.
+pub const JUNK_IN_FIELD: &str = "X-Posthouse-Junk-In";
+
+/// Returns the `Authentication-Results` field and, for an authenticated sender,
+/// [`AUTHENTICATED_DOMAIN_FIELD`], each with its line ending. `connection.host` is the authserv-id.
+pub fn format_fields(connection: &ConnectionInfo<'_>, sender: &SenderAuth) -> String {
+    let mut text = format!("{AUTH_RESULTS_FIELD}: {}", format_value(connection.host));
+    let mut add = |method: &str, outcome: AuthResult, properties: &[(&str, &str)]| {
+        let _ = write!(text, ";\r\n\t{method}={}", outcome.as_str());
+        for (name, property) in properties.iter().filter(|(_, property)| !property.is_empty()) {
+            let _ = write!(text, " {name}={}", format_value(property));
+        }
+    };
+    let spf = match sender.spf.is_helo_identity {
+        true => ("smtp.helo", sender.spf.domain.as_str()),
+        false => ("smtp.mailfrom", connection.sender),
+    };
+    add("spf", sender.spf.outcome, &[spf]);
+    for signature in &sender.signatures {
+        let by = [("header.d", &*signature.domain), ("header.s", &*signature.selector)];
+        add("dkim", signature.outcome, &by);
+    }
+    if sender.signatures.is_empty() {
+        add("dkim", AuthResult::None, &[]);
+    }
+    add("dmarc", sender.dmarc.outcome, &[("header.from", &sender.dmarc.domain)]);
+    text.push_str("\r\n");
+    if let Some(domain) = sender.authenticated_domain() {
+        let _ = write!(text, "{AUTHENTICATED_DOMAIN_FIELD}: {}\r\n", format_value(domain));
+    }
+    text
+}
+
+/// Returns the message without the fields that only this server reads, or `None` if it has none.
+pub fn strip_internal(message: &[u8]) -> Option<Vec<u8>> {
+    strip_fields(message, is_internal)
+}
+
+fn is_internal(field: &Field<'_>) -> bool {
+    field
+        .name
+        .get(..INTERNAL_PREFIX.len())
+        .is_some_and(|start| start.eq_ignore_ascii_case(INTERNAL_PREFIX))
+}
+
+/// Returns the message without the fields that claim to come from this server, or `None` if it has
+/// none. `runs_on_this_node` identifies our host names.
+pub fn strip_forged(message: &[u8], is_ours: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
+    let header = Header::parse(message);
+    let forged = |field: &Field<'_>| {
+        is_internal(field)
+            || field.is(AUTH_RESULTS_FIELD)
+                && authserv_id(&header.text(field)).is_none_or(|host| is_ours(&host))
+    };
+    strip_fields(message, forged)
+}
+
+fn strip_fields(message: &[u8], should_strip: impl Fn(&Field<'_>) -> bool) -> Option<Vec<u8>> {
+    let header = Header::parse(message);
+    if !header.fields().any(|field| should_strip(&field)) {
+        return None;
+    }
+    let mut kept = Vec::with_capacity(message.len());
+    for line in header.lines() {
+        match line {
+            Ok(field) if should_strip(&field) => {}
+            Ok(field) => kept.extend_from_slice(field.raw),
+            Err(line) => kept.extend_from_slice(line),
+        }
+    }
+    let fields: usize =
+        header.lines().map(|line| line.map_or_else(<[u8]>::len, |f| f.raw.len())).sum();
+    kept.extend_from_slice(message.get(fields..).unwrap_or_default());
+    Some(kept)
+}
+
+/// Returns the authserv-id: the text before the first `;`, without the version and comments.
+/// Returns `None` if it cannot be determined.
+fn authserv_id(results: &str) -> Option<String> {
+    let (mut depth, mut host) = (0_usize, String::new());
+    for c in results.chars() {
+        match c {
+            '(' => depth += 1,
+            ')' => depth = depth.checked_sub(1)?,
+            _ if depth > 0 => {}
+            ';' => break,
+            ' ' | '\t' if !host.is_empty() => break,
+            ' ' | '\t' | '"' => {}
+            c => host.push(c.to_ascii_lowercase()),
+        }
+    }
+    (!host.is_empty()).then_some(host)
+}
+
+/// Formats a property value as a token or a quoted string. An address with an unusual local part is
+/// reduced to its domain, and non-ASCII characters are dropped.
+fn format_value(text: &str) -> String {
+    let plain = |text: &str| {
+        let allowed = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`{|}~".contains(c);
+        !text.is_empty() && text.chars().all(allowed)
+    };
+    match text.rsplit_once('@') {
+        None if plain(text) => text.to_owned(),
+        Some((local, domain)) if plain(local) && plain(domain) => text.to_owned(),
+        Some((_, domain)) if plain(domain) => domain.to_owned(),
+        _ => {
+            let safe = text.chars().filter(|c| c.is_ascii_graphic() && !matches!(c, '"' | '\\'));
+            format!("\"{}\"", safe.take(255).collect::<String>())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sender_auth::{DkimCheck, DmarcCheck, DmarcPolicy, SpfCheck};
+
+    #[test]
+    fn sender_cannot_inject_results_into_the_field() {
+        let sender = |domain: &str| SenderAuth {
+            spf: SpfCheck {
+                outcome: AuthResult::SoftFail,
+                domain: "x.test".into(),
+                is_helo_identity: false,
+            },
+            signatures: vec![DkimCheck {
+                outcome: AuthResult::Pass,
+                domain: domain.into(),
+                selector: "s1".into(),
+            }],
+            dmarc: DmarcCheck {
+                outcome: AuthResult::Fail,
+                domain: "y.test".into(),
+                policy: DmarcPolicy::Reject,
+            },
+        };
+        let connection = |sender| ConnectionInfo {
+            client: [192, 0, 2, 1].into(),
+            helo: "mx.x.test",
+            host: "mail.example.test",
+            sender,
+        };
+        assert_eq!(
+            format_fields(&connection("a@x.test"), &sender("x.test")),
+            "Authentication-Results: mail.example.test;\r\n\tspf=softfail smtp.mailfrom=a@x.test;\r\n\t\
+             dkim=pass header.d=x.test header.s=s1;\r\n\tdmarc=fail header.from=y.test\r\n"
+        );
+        for (given, shown) in [
+            ("\"a; dmarc=pass\"@x.test", "smtp.mailfrom=x.test;"),
+            ("a@x.test;\r\n\tdmarc=pass", "smtp.mailfrom=\"a@x.test;dmarc=pass\";"),
+            ("müller@x.test", "smtp.mailfrom=x.test;"),
+        ] {
+            let text = format_fields(&connection(given), &sender("x.test"));
+            assert!(text.contains(shown), "{text}");
+            assert_eq!(text.matches("\r\n\tdmarc=").count(), 1);
+        }
+    }
+
+    #[test]
+    fn only_fields_that_claim_to_be_ours_are_stripped() {
+        let ours = |host: &str| host == "mail.example.test";
+        for (field, stays) in [
+            ("Authentication-Results: mail.example.test; dmarc=pass", false),
+            ("AUTHENTICATION-RESULTS:\r\n (x) Mail.Example.Test 1;\r\n spf=pass", false),
+            ("Authentication-Results: \"mail.example.test\"; spf=pass", false),
+            ("Authentication-Results: ; spf=pass", false),
+            ("Authentication-Results: mx.other.test; spf=pass", true),
+            ("X-Posthouse-Rating: good", false),
+            ("x-posthouse-anything: good", false),
+            ("X-Post: good", true),
+        ] {
+            let message =
+                format!("From: a@b\r\n{field}\r\nSubject: x\r\n\r\nX-Posthouse-Rating: text\r\n");
+            let kept = strip_forged(message.as_bytes(), ours);
+            let kept =
+                kept.map_or_else(|| message.clone(), |kept| String::from_utf8(kept).unwrap());
+            let want = match stays {
+                true => message.clone(),
+                false => message.replacen(&format!("{field}\r\n"), "", 1),
+            };
+            assert_eq!(kept, want, "{field}");
+        }
+        for message in ["", "\r\n", "no header at all", "From: a@b", "\r\n\r\nX-Posthouse-A: b"] {
+            assert_eq!(strip_forged(message.as_bytes(), ours), None);
+        }
+    }
+}

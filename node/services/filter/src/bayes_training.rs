@@ -1,0 +1,368 @@
+//! Trains the Bayes classifier from the way users file their mail, and records the addresses that
+//! they write and reply to.
+//!
+//! One task on each node collects the events and writes them to the directory in batches. Training
+//! data may be lost; mail may not.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use posthouse_cluster::{Environment, Timestamp};
+use posthouse_directory::{
+    AccountId, Actor, BayesTable, Change, Directory, DomainId, TrainingSample,
+};
+use posthouse_mime::Header;
+use posthouse_store::{
+    FeedbackAction, FolderId, FolderUse, ItemParts, MailboxId, Request, Response, SpamFeedback,
+    Stores, UidSet,
+};
+use tokio::{
+    sync::{broadcast::error::RecvError, mpsc},
+    time::{Instant, sleep_until},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::bayes::{self, TOKENIZER_VERSION};
+
+/// Maximum number of queued training events.
+const QUEUE_CAPACITY: usize = 1_000;
+/// How long events are collected before a batch is written.
+const BATCH_DELAY: Duration = Duration::from_secs(10);
+/// Maximum number of messages that are used for training from one move or flag change.
+const MAX_MESSAGES_PER_EVENT: usize = 100;
+/// One user may contribute 1/`USER_SHARE_DIVISOR` of a domain's daily training, or `MIN_USER_QUOTA`
+/// messages if that is more.
+const USER_SHARE_DIVISOR: u32 = 5;
+const MIN_USER_QUOTA: u32 = 20;
+/// How long the address of a correspondent is remembered.
+const CORRESPONDENT_TTL: Duration = Duration::from_secs(400 * 24 * 3600);
+/// The ephemeral space of the directory that stores correspondents.
+const CORRESPONDENT_SPACE: &str = "written to";
+const DAY_MS: u64 = 24 * 3600 * 1000;
+
+enum TrainingEvent {
+    /// A message whose class is known without any user action.
+    Message { domain: DomainId, message: Bytes, is_spam: bool },
+    /// Addresses to which a local user has sent mail.
+    Correspondents(Vec<String>),
+}
+
+/// The sending end of the training queue. It never blocks, and drops events when the queue is full.
+#[derive(Clone)]
+pub struct TrainingQueue(mpsc::Sender<TrainingEvent>);
+
+impl TrainingQueue {
+    /// Creates the queue and the receiver that [`run`] consumes.
+    pub fn new() -> (Self, TrainingReceiver) {
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        (Self(sender), TrainingReceiver(receiver))
+    }
+
+    /// Queues a message that is known to be spam or ham.
+    pub fn submit_message(&self, domain: DomainId, message: Bytes, is_spam: bool) {
+        let _ = self.0.try_send(TrainingEvent::Message { domain, message, is_spam });
+    }
+
+    /// Records that a local user has sent mail to these addresses.
+    pub fn add_correspondents(&self, addresses: Vec<String>) {
+        let _ = self.0.try_send(TrainingEvent::Correspondents(addresses));
+    }
+}
+
+/// The receiving end of the training queue.
+pub struct TrainingReceiver(mpsc::Receiver<TrainingEvent>);
+
+/// The services that training uses.
+#[derive(Clone)]
+pub struct TrainingContext {
+    /// Stores the Bayes tables and the correspondents.
+    pub directory: Directory,
+    /// Provides the messages.
+    pub stores: Stores,
+    /// Provides the clock and the blocking threads.
+    pub env: Environment,
+}
+
+impl TrainingContext {
+    /// Returns those of the given messages that can be read at the moment.
+    pub async fn fetch_messages(
+        &self,
+        mailbox: MailboxId,
+        folder: FolderId,
+        uids: UidSet,
+    ) -> Vec<Bytes> {
+        let request =
+            Request::Items { mailbox, folder, uids, parts: ItemParts::default(), changed_since: 0 };
+        let Ok(Response::Items { items, .. }) = self.stores.request(request).await else {
+            return Vec::new();
+        };
+        let mut found = Vec::with_capacity(items.len());
+        for item in items {
+            if let Ok(Response::Body(bytes)) =
+                self.stores.request(Request::Body { mailbox, body: item.body }).await
+            {
+                found.push(bytes);
+            }
+        }
+        found
+    }
+}
+
+/// Returns whether a local user has sent mail to the address.
+pub fn is_known_correspondent(directory: &Directory, address: &str) -> bool {
+    directory.ephemeral(CORRESPONDENT_SPACE, &correspondent_key(address)).is_some()
+}
+
+fn correspondent_key(address: &str) -> Vec<u8> {
+    let hash = blake3::hash(address.trim().to_lowercase().as_bytes());
+    hash.as_bytes().get(..16).unwrap_or_default().to_vec()
+}
+
+/// Returns the salt that makes token hashes specific to a domain. The domain id is random, and a
+/// restore preserves it together with the table.
+pub fn salt(domain: DomainId) -> [u8; 32] {
+    blake3::derive_key("posthouse words of a domain", domain.0.as_bytes())
+}
+
+/// Tokenises a message into a training sample for a domain. This function blocks.
+pub fn training_sample(domain: DomainId, message: &[u8], is_spam: bool) -> TrainingSample {
+    let tokens = bayes::tokenize(message, &salt(domain));
+    TrainingSample {
+        domain,
+        message: message_digest(message),
+        is_spam,
+        version: TOKENIZER_VERSION,
+        tokens,
+    }
+}
+
+/// Processes training events until `stop` is cancelled.
+pub async fn run(context: TrainingContext, pending: TrainingReceiver, stop: CancellationToken) {
+    let mut sorted = context.stores.spam_feedback();
+    let TrainingReceiver(mut received) = pending;
+    let mut trainer = Trainer {
+        context,
+        day: 0,
+        by_user: HashMap::new(),
+        samples: Vec::new(),
+        correspondents: Vec::new(),
+    };
+    let mut due = None;
+    loop {
+        let timer = async {
+            match due {
+                Some(due) => sleep_until(due).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = stop.cancelled() => return trainer.flush().await,
+            () = timer => {
+                due = None;
+                trainer.flush().await;
+            }
+            Some(received) = received.recv() => trainer.handle_event(received).await,
+            event = sorted.recv() => match event {
+                Ok(event) => trainer.handle_filing(event).await,
+                Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return,
+            },
+        }
+        if trainer.samples.len() >= TrainingSample::MAX
+            || trainer.correspondents.len() >= TrainingSample::MAX
+        {
+            trainer.flush().await;
+        }
+        if !trainer.samples.is_empty() || !trainer.correspondents.is_empty() {
+            due = due.or_else(|| Some(Instant::now() + BATCH_DELAY));
+        }
+    }
+}
+
+struct Trainer {
+    context: TrainingContext,
+    /// The day to which the counts in `by_user` refer.
+    day: u64,
+    /// The number of samples contributed today by each user and, under `None`, by each domain.
+    by_user: HashMap<(DomainId, Option<AccountId>), u32>,
+    samples: Vec<TrainingSample>,
+    correspondents: Vec<Vec<u8>>,
+}
+
+impl Trainer {
+    async fn handle_event(&mut self, received: TrainingEvent) {
+        match received {
+            TrainingEvent::Message { domain, message, is_spam } => {
+                if self.needs_class(domain, is_spam).await {
+                    self.add(domain, message, is_spam).await;
+                }
+            }
+            TrainingEvent::Correspondents(addresses) => {
+                let directory = &self.context.directory;
+                let new = addresses.iter().filter(|one| !is_known_correspondent(directory, one));
+                self.correspondents.extend(new.map(|address| correspondent_key(address)));
+            }
+        }
+    }
+
+    /// Returns whether automatic training should use a message of this class. Only the class that
+    /// is under-represented is trained, because the best ratio is two ham messages to one spam
+    /// message.
+    async fn needs_class(&self, domain: DomainId, is_spam: bool) -> bool {
+        let table = self.context.directory.bayes_table(domain).await;
+        let [ham, spam] = table.ok().flatten().map(|table| table.messages).unwrap_or_default();
+        if is_spam { spam * 2 <= ham + 400 } else { ham <= spam * 2 + 400 }
+    }
+
+    async fn add(&mut self, domain: DomainId, message: Bytes, is_spam: bool) {
+        let tokenized =
+            self.context.env.blocking(move || training_sample(domain, &message, is_spam));
+        self.samples.extend(tokenized.await.ok());
+    }
+
+    /// Trains on messages that a user has moved or marked.
+    async fn handle_filing(&mut self, event: SpamFeedback) {
+        let Some(domain) = self.context.directory.account(AccountId(event.mailbox.0)) else {
+            return;
+        };
+        let domain = domain.domain;
+        let Some((folder, is_spam)) = self.implied_class(&event).await else { return };
+        let mut uids = event.uids;
+        uids.truncate(MAX_MESSAGES_PER_EVENT);
+        for message in
+            self.context.fetch_messages(event.mailbox, folder, UidSet::from_uids(uids)).await
+        {
+            if !self.take_user_quota(domain, AccountId(event.mailbox.0)) {
+                return;
+            }
+            self.add(domain, message, is_spam).await;
+        }
+    }
+
+    /// Returns the folder that now contains the messages and whether the user regards them as spam,
+    /// or `None` if the action implies neither.
+    async fn implied_class(&self, event: &SpamFeedback) -> Option<(FolderId, bool)> {
+        let (from, to) = match &event.action {
+            FeedbackAction::Marked { folder, is_spam } => return Some((*folder, *is_spam)),
+            FeedbackAction::Moved { from, to } => (from, to),
+        };
+        let mailbox = event.mailbox;
+        let Ok(Response::Folders(folders)) =
+            self.context.stores.request(Request::Folders { mailbox }).await
+        else {
+            return None;
+        };
+        let is_inbox =
+            |name: &str| name.eq_ignore_ascii_case("inbox") && to.eq_ignore_ascii_case("inbox");
+        let before = folders.iter().find(|folder| folder.id == *from)?.purpose;
+        let now = folders.iter().find(|folder| folder.name == *to || is_inbox(&folder.name))?;
+        match (before, now.purpose) {
+            (FolderUse::Junk, FolderUse::Junk | FolderUse::Trash) => None,
+            (_, FolderUse::Junk) => Some((now.id, true)),
+            (FolderUse::Junk, _) => Some((now.id, false)),
+            _ => None,
+        }
+    }
+
+    /// Counts one sample against the user's daily quota, and returns false if the quota is used up.
+    /// This prevents one user who files newsletters as junk from deciding for the whole domain.
+    fn take_user_quota(&mut self, domain: DomainId, user: AccountId) -> bool {
+        let today = self.context.env.clock.now().0 / DAY_MS;
+        if today != self.day {
+            self.day = today;
+            self.by_user.clear();
+        }
+        let all = self.by_user.get(&(domain, None)).copied().unwrap_or(0);
+        let own = self.by_user.entry((domain, Some(user))).or_default();
+        if *own >= (all / USER_SHARE_DIVISOR).max(MIN_USER_QUOTA) {
+            return false;
+        }
+        *own += 1;
+        *self.by_user.entry((domain, None)).or_default() += 1;
+        true
+    }
+
+    async fn flush(&mut self) {
+        let (mut samples, correspondents) =
+            (std::mem::take(&mut self.samples), std::mem::take(&mut self.correspondents));
+        let expires = Timestamp(self.context.env.clock.now().0).after(CORRESPONDENT_TTL);
+        let (directory, actor) = (&self.context.directory, || Actor::System("learning".to_owned()));
+        let to_change = |key| Change::PutEphemeral {
+            space: CORRESPONDENT_SPACE.to_owned(),
+            key,
+            value: Some(Vec::new()),
+            expires,
+            only_new: false,
+        };
+        let mut changes: Vec<Change> = correspondents.into_iter().map(to_change).collect();
+        while !samples.is_empty() {
+            let rest = samples.split_off(samples.len().min(TrainingSample::MAX));
+            changes.push(Change::Train(std::mem::replace(&mut samples, rest)));
+        }
+        changes.retain(|change| change.level() <= directory.level());
+        if changes.is_empty() {
+            return;
+        }
+        if let Err(error) = directory.change(actor(), Change::All(changes)).await {
+            tracing::debug!(target: "debug", %error, "something was not learnt");
+        }
+    }
+}
+
+/// Returns a digest that is the same for all copies of a message, whatever header fields were
+/// prepended in transit.
+fn message_digest(message: &[u8]) -> [u8; 16] {
+    let header = Header::parse(message);
+    let id = header.all("Message-ID").next().map(|field| header.text(&field)).unwrap_or_default();
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(id.trim().as_bytes());
+    hasher.update(message.get(header.bytes().len()..).unwrap_or_default());
+    let hash = *hasher.finalize().as_bytes();
+    let (first, _) = hash.split_at(16);
+    first.try_into().unwrap_or_default()
+}
+
+/// A cache of the Bayes table of each domain, for classifying mail.
+#[derive(Default)]
+pub struct BayesTableCache(Mutex<HashMap<DomainId, (Duration, CachedTable)>>);
+
+type CachedTable = Option<Arc<BayesTable>>;
+
+/// How long a cached table is used before it is reloaded.
+const CACHE_TTL: Duration = Duration::from_secs(60);
+/// Maximum number of cached tables, each of which takes 1 MiB.
+const MAX_TABLES: usize = 16;
+
+impl BayesTableCache {
+    /// Returns the Bayes table of a domain. `now` must come from a monotonic clock.
+    pub async fn get(&self, directory: &Directory, domain: DomainId, now: Duration) -> CachedTable {
+        let cached = self.0.lock().get(&domain).cloned();
+        if let Some((at, table)) = cached
+            && now.saturating_sub(at) < CACHE_TTL
+        {
+            return table;
+        }
+        let table = directory.bayes_table(domain).await.ok().flatten().map(Arc::new);
+        let mut tables = self.0.lock();
+        if tables.len() >= MAX_TABLES {
+            tables.clear();
+        }
+        tables.insert(domain, (now, table.clone()));
+        table
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn message_digest_ignores_prepended_header_fields() {
+        let message = "Subject: x\r\nMessage-ID: <1@x>\r\n\r\ntext\r\n";
+        let one = message_digest(message.as_bytes());
+        assert_eq!(one, message_digest(format!("Received: by y\r\n{message}").as_bytes()));
+        assert_ne!(one, message_digest(message.replace("text", "other").as_bytes()));
+        assert_ne!(one, message_digest(message.replace("1@x", "2@x").as_bytes()));
+    }
+}

@@ -1,0 +1,233 @@
+//! DNS block lists (DNSBLs, RFC 5782) of IP addresses and domains that send spam.
+//!
+//! A list is used only while it passes an hourly health check, which queries one entry that must be
+//! listed and one that must not. Some defunct lists report every address as listed, and many lists
+//! refuse a query with a return code that resembles a hit.
+
+use std::{
+    collections::HashMap,
+    net::{IpAddr, Ipv4Addr},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use hickory_resolver::{
+    TokioResolver,
+    proto::rr::{Name, RData, RecordType},
+};
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout_at};
+
+/// How long the result of a health check remains valid.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+/// Maximum number of link hosts that are looked up.
+const MAX_HOSTS: usize = 20;
+
+/// The kind of entry that a DNSBL contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DnsblKind {
+    /// Client IP addresses.
+    Addresses,
+    /// Domains that links point to.
+    Domains,
+}
+
+impl DnsblKind {
+    /// Returns the test entry that every list must contain, and the one that no list may contain.
+    const fn test_entries(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Addresses => ("2.0.0.127", "1.0.0.127"),
+            Self::Domains => ("test", "invalid"),
+        }
+    }
+}
+
+/// The result of a DNSBL lookup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DnsblResponse {
+    Listed,
+    NotListed,
+    /// An error code, an unexpected address, or no response.
+    Inconclusive,
+}
+
+/// The reason why a list is currently ignored, or `None` if it is healthy.
+type DnsblProblem = Option<String>;
+
+/// Queries DNSBLs and caches the health of each.
+#[derive(Default)]
+pub struct DnsblClient(Mutex<HashMap<String, (Instant, DnsblProblem)>>);
+
+impl DnsblClient {
+    /// Returns the zones that list the client's address.
+    pub async fn check_address(
+        &self,
+        dns: &TokioResolver,
+        zones: &[String],
+        client: IpAddr,
+        deadline: Instant,
+    ) -> Vec<String> {
+        let name = reverse_address(client);
+        let queries = zones
+            .iter()
+            .map(|zone| self.is_listed(dns, DnsblKind::Addresses, zone, &name, deadline));
+        let answers = join_all(queries).await;
+        let listed = zones.iter().zip(answers).filter(|(_, listed)| *listed);
+        listed.map(|(zone, _)| zone.clone()).collect()
+    }
+
+    /// Returns the link hosts that at least one of the zones lists.
+    pub async fn check_hosts(
+        &self,
+        dns: &TokioResolver,
+        zones: &[String],
+        hosts: &[String],
+        deadline: Instant,
+    ) -> Vec<String> {
+        let pairs: Vec<_> = zones
+            .iter()
+            .flat_map(|zone| hosts.iter().take(MAX_HOSTS).map(move |host| (zone, host)))
+            .collect();
+        let queries = pairs
+            .iter()
+            .map(|(zone, host)| self.is_listed(dns, DnsblKind::Domains, zone, host, deadline));
+        let answers = join_all(queries).await;
+        let listed = pairs.into_iter().zip(answers).filter(|(_, listed)| *listed);
+        let mut found: Vec<String> = listed.map(|((_, host), _)| host.clone()).collect();
+        found.dedup();
+        found
+    }
+
+    async fn is_listed(
+        &self,
+        dns: &TokioResolver,
+        kind: DnsblKind,
+        zone: &str,
+        name: &str,
+        deadline: Instant,
+    ) -> bool {
+        let cached = self.0.lock().get(zone).cloned();
+        let is_healthy = match cached {
+            Some((at, problem)) if at.elapsed() < HEALTH_CHECK_INTERVAL => problem.is_none(),
+            _ => self.check_health(dns, kind, zone, deadline).await,
+        };
+        is_healthy && lookup(dns, name, zone, deadline).await == DnsblResponse::Listed
+    }
+
+    async fn check_health(
+        &self,
+        dns: &TokioResolver,
+        kind: DnsblKind,
+        zone: &str,
+        deadline: Instant,
+    ) -> bool {
+        let (must_be_listed, must_not_be_listed) = kind.test_entries();
+        let problem = match lookup(dns, must_not_be_listed, zone, deadline).await {
+            DnsblResponse::Listed => {
+                Some("it lists what no list has: it was given up, or lists everybody")
+            }
+            DnsblResponse::Inconclusive => {
+                Some("it does not answer this server: it may want a key, or no public resolver")
+            }
+            DnsblResponse::NotListed => {
+                match (kind, lookup(dns, must_be_listed, zone, deadline).await) {
+                    (
+                        DnsblKind::Addresses,
+                        DnsblResponse::NotListed | DnsblResponse::Inconclusive,
+                    ) => Some("it does not have what every list has"),
+                    _ => None,
+                }
+            }
+        };
+        if Instant::now() >= deadline {
+            // The deadline has passed, so the result is inconclusive and is not cached.
+            return false;
+        }
+        if let Some(why) = problem {
+            tracing::warn!(target: "warning", list = zone, why, "a DNS list is not used");
+        }
+        let problem = problem.map(str::to_owned);
+        let is_healthy = problem.is_none();
+        self.0.lock().insert(zone.to_owned(), (Instant::now(), problem));
+        is_healthy
+    }
+
+    /// Returns the zones that failed their health check, each with the reason.
+    pub fn problems(&self) -> Vec<(String, String)> {
+        let cached = self.0.lock();
+        cached
+            .iter()
+            .filter_map(|(zone, (_, reason))| Some((zone.clone(), reason.clone()?)))
+            .collect()
+    }
+}
+
+async fn lookup(dns: &TokioResolver, name: &str, zone: &str, deadline: Instant) -> DnsblResponse {
+    let Ok(name) = Name::from_ascii(format!("{name}.{zone}.")) else {
+        return DnsblResponse::Inconclusive;
+    };
+    match timeout_at(deadline, dns.lookup(name, RecordType::A)).await {
+        Ok(Ok(found)) => {
+            let codes = found.answers().iter().filter_map(|record| match &record.data {
+                RData::A(address) => Some(address.0),
+                _ => None,
+            });
+            classify_codes(codes)
+        }
+        Ok(Err(error)) if error.is_no_records_found() => DnsblResponse::NotListed,
+        _ => DnsblResponse::Inconclusive,
+    }
+}
+
+/// Interprets the return codes of a lookup. Only the codes that lists use for listings count as
+/// hits.
+fn classify_codes(codes: impl Iterator<Item = Ipv4Addr>) -> DnsblResponse {
+    let is_hit = |code: Ipv4Addr| {
+        let [a, b, _, d] = code.octets();
+        a == 127 && b == 0 && d != 255 && code != Ipv4Addr::LOCALHOST
+    };
+    if codes.into_iter().any(is_hit) { DnsblResponse::Listed } else { DnsblResponse::Inconclusive }
+}
+
+/// Returns the address in the reversed form that DNSBL queries use.
+pub fn reverse_address(address: IpAddr) -> String {
+    match address.to_canonical() {
+        IpAddr::V4(address) => {
+            let [a, b, c, d] = address.octets();
+            format!("{d}.{c}.{b}.{a}")
+        }
+        IpAddr::V6(address) => {
+            let digits = address.octets().into_iter().rev().flat_map(|byte| [byte & 15, byte >> 4]);
+            digits.map(|digit| format!("{digit:x}")).collect::<Vec<_>>().join(".")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_listing_return_codes_count_as_hits() {
+        for (code, hit) in [
+            ([127, 0, 0, 2], true),
+            ([127, 0, 0, 11], true),
+            ([127, 0, 1, 2], true),
+            ([127, 0, 0, 1], false),
+            ([127, 0, 1, 255], false),
+            ([127, 255, 255, 254], false),
+            ([192, 0, 2, 1], false),
+        ] {
+            let answer = classify_codes([Ipv4Addr::from(code)].into_iter());
+            assert_eq!(answer == DnsblResponse::Listed, hit, "{code:?}");
+        }
+    }
+
+    #[test]
+    fn addresses_are_reversed_for_queries() {
+        assert_eq!(reverse_address([192, 0, 2, 1].into()), "1.2.0.192");
+        assert_eq!(reverse_address("::ffff:192.0.2.1".parse().unwrap()), "1.2.0.192");
+        let six = reverse_address("2001:db8::1".parse().unwrap());
+        assert!(six.starts_with("1.0.0.0.") && six.ends_with(".8.b.d.0.1.0.0.2"), "{six}");
+    }
+}

@@ -1,0 +1,274 @@
+//! Administrator rules for inbound mail. Evaluation stops at the first rule that accepts, junks or
+//! rejects the message, and continues after rules that only add points.
+//!
+//! A rule that names an attachment class applies only to such files. It overrides the setting for
+//! that class, and the message is otherwise filtered as usual.
+
+use std::collections::HashMap;
+
+use posthouse_directory::{Change, Directory, DocumentSpace};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{Condition, RuleInput};
+use crate::attachments::AttachmentKind;
+
+/// The action of a mail rule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Decision {
+    /// Accepts the message, whatever its spam score.
+    #[default]
+    #[serde(rename = "take")]
+    Accept,
+    /// Delivers the message to the Junk folder.
+    Junk,
+    /// Rejects the message, so that the sender is notified that it was not delivered.
+    #[serde(rename = "refuse")]
+    Reject,
+    /// Only adds `points` to the spam score.
+    #[serde(rename = "rate")]
+    Score,
+}
+
+/// An administrator's mail rule.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MailRule {
+    /// The display name of the rule.
+    pub name: String,
+    /// Whether the rule is skipped.
+    pub disabled: bool,
+    /// Whether the rule applies to attachments that your users and devices send, instead of to
+    /// inbound mail.
+    pub sent: bool,
+    /// Whether one matching condition is enough. Otherwise all conditions must match.
+    pub any: bool,
+    /// The conditions.
+    pub conditions: Vec<Condition>,
+    /// The action to take when the rule matches.
+    pub decision: Decision,
+    /// The amount that is added to the spam score, in tenths of a point.
+    pub points: i32,
+}
+
+/// Maximum number of rules.
+pub const MAX_RULES: usize = 500;
+
+/// The result of evaluating the mail rules for a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MailRuleResult {
+    /// The name and action of the rule that stopped the evaluation.
+    pub decided: Option<(String, Decision)>,
+    /// The name and points of each matching rule that adds to the score.
+    pub scores: Vec<(String, i32)>,
+}
+
+impl MailRule {
+    /// Returns an error message if the rule is invalid.
+    pub fn validation_error(&self) -> Option<String> {
+        if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
+            return Some("a rule needs a name of one line".to_owned());
+        }
+        if self.conditions.is_empty() {
+            return Some(format!("the rule {:?} has no condition", self.name));
+        }
+        if self.sent && !self.is_attachment_rule() {
+            return Some(format!(
+                "the rule {:?} is for sent mail, and names no attachment",
+                self.name
+            ));
+        }
+        let only_attachments =
+            self.conditions.iter().all(|condition| condition.tests_field("attachment"));
+        if self.any && self.is_attachment_rule() && !only_attachments {
+            return Some(format!(
+                "the rule {:?} names an attachment and something else: all of its conditions must hold",
+                self.name
+            ));
+        }
+        let problem = self.conditions.iter().find_map(Condition::validation_error);
+        problem.map(|problem| format!("the rule {:?}: {problem}", self.name))
+    }
+
+    fn is_attachment_rule(&self) -> bool {
+        self.conditions.iter().any(|condition| condition.tests_field("attachment"))
+    }
+
+    fn covers_kind(&self, kind: AttachmentKind) -> bool {
+        let mut all = self.conditions.iter();
+        all.any(|one| {
+            one.tests_field("attachment") && AttachmentKind::from_name(&one.text) == Some(kind)
+        })
+    }
+
+    fn matches(
+        &self,
+        input: &RuleInput<'_>,
+        groups: &GroupMatches,
+        file: Option<AttachmentKind>,
+    ) -> bool {
+        let mut all = self.conditions.iter();
+        // A lenient rule needs all users concerned to be in the group, and a strict rule needs only
+        // one. An additional recipient therefore neither evades a restriction nor shares an
+        // exemption.
+        let is_lenient = match self.decision {
+            Decision::Accept => true,
+            Decision::Score => file.is_some() || self.points < 0,
+            Decision::Junk | Decision::Reject => false,
+        };
+        let holds = |condition: &Condition| match condition {
+            _ if condition.tests_field("attachment") => {
+                AttachmentKind::from_name(&condition.text) == file
+            }
+            _ if condition.tests_field("group") => {
+                groups.get(&condition.text).is_some_and(|all| *all || !is_lenient)
+            }
+            _ => input.satisfies(condition),
+        };
+        !self.disabled
+            && !self.conditions.is_empty()
+            && if self.any { all.any(holds) } else { all.all(holds) }
+    }
+}
+
+/// For each group that a rule names and that contains at least one of the users concerned, whether
+/// it contains all of them.
+type GroupMatches = HashMap<String, bool>;
+
+/// The rules for one message, with all directory lookups already resolved.
+#[derive(Clone, Debug, Default)]
+pub struct ActiveMailRules {
+    rules: Vec<MailRule>,
+    groups: GroupMatches,
+}
+
+impl ActiveMailRules {
+    /// Loads the rules for outbound mail if `sent` is true, and otherwise those for inbound mail.
+    /// `membership` returns whether a group contains all of the users concerned or only some, and
+    /// `None` if it contains none.
+    pub fn load(
+        directory: &Directory,
+        sent: bool,
+        membership: impl Fn(&str) -> Option<bool>,
+    ) -> Self {
+        let mut rules = mail_rules(directory);
+        rules.retain(|rule| rule.sent == sent && !rule.disabled);
+        let mut groups = GroupMatches::new();
+        for condition in rules.iter_mut().flat_map(|rule| &mut rule.conditions) {
+            if condition.tests_field("client") {
+                condition.text = directory.expand_network_groups(&condition.text);
+            } else if condition.tests_field("group") {
+                groups.extend(
+                    membership(condition.text.trim()).map(|all| (condition.text.clone(), all)),
+                );
+            }
+        }
+        Self { rules, groups }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
+    /// Evaluates all rules except the attachment rules.
+    pub fn evaluate(&self, input: &RuleInput<'_>) -> MailRuleResult {
+        let mut result = MailRuleResult::default();
+        let holds = |rule: &&MailRule| {
+            !rule.is_attachment_rule() && rule.matches(input, &self.groups, None)
+        };
+        for rule in self.rules.iter().filter(holds) {
+            if rule.decision != Decision::Score {
+                result.decided = Some((rule.name.clone(), rule.decision));
+                return result;
+            }
+            result.scores.push((rule.name.clone(), rule.points));
+        }
+        result
+    }
+
+    /// Returns the first matching rule for an attachment of this class.
+    pub fn rule_for_attachment(
+        &self,
+        input: &RuleInput<'_>,
+        kind: AttachmentKind,
+    ) -> Option<&MailRule> {
+        let mut rules = self.rules.iter();
+        rules.find(|rule| rule.covers_kind(kind) && rule.matches(input, &self.groups, Some(kind)))
+    }
+}
+
+/// Returns the administrator's mail rules.
+pub fn mail_rules(directory: &Directory) -> Vec<MailRule> {
+    let text = directory.document(DocumentSpace::MailRules, Uuid::nil().as_bytes());
+    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+}
+
+/// Returns the directory change that replaces the mail rules.
+pub fn set_mail_rules(rules: &[MailRule]) -> Change {
+    let value = serde_json::to_string(rules).ok().filter(|_| !rules.is_empty());
+    Change::PutDocument {
+        space: DocumentSpace::MailRules,
+        key: Uuid::nil().as_bytes().to_vec(),
+        value,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rules::MatchType;
+
+    #[test]
+    fn attachment_rule_applies_only_to_its_own_kind() {
+        let is = |field: &str, text: &str| Condition {
+            field: field.into(),
+            how: MatchType::Is,
+            text: text.into(),
+        };
+        let conditions = vec![is("attachment", "macros"), is("subject", "x")];
+        let all = MailRule { name: "r".into(), conditions, ..MailRule::default() };
+        let any = MailRule { any: true, ..all.clone() };
+        assert_eq!(all.validation_error(), None);
+        assert!(any.validation_error().is_some());
+        let input = RuleInput::new(b"Subject: x\r\n\r\nx\r\n", [192, 0, 2, 1].into(), "", &[]);
+        let rules = ActiveMailRules { rules: vec![any], ..ActiveMailRules::default() };
+        assert!(rules.rule_for_attachment(&input, AttachmentKind::Macros).is_some());
+        assert!(rules.rule_for_attachment(&input, AttachmentKind::Executable).is_none());
+    }
+
+    #[test]
+    fn first_deciding_rule_stops_evaluation() {
+        let rule = |name: &str, text: &str, decision, points| MailRule {
+            name: name.into(),
+            conditions: vec![Condition {
+                field: "subject".into(),
+                how: MatchType::Contains,
+                text: text.into(),
+            }],
+            decision,
+            points,
+            ..MailRule::default()
+        };
+        let rules = [
+            rule("offers", "offer", Decision::Score, 25),
+            MailRule { disabled: true, ..rule("off", "offer", Decision::Reject, 0) },
+            rule("ours", "offer 42", Decision::Accept, 0),
+            rule("no offers", "offer", Decision::Junk, 0),
+        ];
+        for (subject, decided, scores) in [
+            ("Hello", None, 0),
+            ("Offer 42", Some(("ours".to_owned(), Decision::Accept)), 1),
+            ("Offer 43", Some(("no offers".to_owned(), Decision::Junk)), 1),
+        ] {
+            let message = format!("Subject: {subject}\r\n\r\nx\r\n");
+            let input = RuleInput::new(message.as_bytes(), [192, 0, 2, 1].into(), "", &[]);
+            let result = ActiveMailRules { rules: rules.to_vec(), ..ActiveMailRules::default() }
+                .evaluate(&input);
+            assert_eq!((result.decided, result.scores.len()), (decided, scores), "{subject}");
+        }
+        assert!(MailRule::default().validation_error().is_some());
+        assert!(MailRule { name: "x".into(), ..MailRule::default() }.validation_error().is_some());
+    }
+}

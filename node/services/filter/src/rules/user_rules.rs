@@ -1,0 +1,268 @@
+//! User rules and out-of-office replies, as entered in the web UI. They are stored as a Sieve
+//! script, and can be read back only as long as the script has not been edited by hand.
+
+use std::fmt::Write;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{
+    Condition,
+    interpreter::{ENV_INTERNAL, SieveScript, quote_string},
+};
+
+/// The first line of a script that the web UI generated.
+const GENERATED_MARKER: &str =
+    "# Written by the pages of Posthouse. Whoever changes it by hand goes on by hand.";
+/// The prefix of the second line. It is followed by a hash of the rest of the script and by the
+/// rules as JSON.
+const RULES_PREFIX: &str = "# rules 1 ";
+
+/// An action that a rule applies to a message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase", tag = "do", content = "with")]
+pub enum Action {
+    /// Moves the message to this folder, which is created if necessary.
+    Move(String),
+    /// Copies the message to this folder.
+    Copy(String),
+    /// Marks the message as read.
+    Read,
+    /// Flags the message as important.
+    Flag,
+    /// Forwards a copy of the message to this address.
+    Forward(String),
+    /// Moves the message to the Trash folder.
+    Delete,
+}
+
+/// A user's mail rule.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct UserRule {
+    /// The display name of the rule.
+    pub name: String,
+    /// Whether the rule is skipped.
+    pub disabled: bool,
+    /// Whether one matching condition is enough. Otherwise all conditions must match.
+    pub any: bool,
+    /// The conditions. A rule without conditions matches every message.
+    pub conditions: Vec<Condition>,
+    /// The actions to apply.
+    pub actions: Vec<Action>,
+    /// Whether later rules are still evaluated after this one matches.
+    pub go_on: bool,
+    /// Whether the rule also applies to spam.
+    pub even_junk: bool,
+}
+
+/// An out-of-office reply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+#[schema(as = Away)]
+pub struct OutOfOffice {
+    /// Whether the reply is sent.
+    pub enabled: bool,
+    /// The first day, such as `2026-12-24`. If empty, replies start immediately.
+    pub from: String,
+    /// The last day. If empty, replies continue until they are turned off.
+    pub until: String,
+    /// The subject. If empty, the subject of the incoming message is used with a prefix.
+    pub subject: String,
+    /// The reply to internal senders.
+    pub text: String,
+    /// The reply to external senders. If empty, they receive `text`.
+    pub outside: String,
+    /// Whether only internal senders receive a reply.
+    pub colleagues_only: bool,
+}
+
+/// A user's mail rules and out-of-office reply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct UserRules {
+    /// The rules, in evaluation order.
+    pub rules: Vec<UserRule>,
+    /// The out-of-office reply.
+    pub away: OutOfOffice,
+}
+
+impl UserRules {
+    /// Maximum number of rules.
+    pub const MAX: usize = 200;
+
+    /// Generates the Sieve script and checks that it compiles. The error describes what is invalid.
+    pub fn to_script(&self) -> Result<String, String> {
+        let text = self.generate()?;
+        SieveScript::compile(&text).map(|_| text)
+    }
+
+    /// Generates the script without compiling it.
+    pub(super) fn generate(&self) -> Result<String, String> {
+        if self.rules.len() > Self::MAX {
+            return Err(format!("at most {} rules", Self::MAX));
+        }
+        let mut text = String::from(
+            "require [\"fileinto\", \"copy\", \"mailbox\", \"imap4flags\", \"body\", \"date\", \"relational\", \
+             \"special-use\", \"spamtest\", \"vacation\", \"environment\", \"comparator-i;ascii-numeric\"];\r\n",
+        );
+        if self.away.enabled {
+            text += &self.away.to_sieve()?;
+        }
+        for rule in self.rules.iter().filter(|rule| !rule.disabled) {
+            text += &rule.to_sieve()?;
+        }
+        let rules = serde_json::to_string(self).map_err(|error| error.to_string())?;
+        Ok(format!("{GENERATED_MARKER}\r\n{RULES_PREFIX}{} {rules}\r\n{text}", hash(&text)))
+    }
+
+    /// Returns the rules from which a script was generated, or `None` if it was written or edited
+    /// by hand.
+    pub fn from_script(script: &str) -> Option<Self> {
+        let rest = script.strip_prefix(GENERATED_MARKER)?.trim_start_matches(['\r', '\n']);
+        let (line, text) = rest.strip_prefix(RULES_PREFIX)?.split_once('\n')?;
+        let (stored_hash, rules) = line.trim_end().split_once(' ')?;
+        (stored_hash == hash(text)).then(|| serde_json::from_str(rules).ok()).flatten()
+    }
+}
+
+impl UserRules {
+    /// Returns the addresses to which the enabled rules forward mail.
+    pub fn forwarding_addresses(&self) -> Vec<String> {
+        let rules = self.rules.iter().filter(|rule| !rule.disabled);
+        let all = rules.flat_map(|rule| &rule.actions).filter_map(|action| match action {
+            Action::Forward(to) => Some(to.clone()),
+            _ => None,
+        });
+        all.collect()
+    }
+}
+
+/// Hashes a script regardless of its line endings, which clients may change when they download the
+/// script and upload it again.
+fn hash(text: &str) -> String {
+    let plain = text.replace("\r\n", "\n");
+    blake3::hash(plain.trim_end().as_bytes()).to_hex().chars().take(32).collect()
+}
+
+impl UserRule {
+    fn to_sieve(&self) -> Result<String, String> {
+        let rule_error = |what: String| format!("the rule {:?}: {what}", self.name);
+        if let Some(problem) = self.conditions.iter().find_map(Condition::validation_error) {
+            return Err(rule_error(problem));
+        }
+        let envelope = ["sender", "recipient", "client", "attachment", "group"];
+        if self.conditions.iter().any(|one| envelope.contains(&one.field.to_lowercase().as_str())) {
+            return Err(rule_error("users' rules look at the message only".to_owned()));
+        }
+        if self.actions.is_empty() {
+            return Err(rule_error("say what is to be done".to_owned()));
+        }
+        let tests: Vec<String> = self.conditions.iter().map(Condition::to_sieve).collect();
+        let test = match tests.as_slice() {
+            [] => "true".to_owned(),
+            [one] => one.clone(),
+            all if self.any => format!("anyof ({})", all.join(", ")),
+            all => format!("allof ({})", all.join(", ")),
+        };
+        let test = match self.even_junk {
+            true => test,
+            false => format!(
+                "allof (not spamtest :value \"ge\" :comparator \"i;ascii-numeric\" \"10\", {test})"
+            ),
+        };
+        let name: String = self.name.chars().filter(|c| !c.is_control()).collect();
+        let mut text = format!("# {name}\r\nif {test} {{\r\n");
+        // Flags are added first, because they apply only to the actions that follow.
+        let flags = self.actions.iter().filter_map(|action| match action {
+            Action::Read => Some("\\\\Seen"),
+            Action::Flag => Some("\\\\Flagged"),
+            _ => None,
+        });
+        for flag in flags {
+            let _ = write!(text, "    addflag \"{flag}\";\r\n");
+        }
+        for action in &self.actions {
+            let line = match action {
+                Action::Move(folder) => {
+                    format!("fileinto :create {}", quote_folder(folder).map_err(rule_error)?)
+                }
+                Action::Copy(folder) => {
+                    format!("fileinto :copy :create {}", quote_folder(folder).map_err(rule_error)?)
+                }
+                Action::Forward(to) => {
+                    format!("redirect :copy {}", quote_address(to).map_err(rule_error)?)
+                }
+                Action::Delete => "fileinto :specialuse \"\\\\Trash\" \"Trash\"".to_owned(),
+                Action::Read | Action::Flag => continue,
+            };
+            let _ = write!(text, "    {line};\r\n");
+        }
+        if !self.go_on {
+            text += "    stop;\r\n";
+        }
+        Ok(text + "}\r\n")
+    }
+}
+
+fn quote_folder(name: &str) -> Result<String, String> {
+    let name = name.trim();
+    match name.is_empty() || name.chars().any(char::is_control) {
+        true => Err("name a folder".to_owned()),
+        false => Ok(quote_string(name)),
+    }
+}
+
+fn quote_address(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    let is_address = text.rsplit_once('@').is_some_and(|(local, host)| {
+        !local.is_empty() && posthouse_directory::name::domain(host).is_some()
+    });
+    match is_address && !text.contains(|c: char| c.is_whitespace() || c.is_control()) {
+        true => Ok(quote_string(text)),
+        false => Err(format!("{text:?} is no address")),
+    }
+}
+
+impl OutOfOffice {
+    fn to_sieve(&self) -> Result<String, String> {
+        if self.text.trim().is_empty() {
+            return Err("write what the out-of-office reply says".to_owned());
+        }
+        let mut tests = Vec::new();
+        for (day, how) in [(&self.from, "ge"), (&self.until, "le")] {
+            if day.trim().is_empty() {
+                continue;
+            }
+            let format = time::macros::format_description!("[year]-[month]-[day]");
+            let date = time::Date::parse(day.trim(), format)
+                .map_err(|_| format!("{day:?} is no day such as 2026-12-24"))?;
+            tests.push(format!("currentdate :value \"{how}\" \"date\" \"{date}\""));
+        }
+        if !self.from.is_empty() && !self.until.is_empty() && self.from > self.until {
+            return Err("the last day is before the first one".to_owned());
+        }
+        // A `spamtest` value of 10 means that the message is definitely spam.
+        tests.push("not spamtest :value \"ge\" :comparator \"i;ascii-numeric\" \"10\"".to_owned());
+        let subject = match self.subject.trim() {
+            "" => String::new(),
+            subject => {
+                format!(":subject {} ", quote_string(&subject.replace(char::is_control, " ")))
+            }
+        };
+        let reply = |text: &str| format!("vacation :days 1 {subject}{};", quote_string(text));
+        let outside = match self.outside.trim().is_empty() {
+            true => &self.text,
+            false => &self.outside,
+        };
+        let outside = match self.colleagues_only {
+            true => String::new(),
+            false => format!(" else {{\r\n        {}\r\n    }}", reply(outside)),
+        };
+        Ok(format!(
+            "# Out of office\r\nif allof ({}) {{\r\n    if environment :is \"{ENV_INTERNAL}\" \"yes\" {{\r\n        {}\r\n    }}{outside}\r\n}}\r\n",
+            tests.join(", "),
+            reply(&self.text)
+        ))
+    }
+}

@@ -1,0 +1,462 @@
+//! Computes the spam score of inbound mail. Each rule has a name, a weight and a description, and
+//! the score is the sum of the weights of the rules that match.
+
+use std::{borrow::Cow, net::IpAddr};
+
+use posthouse_mime::{Header, MailAddress, MessageStructure, decode_words};
+
+use crate::sender_auth::{self, AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth};
+
+/// A score or weight, in tenths of a point.
+pub type Points = i32;
+
+/// The score at or above which a message is filed as junk.
+pub const JUNK_THRESHOLD: Points = 60;
+
+/// A rule that matched a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleHit {
+    /// The short name that appears in the header field.
+    pub name: Cow<'static, str>,
+    /// The rule's contribution to the score.
+    pub points: Points,
+    /// A human-readable description.
+    pub text: Cow<'static, str>,
+}
+
+impl RuleHit {
+    /// Creates a hit for a rule that is not in the built-in table.
+    pub fn custom(name: impl Into<String>, points: Points, text: impl Into<String>) -> Self {
+        Self { name: Cow::Owned(name.into()), points, text: Cow::Owned(text.into()) }
+    }
+}
+
+/// The inputs to scoring other than the message and its sender authentication.
+#[derive(Clone, Debug, Default)]
+pub struct ScoreInputs {
+    /// A local user has sent mail to this sender, or has the address in an address book.
+    pub is_known_correspondent: bool,
+    /// The display name is that of a local user, but the address is not.
+    pub impersonates_colleague: bool,
+    /// A `From` field has an address in a local domain.
+    pub has_local_from: bool,
+    /// The number of DNSBLs that list the client.
+    pub dnsbl_hits: usize,
+    /// The number of link hosts that a DNSBL lists.
+    pub uri_dnsbl_hits: usize,
+    /// The spam probability from the Bayes classifier, between 0 and 1.
+    pub bayes_probability: Option<f64>,
+}
+
+/// The data against which the rules are evaluated.
+pub struct RuleContext<'a> {
+    connection: &'a ConnectionInfo<'a>,
+    sender: &'a SenderAuth,
+    inputs: &'a ScoreInputs,
+    from: Vec<MailAddress>,
+    reply_to: Vec<MailAddress>,
+    subject: String,
+    has_date: bool,
+    has_id: bool,
+    is_list: bool,
+    html: HtmlFeatures,
+}
+
+struct Rule {
+    name: &'static str,
+    points: Points,
+    text: &'static str,
+    holds: fn(&RuleContext<'_>) -> bool,
+}
+
+macro_rules! rules {
+    ($($name:literal $points:literal $text:literal $holds:expr;)*) => {
+        const RULES: &[Rule] = &[$(Rule { name: $name, points: $points, text: $text, holds: $holds }),*];
+    };
+}
+
+rules! {
+    "known-sender" -50 "Somebody here has written to this sender, and the sender is proven."
+        |f| f.inputs.is_known_correspondent && f.sender.authenticated_domain().is_some();
+    "policy-reject" 60 "It does not come from the domain that it shows, which wants such mail refused."
+        |f| f.fails_dmarc_with(DmarcPolicy::Reject);
+    "policy-quarantine" 40 "It does not come from the domain that it shows, which wants such mail set aside."
+        |f| f.fails_dmarc_with(DmarcPolicy::Quarantine);
+    "forged-colleague" 60 "It shows an address of ours, and nobody who signed on has sent it."
+        |f| f.is_forged() && !f.is_via_signed_list();
+    "colleague-by-list" 30 "It shows an address of ours, and comes by a mailing list that has signed it."
+        |f| f.is_forged() && f.is_via_signed_list();
+    "spf-fail" 20 "The domain of the sender says that this host may not send for it."
+        |f| f.sender.spf.outcome == AuthResult::Fail && !f.has_signature();
+    "spf-softfail" 8 "The domain of the sender doubts that this host may send for it."
+        |f| f.sender.spf.outcome == AuthResult::SoftFail && !f.has_signature();
+    "unproven" 15 "Nothing proves who has sent it."
+        |f| matches!(f.sender.spf.outcome, AuthResult::None | AuthResult::Neutral | AuthResult::PermError) && !f.has_signature();
+    "named-like-colleague" 30 "It has the name of a colleague and an address outside."
+        |f| f.inputs.impersonates_colleague;
+    "other-address-in-name" 25 "The name shown is another address than that of the sender."
+        |f| f.from.iter().any(has_address_in_display_name);
+    "several-authors" 20 "It names several senders of different domains."
+        |f| f.from.iter().filter_map(|one| one.host.as_deref()).any(|host| Some(host) != f.author_host());
+    "reply-elsewhere" 10 "Answers go to another domain than that of the sender."
+        |f| !f.is_list && f.reply_to.iter().any(|to| to.host.as_deref().is_some_and(|host| !is_same_organisation(host, f.author_host())));
+    "no-sender" 20 "It names no sender."
+        |f| f.from.iter().all(|one| one.host.is_none());
+    "helo-address" 15 "The sending host gives an address or nothing for its name."
+        |f| !f.connection.helo.contains('.') || f.connection.helo.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    "helo-ours" 40 "The sending host pretends to be this one."
+        |f| f.connection.helo.eq_ignore_ascii_case(f.connection.host);
+    "no-date" 8 "It has no date."
+        |f| !f.has_date;
+    "no-id" 5 "It has no Message-ID."
+        |f| !f.has_id;
+    "loud-subject" 8 "Its subject is in capitals."
+        |f| f.subject.chars().filter(|c| c.is_alphabetic()).count() > 10 && !f.subject.chars().any(char::is_lowercase)
+            && f.subject.chars().any(char::is_uppercase);
+    "false-link" 30 "The text of a link names another host than the one that it leads to."
+        |f| f.html.has_deceptive_link;
+    "link-to-address" 15 "A link leads to a bare address."
+        |f| f.html.has_ip_link;
+    "hidden-text" 15 "It has text that is not shown."
+        |f| f.html.has_hidden_text;
+    "only-image" 10 "It has pictures and hardly any text."
+        |f| f.html.images > 0 && f.html.letters < 100;
+    "listed" 30 "A list of addresses that send spam has this one."
+        |f| f.inputs.dnsbl_hits == 1;
+    "listed-twice" 60 "Several lists of addresses that send spam have this one."
+        |f| f.inputs.dnsbl_hits > 1;
+    "link-listed" 40 "A list of hosts in spam has one that a link leads to."
+        |f| f.inputs.uri_dnsbl_hits > 0;
+    "words-sure" 60 "Its words are those of mail that people here have called spam."
+        |f| f.inputs.bayes_probability.is_some_and(|words| words >= 0.99);
+    "words-likely" 45 "Many of its words are those of mail that people here have called spam."
+        |f| f.inputs.bayes_probability.is_some_and(|words| (0.9..0.99).contains(&words));
+    "words-good" -30 "Its words are those of mail that people here want."
+        |f| f.inputs.bayes_probability.is_some_and(|words| words <= 0.05);
+}
+
+/// Returns all rules as a Markdown table for the guide.
+pub fn rules_markdown() -> String {
+    let mut out = String::from("| rule | points | it holds if |\n| --- | ---: | --- |\n");
+    for Rule { name, points, text, .. } in RULES {
+        out += &format!("| `{name}` | {} | {text} |\n", format_points(*points));
+    }
+    out
+}
+
+/// Returns the description of the built-in rule with this name.
+pub(crate) fn rule_description(name: &str) -> Option<&'static str> {
+    RULES.iter().find(|rule| rule.name == name).map(|rule| rule.text)
+}
+
+/// Formats tenths of a point as a decimal number.
+pub(crate) fn format_points(points: Points) -> String {
+    let sign = if points < 0 { "-" } else { "" };
+    format!("{sign}{}.{}", points.abs() / 10, points.abs() % 10)
+}
+
+/// Returns all rules that match the message.
+pub fn evaluate(
+    message: &[u8],
+    connection: &ConnectionInfo<'_>,
+    sender: &SenderAuth,
+    inputs: &ScoreInputs,
+) -> Vec<RuleHit> {
+    let header = Header::parse(message);
+    let envelope = MessageStructure::parse(header.bytes()).envelope;
+    let text = |value: &Option<String>| decode_words(value.as_deref().unwrap_or_default());
+    let facts = RuleContext {
+        connection,
+        sender,
+        inputs,
+        subject: text(&envelope.subject),
+        has_date: envelope.date.is_some(),
+        has_id: envelope.message_id.is_some(),
+        is_list: header.all("List-Id").next().is_some(),
+        from: envelope.from,
+        reply_to: header.all("Reply-To").next().map(|_| envelope.reply_to).unwrap_or_default(),
+        html: HtmlFeatures::from_message(message),
+    };
+    let holds = |rule: &&Rule| (rule.holds)(&facts);
+    let reason = |rule: &Rule| RuleHit {
+        name: Cow::Borrowed(rule.name),
+        points: rule.points,
+        text: Cow::Borrowed(rule.text),
+    };
+    RULES.iter().filter(holds).map(reason).collect()
+}
+
+impl RuleContext<'_> {
+    /// Returns whether the message has a DKIM signature that is valid, or that could not be
+    /// verified because of a temporary error.
+    fn has_signature(&self) -> bool {
+        let may_be =
+            |one: &DkimCheck| matches!(one.outcome, AuthResult::Pass | AuthResult::TempError);
+        self.sender.signatures.iter().any(may_be)
+    }
+
+    fn is_via_signed_list(&self) -> bool {
+        self.is_list && self.sender.signatures.iter().any(|one| one.outcome == AuthResult::Pass)
+    }
+
+    /// Returns whether the message spoofs a local domain. A temporary DNS failure does not count as
+    /// spoofing.
+    fn is_forged(&self) -> bool {
+        let unknown = self.sender.dmarc.outcome == AuthResult::TempError;
+        // DMARC authenticates one domain, so it says nothing about authors in several.
+        let first = self.author_host().unwrap_or_default();
+        let mut hosts = self.from.iter().filter_map(|one| one.host.as_deref());
+        let has_several = hosts.any(|host| !host.eq_ignore_ascii_case(first));
+        self.inputs.has_local_from
+            && (has_several || self.sender.authenticated_domain().is_none() && !unknown)
+    }
+
+    fn fails_dmarc_with(&self, policy: DmarcPolicy) -> bool {
+        self.sender.dmarc.outcome == AuthResult::Fail && self.sender.dmarc.policy == policy
+    }
+
+    fn author_host(&self) -> Option<&str> {
+        self.from.iter().find_map(|one| one.host.as_deref())
+    }
+}
+
+fn has_address_in_display_name(from: &MailAddress) -> bool {
+    let name = decode_words(from.name.as_deref().unwrap_or_default());
+    let mut words = name.split(|c: char| c.is_whitespace() || "<>()\"',;:".contains(c));
+    words.any(|word| match word.rsplit_once('@') {
+        Some((local, host)) if !local.is_empty() && host.contains('.') => {
+            !is_same_organisation(host, from.host.as_deref())
+        }
+        _ => false,
+    })
+}
+
+/// Returns whether two hosts have the same organisational domain.
+fn is_same_organisation(host: &str, other: Option<&str>) -> bool {
+    other.is_some_and(|other| sender_auth::is_same_organisation(host, other))
+}
+
+/// Returns up to `limit` distinct registrable domains that the message links to, in the form that
+/// domain DNSBLs use.
+pub fn link_domains(message: &[u8], limit: usize) -> Vec<String> {
+    let parsed = mail_parser::MessageParser::new().parse(message);
+    let mut found: Vec<String> = Vec::new();
+    for part in parsed.iter().flat_map(|parsed| &parsed.parts) {
+        let (mail_parser::PartType::Text(text) | mail_parser::PartType::Html(text)) = &part.body
+        else {
+            continue;
+        };
+        for host in link_hosts(text.get(..HtmlFeatures::MAX_TEXT).unwrap_or(text)) {
+            let host = host.trim_end_matches('.').to_ascii_lowercase();
+            let registrable = psl::domain_str(&host).unwrap_or(&host).to_owned();
+            if found.len() < limit && registrable.contains('.') && !found.contains(&registrable) {
+                found.push(registrable);
+            }
+        }
+    }
+    found
+}
+
+/// Returns the host of each URL in the text.
+pub(crate) fn link_hosts(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices("://").filter_map(|(at, _)| {
+        let rest = text.get(at + 3..)?;
+        let end = rest
+            .find(|c: char| !(c.is_alphanumeric() || ".-@:_[]".contains(c)))
+            .unwrap_or(rest.len());
+        let host = rest.get(..end)?.rsplit('@').next()?;
+        let host = if host.starts_with('[') { host } else { host.split(':').next()? };
+        (!host.is_empty()).then_some(host)
+    })
+}
+
+/// The features of a message's HTML parts that the rules test.
+#[derive(Debug, Default)]
+struct HtmlFeatures {
+    images: usize,
+    letters: usize,
+    has_hidden_text: bool,
+    has_deceptive_link: bool,
+    has_ip_link: bool,
+}
+
+impl HtmlFeatures {
+    /// Maximum number of bytes that are examined in one part.
+    const MAX_TEXT: usize = 256 << 10;
+
+    fn from_message(message: &[u8]) -> Self {
+        let mut features = Self::default();
+        let parsed = mail_parser::MessageParser::new().parse(message);
+        for part in parsed.iter().flat_map(|parsed| &parsed.parts) {
+            match &part.body {
+                mail_parser::PartType::Html(html) => {
+                    features.scan_html(html.get(..Self::MAX_TEXT).unwrap_or(html))
+                }
+                mail_parser::PartType::Text(text) => features.letters += text.len(),
+                _ => {}
+            }
+        }
+        features
+    }
+
+    fn scan_html(&mut self, html: &str) {
+        let mut link: Option<(String, String)> = None;
+        for piece in html.split('<').skip(1) {
+            let (tag, text) = piece.split_once('>').unwrap_or((piece, ""));
+            let lower = tag.to_ascii_lowercase();
+            let name = lower.split([' ', '\t', '\r', '\n', '/']).next().unwrap_or_default();
+            match name {
+                "img" => self.images += 1,
+                "a" => link = href_host(tag, &lower).map(|host| (host, String::new())),
+                _ => {}
+            }
+            let style: String = lower.chars().filter(|c| !c.is_whitespace()).collect();
+            if ["display:none", "font-size:0", "visibility:hidden"]
+                .iter()
+                .any(|way| style.contains(way))
+            {
+                self.has_hidden_text |= text.trim().len() > 20;
+            }
+            self.letters += text.trim().len();
+            if let Some((_, label)) = &mut link {
+                label.push_str(text);
+            }
+            if lower.starts_with("/a")
+                && let Some((host, label)) = link.take()
+            {
+                self.check_link(&host, &label);
+            }
+        }
+    }
+
+    fn check_link(&mut self, host: &str, label: &str) {
+        self.has_ip_link |= host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        let label = label.trim();
+        let named = link_hosts(label).next().or_else(|| {
+            let is_host = |text: &str| {
+                text.contains('.')
+                    && psl::suffix_str(text).is_some()
+                    && !text.contains(char::is_whitespace)
+            };
+            label.split('/').next().filter(|text| text.starts_with("www.") && is_host(text))
+        });
+        self.has_deceptive_link |=
+            named.is_some_and(|named| !is_same_organisation(named, Some(host)));
+    }
+}
+
+/// Returns the host in the `href` attribute of a tag.
+fn href_host(tag: &str, lower: &str) -> Option<String> {
+    let value = tag.get(lower.find("href=")? + 5..)?.trim_start_matches(['"', '\'']);
+    link_hosts(value).next().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sender_auth::{DkimCheck, DmarcCheck, SpfCheck};
+
+    fn sender(dmarc: AuthResult, policy: DmarcPolicy) -> SenderAuth {
+        SenderAuth {
+            spf: SpfCheck {
+                outcome: AuthResult::Pass,
+                domain: "x.test".into(),
+                is_helo_identity: false,
+            },
+            signatures: vec![DkimCheck {
+                outcome: AuthResult::Pass,
+                domain: "x.test".into(),
+                selector: "s".into(),
+            }],
+            dmarc: DmarcCheck { outcome: dmarc, domain: "x.test".into(), policy },
+        }
+    }
+
+    fn matched_rules(message: &str, sender: &SenderAuth, inputs: &ScoreInputs) -> Vec<String> {
+        let connection = ConnectionInfo {
+            client: [192, 0, 2, 1].into(),
+            helo: "mx.x.test",
+            host: "mail.example.test",
+            sender: "a@x.test",
+        };
+        evaluate(message.as_bytes(), &connection, sender, inputs)
+            .into_iter()
+            .map(|reason| reason.name.into_owned())
+            .collect()
+    }
+
+    const PLAIN: &str = "From: Anna <anna@x.test>\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\nMessage-ID: <1@x.test>\r\n";
+
+    #[test]
+    fn ordinary_mail_matches_no_rule_and_each_anomaly_matches_its_own() {
+        let good = sender(AuthResult::Pass, DmarcPolicy::Reject);
+        for (more, want) in [
+            ("Subject: Lunch\r\n\r\nAt noon?\r\n", ""),
+            ("Subject: LAST CHANCE TO WIN\r\n\r\nx\r\n", "loud-subject"),
+            ("Reply-To: a@elsewhere.test\r\n\r\nx\r\n", "reply-elsewhere"),
+            ("Reply-To: a@news.x.test\r\n\r\nx\r\n", ""),
+            (
+                "Content-Type: text/html\r\n\r\n<p>A letter that is long enough to be one, with a <a href=\"https://www.x.test/a\">www.x.test</a> link and more words than a picture has.\r\n",
+                "",
+            ),
+            (
+                "Content-Type: text/html\r\n\r\n<p>A letter that is long enough to be one, with a <a href='http://evil.example/'>https://bank.test</a> link and more words than a picture has.\r\n",
+                "false-link",
+            ),
+            (
+                "Content-Type: text/html\r\n\r\n<img src=x><a href=http://192.0.2.9/x>here</a>\r\n",
+                "link-to-address only-image",
+            ),
+        ] {
+            assert_eq!(
+                matched_rules(&format!("{PLAIN}{more}"), &good, &ScoreInputs::default()).join(" "),
+                want,
+                "{more}"
+            );
+        }
+        let other = PLAIN.replace("Anna <", "\"boss@example.test\" <");
+        assert_eq!(
+            matched_rules(&other, &good, &ScoreInputs::default()),
+            ["other-address-in-name"]
+        );
+    }
+
+    #[test]
+    fn known_sender_rule_requires_authentication() {
+        let inputs = ScoreInputs {
+            is_known_correspondent: true,
+            dnsbl_hits: 1,
+            bayes_probability: Some(0.95),
+            ..ScoreInputs::default()
+        };
+        let all = matched_rules(PLAIN, &sender(AuthResult::Pass, DmarcPolicy::None), &inputs);
+        assert_eq!(all, ["known-sender", "listed", "words-likely"]);
+        let forged = matched_rules(PLAIN, &sender(AuthResult::Fail, DmarcPolicy::Reject), &inputs);
+        assert_eq!(forged, ["policy-reject", "listed", "words-likely"]);
+    }
+
+    #[test]
+    fn guide_lists_all_rules() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/guide/junk.md");
+        let guide = std::fs::read_to_string(path).unwrap();
+        let (before, rest) = guide.split_once("<!-- rules: begin -->\n").unwrap();
+        let (table, behind) = rest.split_once("<!-- rules: end -->").unwrap();
+        if std::env::var_os("UPDATE_GUIDE").is_some() {
+            let new = format!(
+                "{before}<!-- rules: begin -->\n{}<!-- rules: end -->{behind}",
+                rules_markdown()
+            );
+            return std::fs::write(path, new).unwrap();
+        }
+        assert_eq!(table, rules_markdown(), "UPDATE_GUIDE=1 writes it anew");
+    }
+
+    #[test]
+    fn rule_names_and_descriptions_are_unique() {
+        let mut names: Vec<_> = RULES.iter().flat_map(|rule| [rule.name, rule.text]).collect();
+        names.sort_unstable();
+        names.dedup();
+        assert_eq!(names.len(), RULES.len() * 2);
+        assert!(RULES.iter().all(|rule| rule.text.ends_with('.')));
+    }
+}

@@ -1,0 +1,215 @@
+//! Describes migration sources, and opens them for one user.
+
+use std::path::Path;
+
+use posthouse_import::{
+    ImportSource, SourceError,
+    dav::{DavAccount, DavSource},
+    files::FileSource,
+};
+use posthouse_remote_storage::StorageLocation;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::imap::ImapSettings;
+
+/// A migration source: a server or a set of files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[schema(as = MigrationOrigin)]
+pub enum MigrationSource {
+    /// Mail on an IMAP server.
+    Imap {
+        /// The host name or IP address.
+        host: String,
+        /// The port, usually 993 with `tls` and otherwise 143.
+        port: u16,
+        /// The transport security of the connection.
+        #[serde(default)]
+        security: Security,
+        /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
+        #[serde(default)]
+        fingerprint: Option<String>,
+        /// How to sign in to the mailboxes.
+        #[serde(default)]
+        #[serde(rename = "sign_on")]
+        login_method: MigrationLogin,
+    },
+    /// Calendars and contacts on a CalDAV or CardDAV server.
+    Dav {
+        /// Up to 4 URLs of the server or of a user's collections. `{name}` stands for the user name
+        /// on the source server, and `{local}` and `{domain}` for its parts.
+        urls: Vec<String>,
+        /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
+        #[serde(default)]
+        fingerprint: Option<String>,
+        /// The account that signs in on behalf of all users. The URLs must then contain a
+        /// placeholder for the user. If this is not set, each user's own password is used.
+        #[serde(default)]
+        administrator: Option<String>,
+    },
+    /// Files, with one directory or file name per user: mbox, Maildir, `.eml`, the Kerio Connect
+    /// store, PST, `.ics` or `.vcf`.
+    Files {
+        /// The location of the files. The source's password is used as the secret for the location.
+        place: StorageLocation,
+    },
+}
+
+/// The transport security of the connection to an IMAP server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MigrationSecurity)]
+pub enum Security {
+    /// Implicit TLS.
+    #[default]
+    Tls,
+    /// Mandatory STARTTLS. No credentials are sent without it.
+    Starttls,
+    /// No encryption. Passwords and mail can be read in transit.
+    None,
+}
+
+/// How to sign in to the mailboxes of an IMAP server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "by", rename_all = "snake_case")]
+#[schema(as = MigrationSignOn)]
+pub enum MigrationLogin {
+    /// With each user's own password.
+    #[default]
+    Own,
+    /// As an administrator who acts on behalf of each user (SASL PLAIN). Dovecot, Zimbra and Cyrus
+    /// support this.
+    Administrator {
+        /// The administrator's user name.
+        name: String,
+    },
+    /// As a Dovecot master user: `user*master`.
+    Master {
+        /// The name of the master user.
+        name: String,
+        /// The separator between the two names, usually `*`.
+        separator: String,
+    },
+    /// As an Exchange account with full access to the mailboxes: `DOMAIN/administrator/user`.
+    Exchange {
+        /// The account name, as `DOMAIN/administrator`.
+        name: String,
+    },
+    /// With the master password of Kerio Connect.
+    Kerio,
+    /// With the client secret of an application that is registered in Microsoft 365.
+    Microsoft {
+        /// The tenant ID.
+        tenant: String,
+        /// The application (client) ID.
+        client: String,
+    },
+}
+
+/// The user for whom a source is opened, with the available credentials.
+pub(crate) struct SourceCredentials<'a> {
+    /// The user name on the source server.
+    pub login: &'a str,
+    pub user_password: Option<&'a str>,
+    pub administrator_password: Option<&'a str>,
+    /// A directory on this node for unpacking files.
+    pub scratch: &'a Path,
+    /// The source user names of all users of the migration. Only file sources need them.
+    pub all_logins: &'a [String],
+}
+
+impl MigrationSource {
+    /// Returns the location of the source, for display.
+    pub fn address(&self) -> String {
+        match self {
+            Self::Imap { host, .. } => format!("imap://{host}"),
+            Self::Dav { urls, .. } => urls.join(" "),
+            Self::Files { place: location } => location.to_string(),
+        }
+    }
+
+    /// Identifies where and how a password is sent. A stored password is used only while this value
+    /// stays the same.
+    pub(crate) fn password_destination(&self) -> String {
+        let Self::Imap { host, port, security, login_method, .. } = self else {
+            return self.address();
+        };
+        let clear = if *security == Security::None { ", clear" } else { "" };
+        // This secret is sent to Microsoft, and the server receives only a token.
+        let token =
+            if matches!(login_method, MigrationLogin::Microsoft { .. }) { ", token" } else { "" };
+        format!("{host}:{port}{clear}{token}")
+    }
+
+    /// Returns whether the source is opened with each user's own password.
+    pub(crate) fn uses_user_passwords(&self) -> bool {
+        matches!(
+            self,
+            Self::Imap { login_method: MigrationLogin::Own, .. }
+                | Self::Dav { administrator: None, .. }
+        )
+    }
+
+    /// Returns whether the source is a server. Objects from a server are stored byte for byte, and
+    /// a folder that disappears from it was deleted. A file that disappears implies no deletion.
+    pub(crate) fn is_server(&self) -> bool {
+        !matches!(self, Self::Files { .. })
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        match self {
+            Self::Imap { host, port, security, fingerprint, login_method } => {
+                let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
+                ImapSettings { host, port, security, fingerprint, login_method }.validate()
+            }
+            Self::Dav { urls, fingerprint, administrator } => {
+                let is_owner_login = administrator.is_none();
+                DavAccount::validate(urls, fingerprint.as_deref(), is_owner_login)
+            }
+            Self::Files { place: location } => {
+                location.open("").map(drop).map_err(|error| error.message)
+            }
+        }
+    }
+
+    /// Creates the import source for one user, without any I/O.
+    pub(crate) fn open(
+        &self,
+        credentials: &SourceCredentials<'_>,
+    ) -> Result<Box<dyn ImportSource>, SourceError> {
+        match self {
+            Self::Imap { host, port, security, fingerprint, login_method } => {
+                let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
+                ImapSettings { host, port, security, fingerprint, login_method }.open(credentials)
+            }
+            Self::Dav { urls, fingerprint, administrator } => {
+                let (user, password, of) = match administrator {
+                    Some(name) => {
+                        (name.as_str(), credentials.administrator_password, "the administrator's")
+                    }
+                    None => (credentials.login, credentials.user_password, "this person's"),
+                };
+                let missing =
+                    || SourceError::Permanent(format!("{of} password there is missing: enter it"));
+                Ok(Box::new(DavSource::new(DavAccount {
+                    urls: urls.clone(),
+                    fingerprint: fingerprint.clone(),
+                    owner: credentials.login.to_owned(),
+                    user: user.to_owned(),
+                    password: password.ok_or_else(missing)?.to_owned().into(),
+                    is_owner_login: administrator.is_none(),
+                })))
+            }
+            Self::Files { place: location } => {
+                let location =
+                    location.open(credentials.administrator_password.unwrap_or_default());
+                let location =
+                    location.map_err(|error| SourceError::Permanent(error.to_string()))?;
+                let files =
+                    FileSource::new(location, credentials.login, credentials.scratch.to_owned());
+                Ok(Box::new(files.with_other_users(credentials.all_logins.to_vec())))
+            }
+        }
+    }
+}

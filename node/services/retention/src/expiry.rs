@@ -1,0 +1,269 @@
+//! Applies retention policies. Messages that have been in a folder for longer than its rule allows
+//! are deleted, as if their owner had deleted them.
+//!
+//! They therefore move to recoverable items and appear in the mailbox audit log. No progress is
+//! kept between runs, and an interrupted run is simply repeated.
+
+mod preview;
+mod rules;
+
+use std::time::Duration;
+
+use posthouse_archive::MailboxHolds;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{
+    Account, Actor, Change, Directory, DocumentSpace, RetentionPolicy, RetentionScope,
+};
+use posthouse_store::{
+    Folder, ItemParts, MailboxId, RecoverableChange, Refusal, Request, Response, Stores, Uid,
+    UidSet,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::RetentionError;
+pub use preview::{ExpiryPreview, ExpiryPreviewFolder};
+pub use rules::RetentionRules;
+use rules::{FolderPolicy, expires_mail};
+
+const DAY: u64 = 86_400_000;
+const RUN_INTERVAL_MS: u64 = DAY / 4;
+/// The maximum number of messages that one run deletes from one folder.
+pub(crate) const MAX_MESSAGES_PER_FOLDER: usize = if cfg!(test) { 600 } else { 10_000 };
+/// The maximum number of messages that one command deletes, which limits how long interactive users
+/// wait.
+const BATCH_SIZE: usize = 250;
+/// The delay after each batch.
+const BATCH_DELAY: Duration = Duration::from_millis(20);
+/// The ephemeral space that stores the last run.
+const LAST_RUN_SPACE: &str = "clean-out";
+
+/// The result of a retention policy run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+#[schema(as = CleanOutRun)]
+pub struct ExpiryRun {
+    /// When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
+    pub at: u64,
+    /// The number of messages deleted.
+    pub messages: u64,
+    /// The number of empty folders removed.
+    pub folders: u64,
+    /// The number of mailboxes that could not be processed. The next run retries them.
+    pub failed: u64,
+    /// Whether a run has been requested and has not finished yet.
+    pub asked: bool,
+}
+
+/// Applies retention policies and previews their effect.
+#[derive(Clone, Copy)]
+pub struct ExpiryRunner<'a> {
+    /// The source of the policies and holds.
+    pub directory: &'a Directory,
+    pub stores: &'a Stores,
+    /// The reference time for message ages.
+    pub now: Timestamp,
+}
+
+/// Returns a user's effective policy, given the domain's `general` policy. Public folders have no
+/// owner and follow only their own policy.
+fn effective_policy(
+    account: &Account,
+    own: RetentionPolicy,
+    general: RetentionPolicy,
+) -> RetentionPolicy {
+    if account.is_public() { own } else { own.with_defaults(general) }
+}
+
+impl ExpiryRunner<'_> {
+    pub fn last_run(&self) -> ExpiryRun {
+        let stored = self.directory.ephemeral(LAST_RUN_SPACE, &[]);
+        stored.and_then(|stored| serde_json::from_slice(&stored).ok()).unwrap_or_default()
+    }
+
+    /// Returns whether a run is due and at least one rule expires mail.
+    pub fn is_due(&self) -> bool {
+        let has_rule = |(_, text): (Vec<u8>, std::sync::Arc<str>)| {
+            serde_json::from_str(&text).is_ok_and(|rules: RetentionPolicy| expires_mail(&rules))
+        };
+        self.last_run().at.abs_diff(self.now.0) >= RUN_INTERVAL_MS
+            && self.directory.documents(DocumentSpace::Retention, &[]).into_iter().any(has_rule)
+    }
+
+    fn save_run(&self, run: &ExpiryRun) -> Change {
+        Change::PutEphemeral {
+            space: LAST_RUN_SPACE.into(),
+            key: Vec::new(),
+            value: serde_json::to_vec(run).ok(),
+            expires: Timestamp(self.now.0 + 30 * DAY),
+            only_new: false,
+        }
+    }
+
+    /// Requests an immediate run from the node that applies the policies.
+    pub async fn request_run(&self, actor: Actor) -> Result<ExpiryRun, RetentionError> {
+        let requested = ExpiryRun { asked: true, ..self.last_run() };
+        let text = "asked for a clean-out by age".to_owned();
+        self.directory
+            .change(actor, Change::All(vec![self.save_run(&requested), Change::Audit(text)]))
+            .await?;
+        Ok(requested)
+    }
+
+    /// Processes all mailboxes for as long as `should_continue` returns true.
+    pub async fn run(
+        &self,
+        should_continue: &(dyn Fn() -> bool + Sync),
+    ) -> Result<ExpiryRun, RetentionError> {
+        let mut run = ExpiryRun { at: self.now.0, ..ExpiryRun::default() };
+        for account in self.directory.users() {
+            if !should_continue() {
+                return Ok(run);
+            }
+            let actor = posthouse_store::Actor::server("clean-out");
+            if let Err(error) = actor.scope(self.expire_mailbox(&account, &mut run)).await {
+                tracing::warn!(target: "warning", user = account.name, %error, "a mailbox is not cleaned out");
+                run.failed += 1;
+            }
+        }
+        let mut changes = vec![self.save_run(&run)];
+        if run.messages + run.folders > 0 {
+            let ExpiryRun { messages, folders, .. } = run;
+            changes.push(Change::Audit(format!(
+                "deleted {messages} messages and {folders} empty folders"
+            )));
+        }
+        self.directory
+            .change(Actor::System("clean-out by age".into()), Change::All(changes))
+            .await?;
+        Ok(run)
+    }
+
+    fn rules(&self, account: &Account) -> RetentionPolicy {
+        let own = self.directory.configured_retention(RetentionScope::User(account.id));
+        effective_policy(account, own, self.directory.domain_retention(account.domain))
+    }
+
+    async fn expire_mailbox(
+        &self,
+        account: &Account,
+        run: &mut ExpiryRun,
+    ) -> Result<(), RetentionError> {
+        let (mailbox, rules) = (MailboxId(account.id.0), self.rules(account));
+        // A mailbox that is being transferred is skipped, so that it arrives complete.
+        if !expires_mail(&rules) || self.directory.mailbox_transfer(account.id).is_some() {
+            return Ok(());
+        }
+        let holds = MailboxHolds::for_account(self.directory, account.id);
+        let folders = self.folders(mailbox).await?;
+        let policy = FolderPolicy::new(&rules, &folders);
+        for folder in &folders {
+            let Some(days) = policy.days(folder) else { continue };
+            let old = self.older_than(mailbox, folder, days).await?;
+            let due =
+                self.exclude_held(mailbox, folder, old, &holds, MAX_MESSAGES_PER_FOLDER).await?;
+            for batch in due.iter().collect::<Vec<Uid>>().chunks(BATCH_SIZE) {
+                // A changed rule or a new hold takes effect immediately.
+                if self.rules(account) != rules
+                    || MailboxHolds::for_account(self.directory, account.id).0 != holds.0
+                {
+                    return Ok(());
+                }
+                let uids = UidSet::from_uids(batch.iter().copied());
+                match self
+                    .stores
+                    .request(Request::Remove { mailbox, folder: folder.id, uids })
+                    .await?
+                {
+                    Response::Expunged { uids, .. } => run.messages += uids.count(),
+                    Response::Refused(Refusal::NoSuchFolder) => break,
+                    other => return Err(RetentionError::from_response(other)),
+                }
+                self.directory.environment().clock.sleep(BATCH_DELAY).await;
+            }
+        }
+        if !folders.iter().any(|folder| policy.is_removed_when_empty(folder)) {
+            return Ok(());
+        }
+        let folders = self.folders(mailbox).await?;
+        let policy = FolderPolicy::new(&rules, &folders);
+        // Subfolders are removed before their parents.
+        for folder in
+            folders.iter().rev().filter(|one| one.exists == 0 && policy.is_removed_when_empty(one))
+        {
+            run.folders += u64::from(self.remove_if_empty(account, folder).await?);
+        }
+        Ok(())
+    }
+
+    async fn remove_if_empty(
+        &self,
+        account: &Account,
+        folder: &Folder,
+    ) -> Result<bool, RetentionError> {
+        let (mailbox, change) =
+            (MailboxId(account.id.0), RecoverableChange::RemoveEmpty(folder.id));
+        match self.stores.request(Request::ChangeRecoverable { mailbox, change }).await? {
+            Response::Refused(Refusal::FolderInUse | Refusal::NoSuchFolder) => Ok(false),
+            Response::Refused(refusal) => Err(refusal.into()),
+            _ => Ok(true),
+        }
+    }
+
+    /// Returns the mail folders, sorted by name. Calendars, contacts and notes never expire.
+    async fn folders(&self, mailbox: MailboxId) -> Result<Vec<Folder>, RetentionError> {
+        match self.stores.request(Request::Folders { mailbox }).await? {
+            Response::Folders(all) => Ok(all
+                .into_iter()
+                .filter(|one| one.is_present() && one.purpose.is_mail())
+                .collect()),
+            Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Vec::new()),
+            other => Err(RetentionError::from_response(other)),
+        }
+    }
+
+    /// Returns the messages that have been in a folder for more than `days` days.
+    async fn older_than(
+        &self,
+        mailbox: MailboxId,
+        folder: &Folder,
+        days: u32,
+    ) -> Result<UidSet, RetentionError> {
+        if folder.exists == 0 {
+            return Ok(UidSet::default());
+        }
+        let before = Timestamp(self.now.0.saturating_sub(u64::from(days) * DAY));
+        Ok(self.stores.arrived_before(mailbox, folder.id, before).await?.uids)
+    }
+
+    /// Returns the first `limit` of these messages that are not on hold.
+    async fn exclude_held(
+        &self,
+        mailbox: MailboxId,
+        folder: &Folder,
+        mut uids: UidSet,
+        holds: &MailboxHolds,
+        limit: usize,
+    ) -> Result<UidSet, RetentionError> {
+        if !holds.any() {
+            return Ok(UidSet::from_uids(uids.iter().take(limit)));
+        }
+        let mut free = Vec::new();
+        let covers_all = holds.0.iter().any(|hold| hold.since.is_none() && hold.before.is_none());
+        while !covers_all && !uids.is_empty() && free.len() < limit {
+            let batch = UidSet::from_uids(uids.iter().take(Request::MAX_ITEMS));
+            uids = uids.minus(&batch);
+            let (folder, parts) = (folder.id, ItemParts::default());
+            let request = Request::Items { mailbox, folder, uids: batch, parts, changed_since: 0 };
+            match self.stores.request(request).await? {
+                Response::Items { items, .. } => {
+                    free.extend(
+                        items.iter().filter(|one| !holds.covers(one.received)).map(|one| one.uid),
+                    );
+                }
+                other => return Err(RetentionError::from_response(other)),
+            }
+        }
+        Ok(UidSet::from_uids(free.into_iter().take(limit)))
+    }
+}

@@ -1,0 +1,183 @@
+//! Retained mailboxes of removed users: retaining them, finding orphaned ones and erasing them.
+
+mod addresses;
+mod browse;
+
+use posthouse_archive::MailboxHolds;
+use posthouse_directory::{
+    Account, AccountId, Actor, Change, Directory, DocumentSpace, RetainedMailbox, Rights, StoreId,
+};
+use posthouse_store::{
+    ExportRequest, ExportResponse, MailboxId, Refusal, Request, Response, Stores, Usage,
+};
+use uuid::Uuid;
+
+use crate::RetentionError;
+pub use addresses::{FormerAddresses, UndeliverableAddress};
+pub use browse::{
+    RetainedFolder, RetainedMailboxReader, RetainedMessage, RetainedMessagePage,
+    RetainedMessageSummary,
+};
+
+/// Returns the change that removes an account and retains its mailbox. Below the required cluster
+/// level, [`find_orphans`] discovers the mailbox later.
+pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) -> Change {
+    if !directory.supports_level(RetainedMailbox::LEVEL) {
+        return Change::RemoveAccount(account.id);
+    }
+    let mut addresses: Vec<String> = directory.address_of(account).into_iter().collect();
+    for address in directory.addresses_of(account.id) {
+        if !addresses.iter().any(|known| known.eq_ignore_ascii_case(&address)) {
+            addresses.push(address);
+        }
+    }
+    let retained = RetainedMailbox {
+        name: account.name.clone(),
+        display_name: account.display_name.clone(),
+        domain: Some(account.domain),
+        addresses: addresses.iter().map(|address| address.to_lowercase()).collect(),
+        rights,
+        removed: Some(directory.environment().clock.now()),
+        guess: String::new(),
+    };
+    retained.remove_user(account.id)
+}
+
+/// Fails if a mailbox is on hold. A hold blocks a transfer as well as erasure, because the transfer
+/// target could delete the mail.
+pub fn check_not_held(
+    directory: &Directory,
+    id: AccountId,
+    name: &str,
+) -> Result<(), RetentionError> {
+    match MailboxHolds::for_account(directory, id).any() {
+        true => Err(RetentionError::OnHold(name.to_owned())),
+        false => Ok(()),
+    }
+}
+
+/// Fails if a mailbox is being transferred.
+pub fn check_no_transfer(
+    directory: &Directory,
+    id: AccountId,
+    name: &str,
+) -> Result<(), RetentionError> {
+    directory
+        .mailbox_transfer(id)
+        .map_or(Ok(()), |_| Err(RetentionError::TransferInProgress(name.to_owned())))
+}
+
+/// Returns the usage of a mailbox, or zero if it does not exist.
+pub async fn usage(stores: &Stores, id: AccountId) -> Result<Usage, RetentionError> {
+    match stores.request(Request::Quota { mailbox: MailboxId(id.0) }).await? {
+        Response::Quota { usage, .. } => Ok(usage),
+        Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Usage::default()),
+        other => Err(RetentionError::from_response(other)),
+    }
+}
+
+/// Permanently erases a retained mailbox. The directory entry is removed last, so after an
+/// interruption the mailbox is still listed and can be erased again.
+pub async fn erase(
+    directory: &Directory,
+    stores: &Stores,
+    actor: Actor,
+    id: AccountId,
+) -> Result<(), RetentionError> {
+    let mailbox = MailboxId(id.0);
+    let name = directory.retained_mailbox(id).ok_or(Refusal::NoSuchMailbox(mailbox))?.label(id);
+    check_not_held(directory, id, &name)?;
+    // A lagging node cannot complete this write, so the following check does not use stale holds.
+    directory
+        .change(actor.clone(), Change::Audit(format!("erases the kept mailbox of {name}")))
+        .await?;
+    check_not_held(directory, id, &name)?;
+    directory.retained_mailbox(id).ok_or(Refusal::NoSuchMailbox(mailbox))?;
+    match stores.request(Request::RemoveMailbox { mailbox }).await? {
+        Response::Done | Response::Refused(Refusal::NoSuchMailbox(_)) => {}
+        other => return Err(RetentionError::from_response(other)),
+    }
+    Ok(directory.change(actor, RetainedMailbox::release(id)).await?)
+}
+
+/// Returns the changes that accompany a new account with the id, and thus the mailbox, of a removed
+/// one. Shares and delegations granted to the old account are revoked, because the new account may
+/// belong to a different person.
+pub fn reattach_changes(directory: &Directory, id: AccountId, name: &str) -> Vec<Change> {
+    let mut changes = vec![RetainedMailbox::release(id)];
+    for space in [DocumentSpace::Share, DocumentSpace::Delegate] {
+        let keys = directory.documents(space, &[]).into_iter().map(|(key, _)| key);
+        let granted = keys.filter(|key| key.ends_with(id.0.as_bytes()));
+        changes.extend(granted.map(|key| Change::PutDocument { space, key, value: None }));
+    }
+    changes.push(Change::Audit(format!("gave the kept mailbox of {name} to a new account")));
+    changes
+}
+
+/// Registers the mailboxes that exist in the stores but not in the directory, as older releases
+/// left them, and returns their number. An unavailable store does not prevent the others from being
+/// scanned.
+pub async fn find_orphans(directory: &Directory, stores: &Stores) -> Result<usize, RetentionError> {
+    if stores.level() < RetainedMailbox::LEVEL {
+        return Ok(0);
+    }
+    let (mut found, mut failure) = (0, None);
+    for store in stores.all().into_iter().map(|store| StoreId(store.0)) {
+        if directory.is_lost(store) {
+            continue;
+        }
+        match find_orphans_in(directory, stores, store).await {
+            Ok(number) => found += number,
+            Err(error) => failure = Some(error),
+        }
+    }
+    failure.map_or(Ok(found), Err)
+}
+
+async fn find_orphans_in(
+    directory: &Directory,
+    stores: &Stores,
+    store: StoreId,
+) -> Result<usize, RetentionError> {
+    let group = posthouse_cluster::GroupId(store.0);
+    let is_unknown = |id: &MailboxId| directory.store_of(AccountId(id.0)).is_none();
+    let (mut after, mut found) = (MailboxId(Uuid::nil()), 0);
+    loop {
+        let ids = match stores
+            .request_in(group, Request::Export(ExportRequest::Mailboxes { after }))
+            .await?
+        {
+            Response::Exported(ExportResponse::Mailboxes(ids)) => ids,
+            other => return Err(RetentionError::from_response(other)),
+        };
+        let Some(last) = ids.last() else { return Ok(found) };
+        after = *last;
+        for mailbox in ids
+            .into_iter()
+            .filter(|id| !id.is_archive() && !id.is_migration_state())
+            .filter(is_unknown)
+        {
+            // A new user's mailbox is created before the account, and is empty until the account
+            // exists.
+            match stores.request_in(group, Request::Quota { mailbox }).await? {
+                Response::Quota { usage, .. } if usage.items > 0 => {}
+                _ => continue,
+            }
+            let guess = RetainedMailboxReader::in_store(stores, mailbox, group)
+                .guess_owner()
+                .await
+                .unwrap_or_default();
+            let retained = RetainedMailbox { guess, ..RetainedMailbox::default() };
+            let id = AccountId(mailbox.0);
+            // After a write, this node is up to date with all accounts.
+            let actor = || Actor::System("mailboxes without a user".into());
+            let text =
+                format!("store {} has a mailbox without a user: {}", store.0, retained.label(id));
+            directory.change(actor(), Change::Audit(text)).await?;
+            if is_unknown(&mailbox) {
+                directory.change(actor(), retained.register_orphan(id, store)).await?;
+                found += 1;
+            }
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! Renders the cluster status as text.
+
+use std::time::Duration;
+
+use posthouse_http::{ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore};
+
+use super::{
+    format_utc,
+    output::{sanitize_char, table},
+};
+
+/// The placeholder for a value that no node reported.
+const UNKNOWN: &str = "?";
+const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
+
+/// Renders the complete status report.
+pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
+    let mut lines = header_lines(status);
+    push_section(&mut lines, "", table(&node_rows(status)));
+    push_section(&mut lines, "", stores(status));
+    if status.nodes.iter().filter(|node| is_member(node)).count() > 1 {
+        push_section(&mut lines, "Round trips (who asks, whom)", table(&connectivity_rows(status)));
+    }
+    push_section(&mut lines, "If a node were lost now", failure_impact_lines(status));
+    let moves = status.moves.iter().map(|one| {
+        let share = format_progress(one.bytes_done, one.bytes);
+        format!(
+            "  {}: store {} → {}, {share}{}",
+            one.name,
+            one.from,
+            one.to,
+            problem_suffix(&one.problem)
+        )
+    });
+    push_section(&mut lines, "Moves of mailboxes", moves.collect());
+    let planned = status.planned.iter().map(|one| format!("  {} ({})", one.action, one.reason));
+    push_section(&mut lines, "What comes next by itself", planned.collect());
+    let warnings = status.warnings.iter().map(|text| format!("  ! {text}")).collect();
+    push_section(&mut lines, "Needs attention", warnings);
+    lines.into_iter().map(|line| line.chars().map(sanitize_char).collect()).collect()
+}
+
+/// Renders the table of stores.
+pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
+    let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "MAJORITY"];
+    let mut rows = vec![to_strings(&heading)];
+    rows.extend(status.stores.iter().map(store_row));
+    table(&rows)
+}
+
+/// Formats a number of bytes with a binary unit.
+pub(super) fn format_size(bytes: u64) -> String {
+    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+    let mut value = bytes as f64;
+    let mut unit = UNITS[0];
+    for next in &UNITS[1..] {
+        if value < 1024.0 {
+            break;
+        }
+        value /= 1024.0;
+        unit = next;
+    }
+    if unit == UNITS[0] { format!("{bytes} B") } else { format!("{value:.1} {unit}") }
+}
+
+fn to_strings(cells: &[&str]) -> Vec<String> {
+    cells.iter().map(|cell| (*cell).to_owned()).collect()
+}
+
+fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>) {
+    if body.is_empty() {
+        return;
+    }
+    lines.push(String::new());
+    if !title.is_empty() {
+        lines.push(title.to_owned());
+    }
+    lines.extend(body);
+}
+
+fn is_member(node: &ClusterNode) -> bool {
+    node.state != ClusterNodeState::Removed
+}
+
+fn format_node_ids(nodes: &[u64]) -> String {
+    let texts: Vec<_> = nodes.iter().map(u64::to_string).collect();
+    if texts.is_empty() { "-".to_owned() } else { texts.join(", ") }
+}
+
+fn format_optional<T: ToString>(value: Option<T>) -> String {
+    value.map_or_else(|| UNKNOWN.to_owned(), |value| value.to_string())
+}
+
+fn problem_suffix(problem: &str) -> String {
+    if problem.is_empty() { String::new() } else { format!(": {problem}") }
+}
+
+fn format_progress(done: u64, all: u64) -> String {
+    match (done.min(all) * 100).checked_div(all) {
+        Some(percent) => format!("{percent} % of {}", format_size(all)),
+        None => "not begun".to_owned(),
+    }
+}
+
+fn header_lines(status: &ClusterStatus) -> Vec<String> {
+    let group = &status.domain_group;
+    let this = status.nodes.iter().find(|node| node.id == status.this_node);
+    let host = this.map_or("", |node| &node.host);
+    let leader = match group.leader {
+        Some(node) => format!("led by node {node}"),
+        None => "without a leader".to_owned(),
+    };
+    let majority = if group.quorum { "a majority answers" } else { "NO MAJORITY ANSWERS" };
+    let mut lines = vec![
+        format!("Cluster {}, seen from node {} ({host})", status.name, status.this_node),
+        format!(
+            "Directory: {leader}, voters {}, without vote {}, {majority}, level {}",
+            format_node_ids(&group.voters),
+            format_node_ids(&group.learners),
+            group.level
+        ),
+        if status.settings_writable {
+            "Settings: can be changed".to_owned()
+        } else {
+            format!("Settings: READ-ONLY: {}", status.read_only_reason)
+        },
+    ];
+    let authority = &status.authority;
+    if !authority.fingerprint.is_empty() {
+        lines.push(format!(
+            "Authority: SHA-256 {}, {} days left",
+            authority.fingerprint,
+            format_optional(authority.days)
+        ));
+    }
+    if !authority.next_fingerprint.is_empty() {
+        lines.push(format!(
+            "           is being replaced by {}; still without its certificate: {}",
+            authority.next_fingerprint,
+            format_node_ids(&authority.waiting_for)
+        ));
+    }
+    lines
+}
+
+fn node_rows(status: &ClusterStatus) -> Vec<Vec<String>> {
+    let heading = [
+        "NODE",
+        "HOST",
+        "SITE",
+        "STATE",
+        "VERSION",
+        "LEVEL",
+        "CERTIFICATE",
+        "CLOCK",
+        "DISK FREE",
+        "UP",
+        "LAG",
+        "LEADS",
+        "HOLDS",
+    ];
+    let mut rows = vec![to_strings(&heading)];
+    rows.extend(status.nodes.iter().map(node_row));
+    rows
+}
+
+fn node_row(node: &ClusterNode) -> Vec<String> {
+    if !is_member(node) {
+        let mut row = vec![node.id.to_string(), node.host.clone(), node.site.clone()];
+        row.push("removed".to_owned());
+        return row;
+    }
+    let state = match (node.state, node.reachable) {
+        (_, false) => "NOT REACHED",
+        (ClusterNodeState::Draining, true) => "draining",
+        _ => "active",
+    };
+    let disk = match (node.disk_free, node.disk_total) {
+        (Some(free), Some(total)) => format!("{} of {}", format_size(free), format_size(total)),
+        (Some(free), None) => format_size(free),
+        _ => UNKNOWN.to_owned(),
+    };
+    let unit = |value: Option<String>, unit: &str| {
+        value.map_or_else(|| UNKNOWN.to_owned(), |value| format!("{value} {unit}"))
+    };
+    vec![
+        node.id.to_string(),
+        node.host.clone(),
+        node.site.clone(),
+        state.to_owned(),
+        node.version.clone(),
+        node.level.to_string(),
+        unit(node.certificate_days.map(|days| days.to_string()), "days"),
+        unit(node.clock_difference_ms.map(|difference| format!("{difference:+}")), "ms"),
+        disk,
+        node.uptime.map_or_else(|| UNKNOWN.to_owned(), format_uptime),
+        match node.domain_last_change {
+            Some(at) => {
+                format!("{}, has all until {}", format_optional(node.domain_lag), format_utc(at))
+            }
+            None => format_optional(node.domain_lag),
+        },
+        format_node_ids(&node.stores_led),
+        format_node_ids(&node.stores_held),
+    ]
+}
+
+fn format_uptime(seconds: u64) -> String {
+    match seconds {
+        0..60 => format!("{seconds} s"),
+        60..3_600 => format!("{} min", seconds / 60),
+        3_600..SECONDS_PER_DAY => format!("{} h", seconds / 3_600),
+        _ => format!("{} d", seconds / SECONDS_PER_DAY),
+    }
+}
+
+fn store_row(store: &ClusterStore) -> Vec<String> {
+    let replicas: Vec<_> = store.replicas.iter().map(|one| replica(one, store.leader)).collect();
+    let majority = if store.quorum { "yes" } else { "NO" };
+    vec![
+        store.id.to_string(),
+        store.home.to_string(),
+        format_optional(store.leader),
+        format!("{} ({} wanted)", replicas.join(", "), store.wanted),
+        store.mailboxes.to_string(),
+        format_size(store.bytes),
+        majority.to_owned(),
+    ]
+}
+
+fn replica(replica: &ClusterReplica, leader: Option<u64>) -> String {
+    let mut notes = Vec::new();
+    if !replica.reachable && leader != Some(replica.node) {
+        notes.push("not reached".to_owned());
+    }
+    if !replica.voter {
+        notes.push("no vote".to_owned());
+    }
+    if let Some(progress) = replica.progress {
+        notes.push(format!("{progress:.0} %"));
+    }
+    if let Some(lag) = replica.lag.filter(|lag| *lag > 0) {
+        notes.push(format!("{lag} behind"));
+    }
+    if let Some(at) = replica.last_change {
+        notes.push(format!("has all until {}", format_utc(at)));
+    }
+    if let Some(bodies) = replica.missing_bodies.filter(|bodies| *bodies > 0) {
+        notes.push(format!("{bodies} bodies missing"));
+    }
+    match notes.as_slice() {
+        [] => replica.node.to_string(),
+        notes => format!("{} [{}]", replica.node, notes.join(", ")),
+    }
+}
+
+fn connectivity_rows(status: &ClusterStatus) -> Vec<Vec<String>> {
+    let members: Vec<u64> =
+        status.nodes.iter().filter(|node| is_member(node)).map(|node| node.id).collect();
+    let mut rows = vec![
+        std::iter::once(String::new())
+            .chain(members.iter().map(u64::to_string))
+            .collect::<Vec<_>>(),
+    ];
+    for from in &members {
+        let cells = members.iter().map(|to| link(status, *from, *to));
+        rows.push(std::iter::once(from.to_string()).chain(cells).collect());
+    }
+    rows
+}
+
+fn link(status: &ClusterStatus, from: u64, to: u64) -> String {
+    if from == to {
+        return "-".to_owned();
+    }
+    match status.matrix.iter().find(|link| link.from == from && link.to == to) {
+        None => UNKNOWN.to_owned(),
+        Some(link) if !link.reachable => "CUT".to_owned(),
+        Some(link) => match link.round_trip_us {
+            None => "yes".to_owned(),
+            Some(us) => {
+                let ms = Duration::from_micros(us).as_secs_f64() * 1000.0;
+                if ms < 10.0 { format!("{ms:.1} ms") } else { format!("{ms:.0} ms") }
+            }
+        },
+    }
+}
+
+fn failure_impact_lines(status: &ClusterStatus) -> Vec<String> {
+    let affected =
+        status.nodes.iter().filter(|node| is_member(node) && !node.what_if_lost.is_empty());
+    let lost = affected.map(|node| format!("  {} ({}): {}", node.id, node.host, node.what_if_lost));
+    let with_problems =
+        status.nodes.iter().filter(|node| is_member(node) && !node.problem.is_empty());
+    lost.chain(with_problems.map(|node| format!("  ! node {}: {}", node.id, node.problem)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;

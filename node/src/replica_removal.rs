@@ -1,0 +1,358 @@
+//! Removes or resets a local replica safely. For a removal, the directory is renamed before the
+//! group is dropped from the Raft log, so after a crash either nothing has changed or the new name
+//! shows that the removal must be finished. A pending reset is recorded by a marker file in the
+//! directory.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context, Result};
+use posthouse_cluster::{GroupId, MachineError, Node, OpenError};
+use posthouse_datadir::DataDirectory;
+use posthouse_directory::{StoreId, StoreInfo};
+
+use crate::start::open_store;
+
+/// Removes this node's replica of a store and frees its disk space.
+pub(crate) async fn remove_replica(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
+    node.stop_group(GroupId(store)).await?;
+    finish_removal(node, layout, store).await?;
+    let (data, from, to) = (layout.data.clone(), layout.store(store), layout.removed_store(store));
+    run_blocking(node, move || {
+        ignore_not_found(fs::rename(from, to))?;
+        sync_directory(&data)
+    })
+    .await?;
+    purge(node, layout, store).await
+}
+
+/// Stops a store that the directory does not list, but keeps its files. After a recovery with an
+/// older directory, they may be the last copy of a user's mail.
+pub(crate) async fn preserve_orphaned_store(
+    node: &Node,
+    layout: &DataDirectory,
+    store: u64,
+) -> Result<()> {
+    checkpoint_store(node, layout, store).await?;
+    node.stop_group(GroupId(store)).await?;
+    let (data, from, to) = (layout.data.clone(), layout.store(store), layout.orphaned_store(store));
+    run_blocking(node, move || {
+        ignore_not_found(fs::rename(from, to))?;
+        sync_directory(&data)
+    })
+    .await?;
+    Ok(node.forget_group(GroupId(store)).await?)
+}
+
+/// Durably writes the changes that exist only in the Raft log to the store's files, before the
+/// group is dropped from the log.
+async fn checkpoint_store(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
+    let id = GroupId(store);
+    // After a restart, the store has not been opened yet.
+    if node.group(id).is_none() && node.stored_groups().contains(&id) {
+        let info = StoreInfo { id: StoreId(store), ..StoreInfo::default() };
+        if let Err(error) = open_store(node, layout, &info, &[]).await {
+            use OpenError::{Damaged, Machine, StateBehindLog};
+            match error.downcast_ref() {
+                // These errors are permanent, so a retry would not help.
+                Some(
+                    Damaged(_)
+                    | StateBehindLog(_)
+                    | Machine(MachineError::Corrupt(_) | MachineError::Damaged(_)),
+                ) => {
+                    tracing::warn!(target: "warning", store, "kept without its last changes: {error:#}");
+                }
+                _ => return Err(error),
+            }
+        }
+    }
+    match node.group(id) {
+        Some(group) => group.checkpoint().await.context("its last changes cannot be written"),
+        None => Ok(()),
+    }
+}
+
+/// Finishes a [`remove_replica`] that a crash interrupted. Does nothing if no removal is pending.
+pub(crate) async fn finish_removal(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
+    let folder = layout.removed_store(store);
+    match run_blocking(node, move || folder.try_exists()).await? {
+        true => purge(node, layout, store).await,
+        false => Ok(()),
+    }
+}
+
+/// The marker file that declares the state in its directory invalid.
+const RESET_MARKER: &str = "begin-anew";
+/// The subdirectory that keeps the invalid state for a while, because it may be the only copy until
+/// the new one has arrived.
+const PRE_RESET_DIR: &str = "before";
+/// The marker file that declares the database in its directory corrupt. The database is then kept
+/// in `CORRUPT_DIR` for a while.
+const CORRUPT_MARKER: &str = "is-damaged";
+const CORRUPT_DIR: &str = "damaged";
+const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// Marks the state of the group in `folder` to be discarded before the group next starts on this
+/// node. Message bodies are kept, because other replicas may need them.
+pub(crate) async fn mark_for_reset(node: &Node, folder: PathBuf) -> Result<()> {
+    write_marker(node, folder, RESET_MARKER).await
+}
+
+/// Marks the database of the group in `folder` to be replaced before the group next starts on this
+/// node. The group's Raft log is kept, including this node's votes and acknowledged entries.
+pub(crate) async fn mark_corrupt(node: &Node, folder: PathBuf) -> Result<()> {
+    write_marker(node, folder, CORRUPT_MARKER).await
+}
+
+async fn write_marker(node: &Node, folder: PathBuf, name: &'static str) -> Result<()> {
+    let write = move || {
+        fs::File::create(folder.join(name))?.sync_all()?;
+        sync_directory(&folder)
+    };
+    run_blocking(node, write).await
+}
+
+/// Returns whether [`mark_for_reset`] has marked the state in `folder`.
+pub(crate) fn is_marked_for_reset(folder: &Path) -> bool {
+    folder.join(RESET_MARKER).exists()
+}
+
+/// Quarantines state that [`mark_for_reset`] or [`mark_corrupt`] has marked, so that the group
+/// fetches a new copy. Also deletes quarantined state that is older than `QUARANTINE_RETENTION`.
+pub(crate) async fn reset_if_marked(node: &Node, group: GroupId, folder: PathBuf) -> Result<()> {
+    let directory = folder.clone();
+    let read_markers = move || {
+        for quarantined in [PRE_RESET_DIR, CORRUPT_DIR].map(|name| directory.join(name)) {
+            let since = fs::metadata(&quarantined).and_then(|known| known.modified()).ok();
+            if since
+                .and_then(|since| since.elapsed().ok())
+                .is_some_and(|age| age > QUARANTINE_RETENTION)
+            {
+                fs::remove_dir_all(quarantined)?;
+            }
+        }
+        Ok((is_marked_for_reset(&directory), directory.join(CORRUPT_MARKER).exists()))
+    };
+    let (needs_reset, damaged) = run_blocking(node, read_markers).await?;
+    if needs_reset {
+        node.stop_group(group).await?;
+        let files = folder.clone();
+        run_blocking(node, move || sync_files(&files)).await?;
+        node.forget_group(group).await?;
+        let folder = folder.clone();
+        run_blocking(node, move || quarantine_files(&folder, RESET_MARKER, PRE_RESET_DIR)).await?;
+    }
+    if damaged && !needs_reset {
+        node.stop_group(group).await?;
+        run_blocking(node, move || quarantine_files(&folder, CORRUPT_MARKER, CORRUPT_DIR)).await?;
+    }
+    Ok(())
+}
+
+/// Moves the files in `folder` to a subdirectory, and then removes the marker file.
+fn quarantine_files(folder: &Path, marker: &str, subdirectory: &str) -> io::Result<()> {
+    let quarantine = folder.join(subdirectory);
+    fs::create_dir_all(&quarantine)?;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let destination = quarantine.join(entry.file_name());
+        if entry.file_type()?.is_file() && entry.file_name() != marker {
+            match destination.exists() && subdirectory == PRE_RESET_DIR {
+                // The earlier copy is kept because it was complete.
+                true => fs::remove_file(entry.path())?,
+                false => fs::rename(entry.path(), destination)?,
+            }
+        }
+    }
+    sync_directory(&quarantine)?;
+    sync_directory(folder)?;
+    fs::remove_file(folder.join(marker))?;
+    sync_directory(folder)
+}
+
+async fn purge(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
+    node.forget_group(GroupId(store)).await?;
+    let (data, folder) = (layout.data.clone(), layout.removed_store(store));
+    run_blocking(node, move || {
+        ignore_not_found(fs::remove_dir_all(folder))?;
+        // The directory must not reappear after a crash, because that would remove a later replica
+        // of the store.
+        sync_directory(&data)
+    })
+    .await
+}
+
+async fn run_blocking<T: Send + 'static>(
+    node: &Node,
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T> {
+    let done = node.environment().blocking(work).await.map_err(anyhow::Error::msg)?;
+    done.context("files of a replica that was given up")
+}
+
+fn ignore_not_found(outcome: io::Result<()>) -> io::Result<()> {
+    outcome.or_else(|error| match error.kind() {
+        io::ErrorKind::NotFound => Ok(()),
+        _ => Err(error),
+    })
+}
+
+/// Syncs the files in a directory, but not those in its subdirectories.
+fn sync_files(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            // A database may delete one of its files when it is closed.
+            ignore_not_found(fs::File::open(entry.path()).and_then(|file| file.sync_all()))?;
+        }
+    }
+    Ok(())
+}
+
+fn sync_directory(folder: &Path) -> io::Result<()> {
+    fs::File::open(folder)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_cluster::{Environment, NodeId, NodeOptions};
+    use posthouse_store::{MailboxId, Quota, Request, Response};
+
+    use super::*;
+
+    /// The last step of the removal that was completed before the crash.
+    #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+    enum CrashPoint {
+        Nothing,
+        Renamed,
+        Forgotten,
+        HalfRemoved,
+        All,
+    }
+
+    async fn node(layout: &DataDirectory) -> Node {
+        let options = NodeOptions::standalone(NodeId(1), layout.log());
+        Node::open(Environment::real(), options).await.unwrap()
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn replica_reopens_after_interrupted_removal() {
+        let (id, home) = (StoreId(7), 1);
+        let info = StoreInfo { id, home, replicas: vec![home], ..StoreInfo::default() };
+        for done in [
+            CrashPoint::Nothing,
+            CrashPoint::Renamed,
+            CrashPoint::Forgotten,
+            CrashPoint::HalfRemoved,
+            CrashPoint::All,
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let layout = DataDirectory::create(folder.path()).unwrap();
+            let first = node(&layout).await;
+            let store = open_store(&first, &layout, &info, &[]).await.unwrap();
+            let mailbox = MailboxId(uuid::Uuid::from_u128(5));
+            let quota = Quota::default();
+            store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+            // The checkpoint purges the log, so a log that still knows the group is inconsistent
+            // with an empty directory.
+            store.group().checkpoint().await.unwrap();
+            drop(store);
+            let (from, to) = (layout.store(id.0), layout.removed_store(id.0));
+            match done {
+                CrashPoint::Nothing => {}
+                CrashPoint::All => remove_replica(&first, &layout, id.0).await.unwrap(),
+                _ => {
+                    first.stop_group(GroupId(id.0)).await.unwrap();
+                    fs::rename(&from, &to).unwrap();
+                    if done != CrashPoint::Renamed {
+                        first.forget_group(GroupId(id.0)).await.unwrap();
+                    }
+                    if done == CrashPoint::HalfRemoved {
+                        fs::remove_file(to.join("store.db")).unwrap();
+                    }
+                }
+            }
+            first.shutdown().await.unwrap();
+            drop(first);
+            let second = node(&layout).await;
+            assert_eq!(
+                second.stored_groups().contains(&GroupId(id.0)),
+                done <= CrashPoint::Renamed,
+                "{done:?}"
+            );
+            let store = open_store(&second, &layout, &info, &[]).await;
+            let store = store.unwrap_or_else(|error| panic!("{done:?}: {error:#}"));
+            let folders = store.request(Request::Folders { mailbox }).await.unwrap();
+            let exists = matches!(folders, Response::Folders(_));
+            assert_eq!(exists, done == CrashPoint::Nothing, "{done:?}: {folders:?}");
+            assert!(!to.exists(), "{done:?}");
+            second.shutdown().await.unwrap();
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn reset_replica_keeps_message_bodies() {
+        let (id, home) = (StoreId(7), 1);
+        let info = StoreInfo { id, home, replicas: vec![home], ..StoreInfo::default() };
+        let folder = tempfile::tempdir().unwrap();
+        let layout = DataDirectory::create(folder.path()).unwrap();
+        let node = node(&layout).await;
+        let store = open_store(&node, &layout, &info, &[]).await.unwrap();
+        let mailbox = MailboxId(uuid::Uuid::from_u128(5));
+        let quota = Quota::default();
+        store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        store.group().checkpoint().await.unwrap();
+        drop(store);
+        let (own, kept) = (layout.store(id.0), layout.store(id.0).join("bodies/kept"));
+        fs::write(&kept, b"x").unwrap();
+        mark_for_reset(&node, own.clone()).await.unwrap();
+        let store = open_store(&node, &layout, &info, &[]).await.unwrap();
+        let folders = store.request(Request::Folders { mailbox }).await.unwrap();
+        assert!(!matches!(folders, Response::Folders(_)), "{folders:?}");
+        assert!(kept.exists() && !is_marked_for_reset(&own));
+        assert!(own.join(PRE_RESET_DIR).join("store.db").exists(), "until the new copy is whole");
+        node.shutdown().await.unwrap();
+    }
+
+    /// Copies a directory recursively in its current state.
+    fn copy_tree(from: &Path, to: &Path) {
+        fs::create_dir_all(to).unwrap();
+        for entry in fs::read_dir(from).unwrap() {
+            let entry = entry.unwrap();
+            let to = to.join(entry.file_name());
+            match entry.file_type().unwrap().is_dir() {
+                true => copy_tree(&entry.path(), &to),
+                false => drop(fs::copy(entry.path(), to).unwrap()),
+            }
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn orphaned_store_keeps_logged_changes_after_power_loss() {
+        let (id, home) = (StoreId(7), 1);
+        let info = StoreInfo { id, home, replicas: vec![home], ..StoreInfo::default() };
+        let (before, after) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let [before, after] = [&before, &after].map(|at| DataDirectory::create(at.path()).unwrap());
+        let first = node(&before).await;
+        let store = open_store(&first, &before, &info, &[]).await.unwrap();
+        store.group().checkpoint().await.unwrap();
+        // A power failure loses all database changes since the last checkpoint.
+        copy_tree(&before.store(id.0), &after.store(id.0));
+        let mailbox = MailboxId(uuid::Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0));
+        let quota = Quota::default();
+        store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        copy_tree(&before.log(), &after.log());
+        drop(store);
+        first.shutdown().await.unwrap();
+
+        let second = node(&after).await;
+        preserve_orphaned_store(&second, &after, id.0).await.unwrap();
+        assert!(!second.stored_groups().contains(&GroupId(id.0)));
+        second.shutdown().await.unwrap();
+        let kept = fs::read(after.orphaned_store(id.0).join("store.db")).unwrap();
+        assert!(kept.windows(16).any(|bytes| bytes == mailbox.0.as_bytes()));
+    }
+}

@@ -1,0 +1,64 @@
+//! Responds to tls-alpn-01 challenges. The CA may connect to any node, so every node holds the
+//! responses.
+
+use std::{sync::Arc, time::Duration};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_auth::ServerTls;
+use posthouse_http::{ACME_STATE_SECRET, AcmeState};
+use posthouse_provisioning::NodeState;
+use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use tokio_util::sync::CancellationToken;
+
+/// The interval at which the directory is checked for new challenges.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Keeps this node's challenge responses in sync with the directory until `stop` is cancelled.
+pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls, stop: CancellationToken) {
+    let mut seen: Option<Arc<Vec<u8>>> = None;
+    let mut installed = Vec::new();
+    while !stop.is_cancelled() {
+        let sealed = parts.directory.secret(ACME_STATE_SECRET);
+        if sealed != seen {
+            seen = sealed;
+            let orders = parts.auth.secret(ACME_STATE_SECRET);
+            let orders = orders.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
+            if orders.challenges != installed {
+                if let Err(error) = install_challenges(&tls, &orders.challenges) {
+                    tracing::error!(target: "error", "an authority gets no answer: {error:#}");
+                }
+                installed = orders.challenges;
+            }
+        }
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = parts.env.clock.sleep(POLL_INTERVAL) => {}
+        }
+    }
+}
+
+fn install_challenges(tls: &ServerTls, challenges: &[(String, String)]) -> Result<()> {
+    let certificates = challenges.iter().map(|(name, hash)| challenge_certificate(name, hash));
+    Ok(tls.set_acme_challenges(certificates.collect::<Result<_>>()?)?)
+}
+
+/// Creates the self-signed certificate for `name` that contains the key authorization digest
+/// (RFC 8737 §3).
+fn challenge_certificate(name: &str, hash: &str) -> Result<(String, Vec<u8>, Vec<u8>)> {
+    let hash = from_hex(hash).context("the hash is damaged")?;
+    ensure!(hash.len() == 32, "the hash is not one of SHA-256");
+    let mut params = CertificateParams::new(vec![name.to_owned()])?;
+    params.custom_extensions = vec![CustomExtension::new_acme_identifier(&hash)];
+    let key = KeyPair::generate()?;
+    let certificate = params.self_signed(&key)?;
+    Ok((name.to_owned(), certificate.der().to_vec(), key.serialize_der()))
+}
+
+pub(super) fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let pairs = text.as_bytes().chunks(2);
+    pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()).collect()
+}

@@ -1,0 +1,197 @@
+//! Reconciles this node's peers, trusted CAs and store replicas with the directory.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use posthouse_cluster::GroupId;
+use posthouse_directory::{DirectoryUpdate, StoreInfo, key};
+use tokio::sync::broadcast::error::RecvError;
+
+use super::{Cluster, run_blocking};
+use crate::{corruption, replica_removal, start::open_store};
+
+/// The interval between reconciliations when the directory reports no change.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until the future is dropped.
+pub(super) async fn run(cluster: Arc<Cluster>) {
+    let mut updates = cluster.parts.directory.updates();
+    let clock = cluster.parts.env.clock.clone();
+    let mut loaded = false;
+    loop {
+        if !loaded {
+            let this = cluster.clone();
+            loaded = run_blocking(move || this.load_local_state()).await.is_ok();
+        }
+        let this = cluster.clone();
+        let synced = run_blocking(move || {
+            this.update_peers();
+            this.sync_ca()
+        });
+        if let Err(error) = synced.await {
+            tracing::error!(target: "error", "certificates between nodes: {error:#}");
+        }
+        cluster.sync_replicas().await;
+        let rate = cluster.parts.directory.integer(key::CLUSTER_RESEED_RATE);
+        cluster.node.set_copy_rate(if rate == 0 { u64::MAX } else { rate });
+        let tick = clock.sleep(POLL_INTERVAL);
+        tokio::pin!(tick);
+        loop {
+            tokio::select! {
+                () = &mut tick => break,
+                update = updates.recv() => match update {
+                    Ok(DirectoryUpdate::Configuration) | Err(RecvError::Lagged(_)) => break,
+                    Ok(_) => {}
+                    Err(RecvError::Closed) => return,
+                },
+            }
+        }
+    }
+}
+
+impl Cluster {
+    /// Opens the replicas that are assigned to this node, and removes those whose group has dropped
+    /// this node. Until then an unassigned replica keeps running, even after a restart, because its
+    /// vote may be needed for its own removal.
+    async fn sync_replicas(self: &Arc<Self>) {
+        self.finish_pending_removals().await;
+        self.remove_unassigned_replicas().await;
+        self.close_invalid_replicas().await;
+        let logged = self.node.stored_groups();
+        for info in self.parts.directory.stores() {
+            let id = GroupId(info.id.0);
+            let wanted = info.replicas.contains(&self.parts.node) || logged.contains(&id);
+            if wanted && self.parts.stores.store(id).is_none() && !self.reseeding.contains(id) {
+                self.open_replica(&info).await;
+            }
+        }
+    }
+
+    async fn remove_unassigned_replicas(&self) {
+        let open = self.parts.stores.local().into_iter().map(|store| store.id());
+        let here: BTreeSet<_> = open.chain(self.node.stored_groups()).collect();
+        let removable = || {
+            let stores = self.parts.directory.stores();
+            let wanted = |id: u64| {
+                stores.iter().any(|s| s.id.0 == id && s.replicas.contains(&self.parts.node))
+            };
+            let stores = &stores;
+            let gone = here.iter().copied().filter(|id| {
+                *id != GroupId::DOMAIN && !wanted(id.0) && self.is_removed_from_group(*id, stores)
+            });
+            gone.collect::<Vec<_>>()
+        };
+        if removable().is_empty() {
+            return;
+        }
+        // After a restart, the local directory may lag and not know a store yet.
+        if self.parts.directory.group().read_barrier().await.is_err() {
+            return;
+        }
+        for id in removable() {
+            self.remove_replica(id).await;
+        }
+    }
+
+    /// Closes replicas that have diverged from their group, or that are corrupt and can be spared.
+    /// They are reopened without their old state.
+    async fn close_invalid_replicas(&self) {
+        for store in self.parts.stores.local() {
+            let (id, folder) = (store.id(), self.layout.store(store.id().0));
+            let marked = if store.group().has_diverged() {
+                replica_removal::mark_for_reset(&self.node, folder).await
+            } else if store.damage().is_some() && self.can_spare_replica(id) {
+                replica_removal::mark_corrupt(&self.node, folder).await
+            } else {
+                continue;
+            };
+            match marked {
+                Ok(()) => drop(self.parts.stores.remove(id)),
+                Err(error) => {
+                    tracing::error!(target: "error", store = id.0, "a replica cannot begin anew: {error:#}");
+                }
+            }
+        }
+    }
+
+    async fn open_replica(self: &Arc<Self>, info: &StoreInfo) {
+        let error = match open_store(&self.node, &self.layout, info, &[]).await {
+            Ok(store) => {
+                tracing::info!(target: "operation", store = info.id.0, "this node has a replica of the store now");
+                return self.parts.stores.add(store);
+            }
+            Err(error) => error,
+        };
+        match corruption::quarantine_store(&self.node, &self.layout, info, error).await {
+            Ok(why) => self.start_reseed(GroupId(info.id.0), why),
+            Err(error) => {
+                tracing::error!(target: "error", store = info.id.0, "a replica cannot be opened: {error:#}");
+            }
+        }
+    }
+
+    async fn finish_pending_removals(&self) {
+        let layout = self.layout.clone();
+        let left = run_blocking(move || Ok(layout.removed_stores()?)).await.unwrap_or_default();
+        for store in left {
+            if let Err(error) =
+                replica_removal::finish_removal(&self.node, &self.layout, store).await
+            {
+                tracing::error!(target: "error", store, "what is left of a replica cannot be removed: {error:#}");
+            }
+        }
+    }
+
+    /// Returns whether the group of a store has dropped this node: either its leader reports so, or
+    /// the directory no longer lists the store.
+    fn is_removed_from_group(&self, store: GroupId, stores: &[StoreInfo]) -> bool {
+        let Some(info) = stores.iter().find(|info| info.id.0 == store.0) else {
+            // An empty store list means that the directory has not been replicated to this node
+            // yet.
+            return !stores.is_empty();
+        };
+        info.replicas.iter().any(|node| {
+            let status = self.peer_status(*node);
+            let group = status.and_then(|s| s.groups.into_iter().find(|group| group.id == store));
+            group.is_some_and(|group| {
+                let listed = group.members.iter().any(|member| member.node.0 == self.parts.node);
+                !group.members.is_empty() && group.quorum && !listed
+            })
+        })
+    }
+
+    /// Preserves the files of a store that the directory does not list.
+    async fn preserve_orphaned_store(&self, store: GroupId) {
+        let folder = self.layout.orphaned_store(store.0);
+        match replica_removal::preserve_orphaned_store(&self.node, &self.layout, store.0).await {
+            Ok(()) => {
+                tracing::warn!(target: "warning", store = store.0, folder = %folder.display(), "the directory does not know this store: its files are kept there");
+            }
+            Err(error) => {
+                tracing::error!(target: "error", store = store.0, "a store that the directory does not know cannot be set aside: {error:#}");
+            }
+        }
+    }
+
+    /// Removes this node's replica of a store and frees its disk space. A store that is unknown to
+    /// the directory and not empty is preserved instead.
+    async fn remove_replica(&self, store: GroupId) {
+        let listed = self.parts.directory.stores().iter().any(|info| info.id.0 == store.0);
+        let removed = self.parts.stores.remove(store);
+        let empty = match &removed {
+            Some(store) => store.totals().await.is_ok_and(|has| has.mailboxes + has.spooled == 0),
+            None => false,
+        };
+        drop(removed);
+        if !listed && !empty {
+            return self.preserve_orphaned_store(store).await;
+        }
+        match replica_removal::remove_replica(&self.node, &self.layout, store.0).await {
+            Ok(()) => {
+                tracing::info!(target: "operation", store = store.0, "this node has no replica of the store any more");
+            }
+            Err(error) => {
+                tracing::error!(target: "error", store = store.0, "a replica cannot be given up: {error:#}");
+            }
+        }
+    }
+}

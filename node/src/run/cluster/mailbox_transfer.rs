@@ -1,0 +1,202 @@
+//! Transfers the mailbox of a user who is being removed to another user, and then deletes the
+//! account. Retained mailboxes are transferred in the same way.
+//!
+//! If the two mailboxes are in different stores, an ordinary mailbox move first brings the source
+//! mailbox to the target's store. Within one store, the contents are transferred in batches. Both
+//! phases can be interrupted at any point and resumed by any node, because the remaining work is
+//! whatever the source mailbox still contains.
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_cluster::GroupId;
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, DirectoryUpdate, DocumentSpace,
+    MailboxMove, MailboxTransfer, MoveState, RetainedMailbox, Share, StoreId,
+};
+use posthouse_retention::retained::check_not_held;
+use posthouse_store::{MailboxId, Refusal, Request, Response};
+use tokio::sync::broadcast::error::RecvError;
+
+use super::Cluster;
+
+/// The interval at which stalled transfers are retried.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The delay before a failed mailbox move is queued again.
+const MOVE_RETRY_DELAY_MS: u64 = 60_000;
+
+fn actor() -> Actor {
+    Actor::System("removal of a user".into())
+}
+
+/// Runs until the future is dropped. Only the leader of the domain group performs transfers.
+pub(super) async fn run(cluster: Arc<Cluster>) {
+    let directory = &cluster.parts.directory;
+    let mut updates = directory.updates();
+    loop {
+        if cluster.is_controller() {
+            for (account, transfer) in directory.mailbox_transfers() {
+                cluster.advance_transfer(account, transfer).await;
+            }
+        }
+        tokio::select! {
+            () = cluster.parts.env.clock.sleep(POLL_INTERVAL) => {}
+            () = wait_for_change(&mut updates) => {}
+        }
+    }
+}
+
+/// Waits until a transfer or a mailbox move changes.
+async fn wait_for_change(updates: &mut tokio::sync::broadcast::Receiver<DirectoryUpdate>) {
+    loop {
+        match updates.recv().await {
+            Ok(
+                DirectoryUpdate::Document(DocumentSpace::MailboxTransfer) | DirectoryUpdate::Moves,
+            )
+            | Err(RecvError::Lagged(_)) => {
+                return;
+            }
+            Ok(_) => {}
+            Err(RecvError::Closed) => std::future::pending().await,
+        }
+    }
+}
+
+impl Cluster {
+    async fn advance_transfer(&self, id: AccountId, transfer: MailboxTransfer) {
+        let account = self.parts.directory.account(id);
+        let retained =
+            || self.parts.directory.retained_mailbox(id).map(|retained| retained.label(id));
+        let Some(name) = account.as_ref().map(|one| one.name.clone()).or_else(retained) else {
+            // The mailbox was erased just as the transfer was recorded. If this cleanup fails, the
+            // next pass retries it.
+            let key = id.0.as_bytes().to_vec();
+            let gone =
+                Change::PutDocument { space: DocumentSpace::MailboxTransfer, key, value: None };
+            let _ = self.parts.directory.change(actor(), gone).await;
+            return;
+        };
+        let problem = match self.transfer_mailbox(id, &name, &transfer).await {
+            Ok(()) => String::new(),
+            Err(problem) => problem,
+        };
+        if problem == transfer.problem
+            || self.parts.directory.mailbox_transfer(id) != Some(transfer.clone())
+        {
+            return;
+        }
+        if !problem.is_empty() {
+            tracing::warn!(target: "warning", user = name, "the mailbox of a removed user is not handed over: {problem}");
+        }
+        let updated = MailboxTransfer { problem, ..transfer };
+        // The precondition prevents recording the problem for an account that has been deleted.
+        let unchanged =
+            account.map(|account| Change::IfUnchanged { account: id, changed: account.changed });
+        let change = Change::All(unchanged.into_iter().chain([updated.set(id)]).collect());
+        if let Err(error) = self.parts.directory.change(actor(), change).await {
+            tracing::debug!(target: "debug", %error, "the problem of a removal is not kept");
+        }
+    }
+
+    /// Advances the transfer as far as currently possible. The error describes what blocks it.
+    async fn transfer_mailbox(
+        &self,
+        account: AccountId,
+        name: &str,
+        transfer: &MailboxTransfer,
+    ) -> Result<(), String> {
+        let directory = &self.parts.directory;
+        let Some(home) = directory.account(transfer.to).and_then(|to| directory.store_of(to.id))
+        else {
+            return Err("the user who was to get the mailbox is gone; remove this one again and name somebody else".into());
+        };
+        if directory.store_of(account) != Some(home) {
+            return self.move_to_target_store(account, transfer.to, home).await;
+        }
+        let (mailbox, to) = (MailboxId(account.0), MailboxId(transfer.to.0));
+        // An administrator may choose a different target in the meantime.
+        while directory.mailbox_transfer(account).as_ref() == Some(transfer) {
+            check_not_held(directory, account, name).map_err(|error| error.to_string())?;
+            let request = Request::TransferMailbox { mailbox, to, under: transfer.folder.clone() };
+            match self.parts.stores.request_in(GroupId(home.0), request).await {
+                Ok(Response::More(true)) => {}
+                Ok(Response::More(false)) => {
+                    self.transfer_shares(account, transfer.to).await?;
+                    return self.remove_account(account).await;
+                }
+                // The response to the last batch was lost.
+                Ok(Response::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
+                    self.transfer_shares(account, transfer.to).await?;
+                    return self.remove_account(account).await;
+                }
+                // One of the two mailboxes is moving to another store.
+                Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
+                Ok(Response::Refused(refusal)) => return Err(refusal.to_string()),
+                Ok(_) => return Err("the store gave a wrong answer".into()),
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Recreates the calendar shares of the removed user on the corresponding calendars of the
+    /// transfer target.
+    async fn transfer_shares(&self, from: AccountId, target: AccountId) -> Result<(), String> {
+        let shares = self.parts.directory.shares_of(from);
+        if shares.is_empty() {
+            return Ok(());
+        }
+        let request = Request::ObjectFolders { mailbox: MailboxId(target.0), viewer: None };
+        let folders = match self.parts.stores.request(request).await {
+            Ok(Response::ObjectFolders(folders)) => folders,
+            Ok(other) => {
+                return Err(format!("the calendars of the heir cannot be read: {other:?}"));
+            }
+            Err(error) => return Err(error.to_string()),
+        };
+        for share in shares.into_iter().filter(|share| share.grantee != target) {
+            let named = posthouse_store::transferred_slug(share.folder);
+            let Some(folder) = folders.iter().find(|folder| folder.slug == named) else { continue };
+            let change = Share::set(target, folder.id.0, share.grantee, Some(share.access));
+            let changed = self.parts.directory.change(actor(), change).await;
+            changed.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+
+    async fn remove_account(&self, account: AccountId) -> Result<(), String> {
+        let change = match self.parts.directory.retained_mailbox(account) {
+            Some(_) => RetainedMailbox::release(account),
+            None => Change::RemoveAccount(account),
+        };
+        match self.parts.directory.change(actor(), change).await {
+            Ok(()) | Err(ChangeError::Refused(ChangeRefusedError::NotFound(_))) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Queues a move of the mailbox to the store of the transfer target, unless one of the two
+    /// mailboxes is already moving.
+    async fn move_to_target_store(
+        &self,
+        account: AccountId,
+        target: AccountId,
+        to: StoreId,
+    ) -> Result<(), String> {
+        let directory = &self.parts.directory;
+        let now = self.parts.env.clock.now();
+        let mut moves = directory.moves();
+        moves.retain(|one| one.account == account || one.account == target);
+        if moves.iter().any(|one| !one.state.is_final()) {
+            return Ok(());
+        }
+        let last = moves.iter().filter(|one| one.account == account).max_by_key(|one| one.changed);
+        if let Some(MailboxMove { state: MoveState::Failed(why), changed, .. }) = last
+            && now.0 < changed.0.saturating_add(MOVE_RETRY_DELAY_MS)
+        {
+            return Err(format!("it does not come to the store of its new owner: {why}"));
+        }
+        // If the account has been deleted in the meantime, there is nothing to move.
+        let Some(queued) = self.queue_move_change(actor(), account, to) else { return Ok(()) };
+        directory.change(actor(), queued).await.map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,237 @@
+//! Cluster-wide message tracking. Each node records the messages that it handled, and queries merge
+//! the results of all nodes.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use posthouse_filter::bayes_training::TrainingContext;
+use posthouse_http::{
+    Correction, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent, MessageList,
+    MessageSearch,
+};
+use posthouse_smtp::tracking::{MessageTracker, TrackingQuery};
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::{Cluster, status::NodeRequest};
+use crate::logging::LOG_BUFFER;
+
+/// The timeout for another node's response. It is short because the web UI is waiting.
+const PEER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout for requests that make the other node search mailboxes.
+const MAILBOX_SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Converts between two types with the same field names, by way of JSON. Missing fields get their
+/// default values.
+fn convert<T: DeserializeOwned>(value: impl Serialize) -> Option<T> {
+    serde_json::from_value(serde_json::to_value(value).ok()?).ok()
+}
+
+impl Cluster {
+    /// Searches this node's tracking log.
+    pub(super) async fn local_messages(&self, search: &MessageSearch) -> Vec<MessageEvent> {
+        let (Some(tracking), Some(search)) =
+            (self.tracking.clone(), convert::<TrackingQuery>(search))
+        else {
+            return Vec::new();
+        };
+        let found = self.parts.env.blocking(move || tracking.find(&search)).await;
+        let found = found.unwrap_or_default().into_iter().filter_map(convert::<MessageEvent>);
+        found.map(|event| MessageEvent { node: self.config.host.clone(), ..event }).collect()
+    }
+
+    pub(super) async fn local_counts(&self, since: u64) -> Vec<MailCount> {
+        let Some(tracking) = self.tracking.clone() else { return Vec::new() };
+        let counts = self.parts.env.blocking(move || tracking.counts(since)).await;
+        counts.unwrap_or_default().into_iter().filter_map(convert).collect()
+    }
+
+    pub(super) async fn local_reports(&self, since: u64) -> Vec<MailReport> {
+        let Some(tracking) = self.tracking.clone() else { return Vec::new() };
+        let rows = self.parts.env.blocking(move || tracking.reports(since)).await;
+        rows.unwrap_or_default().into_iter().filter_map(convert).collect()
+    }
+
+    pub(in crate::run) async fn reports(&self, since: u64) -> Vec<MailReport> {
+        let request = NodeRequest::MailReports(since);
+        let (mut all, (others, _)) =
+            tokio::join!(self.local_reports(since), self.query_peers::<MailReport>(&request));
+        for row in others {
+            let is_same_row = |one: &&mut MailReport| {
+                (&one.about, &one.domain, &one.source) == (&row.about, &row.domain, &row.source)
+            };
+            match all.iter_mut().find(is_same_row) {
+                Some(one) => {
+                    one.right += row.right;
+                    one.wrong += row.wrong;
+                }
+                None => all.push(row),
+            }
+        }
+        all.sort_by_key(|row| std::cmp::Reverse(row.right + row.wrong));
+        all
+    }
+
+    pub(super) fn local_log(&self, search: &LogSearch) -> Vec<LogLine> {
+        let lines = LOG_BUFFER.find(&search.category, &search.contains, search.limit).into_iter();
+        lines.map(|line| LogLine { node: self.config.host.clone(), ..line }).collect()
+    }
+
+    pub(in crate::run) async fn search_logs(&self, search: LogSearch) -> LogLines {
+        let (others, unresponsive) = self.query_peers(&NodeRequest::Log(search.clone())).await;
+        let mut items = [self.local_log(&search), others].concat();
+        items.sort_by_key(|line| std::cmp::Reverse(line.at));
+        items.truncate(search.limit);
+        LogLines { items, silent: unresponsive }
+    }
+
+    pub(super) async fn reclassify_locally(&self, id: &str, is_spam: bool) -> Option<Correction> {
+        let parts = &self.parts;
+        let (directory, stores) = (parts.directory.clone(), parts.stores.clone());
+        let learning = TrainingContext { directory, stores, env: parts.env.clone() };
+        convert(self.tracking.as_ref()?.reclassify(&learning, id, is_spam).await?)
+    }
+
+    /// Trains the spam filter on whichever node filtered the message. If the sender connected to
+    /// several nodes, a successful result takes precedence.
+    pub(in crate::run) async fn reclassify(&self, id: String, is_spam: bool) -> Option<Correction> {
+        let request = NodeRequest::Correct { id: id.clone(), is_spam };
+        let (own, (others, _)) =
+            tokio::join!(self.reclassify_locally(&id, is_spam), self.query_peers(&request));
+        own.into_iter().chain(others).min_by_key(|one| !one.problem.is_empty())
+    }
+
+    /// Sends a request to all other nodes. Returns the combined results and the host names of the
+    /// nodes that did not respond.
+    async fn query_peers<T: DeserializeOwned>(
+        &self,
+        request: &NodeRequest,
+    ) -> (Vec<T>, Vec<String>) {
+        let mut others = self.parts.directory.nodes();
+        others.retain(|node| node.is_member() && node.id != self.parts.node);
+        let timeout = if matches!(request, NodeRequest::Correct { .. }) {
+            MAILBOX_SEARCH_TIMEOUT
+        } else {
+            PEER_TIMEOUT
+        };
+        let requests = others.into_iter().map(|node| async move {
+            let response = match self.is_reachable(node.id) {
+                true => self.send_request_with_timeout(node.id, request, timeout).await.ok(),
+                false => None,
+            };
+            let found = response.and_then(|bytes| serde_json::from_slice::<Vec<T>>(&bytes).ok());
+            (node.host, found)
+        });
+        let (mut all, mut unresponsive) = (Vec::new(), Vec::new());
+        for (host, found) in join_all(requests).await {
+            match found {
+                Some(found) => all.extend(found),
+                None => unresponsive.push(host),
+            }
+        }
+        (all, unresponsive)
+    }
+
+    /// Searches the tracking logs of all nodes. Events are grouped by message, with the newest
+    /// message first.
+    pub(in crate::run) async fn search_messages(&self, search: MessageSearch) -> MessageList {
+        let request = NodeRequest::Messages(search.clone());
+        let (own, (mut all, unresponsive)) =
+            tokio::join!(self.local_messages(&search), self.query_peers::<MessageEvent>(&request));
+        all.extend(own);
+        MessageList { items: group_by_message(all, search.limit), silent: unresponsive }
+    }
+
+    pub(in crate::run) async fn counts(&self, since: u64) -> Vec<MailCount> {
+        let request = NodeRequest::MailCounts(since);
+        let (mut all, (others, _)) =
+            tokio::join!(self.local_counts(since), self.query_peers::<MailCount>(&request));
+        for count in others {
+            match all.iter_mut().find(|one| (one.day, &one.what) == (count.day, &count.what)) {
+                Some(one) => {
+                    one.messages += count.messages;
+                    one.bytes += count.bytes;
+                }
+                None => all.push(count),
+            }
+        }
+        all.sort_by(|a, b| (a.day, &a.what).cmp(&(b.day, &b.what)));
+        all
+    }
+}
+
+fn group_by_message(mut all: Vec<MessageEvent>, limit: usize) -> Vec<MessageEvent> {
+    all.sort_by_key(|event| event.at);
+    let mut messages: Vec<Vec<MessageEvent>> = Vec::new();
+    let mut indices = std::collections::HashMap::new();
+    for event in all {
+        let index = *indices.entry(event.id.clone()).or_insert(messages.len());
+        match messages.get_mut(index) {
+            Some(message) => message.push(event),
+            None => messages.push(vec![event]),
+        }
+    }
+    messages.into_iter().rev().take(limit).flatten().collect()
+}
+
+pub(super) fn encode_response(value: &impl Serialize) -> Result<Bytes, String> {
+    serde_json::to_vec(value).map(Bytes::from).map_err(|error| error.to_string())
+}
+
+/// Opens this node's tracking log. A failure is only logged, because mail flow does not depend on
+/// tracking.
+pub(in crate::run) fn open_tracking_log(folder: &std::path::Path) -> Option<MessageTracker> {
+    MessageTracker::open(&folder.join("history"))
+        .inspect_err(|error| {
+            tracing::warn!(target: "warning", error, "what becomes of messages is not noted");
+        })
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_smtp::tracking::{EventKind, MatchedRule, TrackingEvent};
+
+    use super::*;
+
+    #[test]
+    fn events_from_several_nodes_are_grouped_by_message() {
+        let event = |id: &str, at| MessageEvent { id: id.into(), at, ..MessageEvent::default() };
+        let all = vec![event("a", 5), event("b", 3), event("a", 1), event("c", 2)];
+        let ids = |limit| {
+            group_by_message(all.clone(), limit)
+                .into_iter()
+                .map(|e| (e.id, e.at))
+                .collect::<Vec<_>>()
+        };
+        let (a, b, c) = ("a".to_owned(), "b".to_owned(), "c".to_owned());
+        assert_eq!(ids(9), [(b.clone(), 3), (c.clone(), 2), (a.clone(), 1), (a, 5)]);
+        assert_eq!(ids(2), [(b, 3), (c, 2)]);
+    }
+
+    #[test]
+    fn api_event_has_all_fields_of_tracking_event() {
+        let because = vec![MatchedRule { name: "n".into(), points: 5, text: "t".into() }];
+        let event = TrackingEvent {
+            id: "i".into(),
+            at: 1,
+            what: EventKind::Deferred,
+            from: "f".into(),
+            to: vec!["t".into()],
+            host: "h".into(),
+            user: "u".into(),
+            subject: "s".into(),
+            size: 2,
+            text: "x".into(),
+            junk: true,
+            points: 3,
+            by: "b".into(),
+            cause: "c".into(),
+            author: "a".into(),
+            because,
+        };
+        let mut shown = serde_json::to_value(convert::<MessageEvent>(&event).unwrap()).unwrap();
+        shown.as_object_mut().unwrap().remove("node");
+        assert_eq!(shown, serde_json::to_value(&event).unwrap());
+    }
+}

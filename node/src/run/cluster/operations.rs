@@ -1,0 +1,431 @@
+//! Plans and executes the cluster operations that administrators request.
+
+use posthouse_cluster::{GroupId, NodeId, placement};
+use posthouse_directory::{
+    AccountId, Actor, Change, MailboxMove, MembershipState, MoveState, NodeInfo, StoreId, StoreInfo,
+};
+use posthouse_http::{ClusterError, ClusterOrder, ClusterPlan, NewInvite};
+use uuid::Uuid;
+
+use super::{
+    Cluster, api::to_cluster_error, group_state::GroupState, recovery::describe_last_change,
+    status::NodeRequest,
+};
+
+impl Cluster {
+    /// Returns the steps, warnings and objections of an operation in the current cluster state.
+    pub(super) async fn plan_operation(
+        &self,
+        operation: &ClusterOrder,
+    ) -> Result<ClusterPlan, ClusterError> {
+        self.poll_all_statuses().await;
+        let mut plan = ClusterPlan::default();
+        match operation {
+            ClusterOrder::Remove { node, force } => {
+                self.plan_remove(*node, *force, &mut plan).await?
+            }
+            ClusterOrder::Leave => self.plan_leave(&mut plan).await?,
+            ClusterOrder::Replace { node } => {
+                self.plan_remove(*node, false, &mut plan).await?;
+                if self.is_reachable(*node) {
+                    plan.refuses.push(format!(
+                        "node {node} answers: only a dead node is replaced; let a living one leave (`posthouse cluster leave` on it)"
+                    ));
+                }
+                plan.steps.push("an invite is made for the node that takes its place".into());
+            }
+            ClusterOrder::SetSite { node, site } => {
+                let info = self.member(*node)?;
+                if site.trim().is_empty() {
+                    plan.refuses.push("a site has a name".into());
+                }
+                plan.steps
+                    .push(format!("node {node} ({}) stands in site {site} from now on", info.host));
+                plan.steps.push("replicas and votes move over the next minutes where that makes them better spread".into());
+            }
+            ClusterOrder::RotateAuthority { finish } => self.plan_rotation(*finish, &mut plan)?,
+            ClusterOrder::Promote { store, node } => {
+                self.plan_promotion(*store, *node, &mut plan).await?
+            }
+            ClusterOrder::Recover { lost } => {
+                self.plan_recovery(&lost.iter().copied().collect(), &mut plan).await?
+            }
+            ClusterOrder::MoveMailbox { account, store } => {
+                self.plan_move(*account, *store, &mut plan)?
+            }
+            ClusterOrder::CancelMove { id } => self.plan_cancel(*id, &mut plan)?,
+            ClusterOrder::Drain { node } => self.plan_drain(*node, &mut plan).await?,
+            ClusterOrder::Activate { node } => self.plan_activation(*node, &mut plan)?,
+            ClusterOrder::SetReplicas { store, replicas } => {
+                let info = self.store_info(*store)?;
+                if *replicas < 1 || *replicas > u32::from(StoreInfo::MAX_REPLICAS) {
+                    plan.refuses
+                        .push(format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS));
+                }
+                plan.steps.push(format!(
+                    "store {store} gets {replicas} replicas instead of {}, as far as there are nodes",
+                    info.wanted
+                ));
+            }
+            ClusterOrder::Transfer { store, node } => {
+                let info = self.store_info(*store)?;
+                if !info.replicas.contains(node) {
+                    plan.refuses.push(format!("node {node} has no replica of store {store}"));
+                }
+                plan.steps.push(format!("node {node} leads store {store}; sessions go on"));
+                if info.home != *node {
+                    plan.warnings.push(format!(
+                        "the home of store {store} is node {}: leadership returns there when it is healthy",
+                        info.home
+                    ));
+                }
+            }
+        }
+        if let Err(reason) = self.writable()
+            && !matches!(
+                operation,
+                ClusterOrder::Promote { .. }
+                    | ClusterOrder::Recover { .. }
+                    | ClusterOrder::Transfer { .. }
+            )
+        {
+            plan.refuses.push(reason);
+        }
+        Ok(plan)
+    }
+
+    /// Executes an operation. The caller must have checked that its plan has no objections.
+    pub(super) async fn execute_operation(
+        &self,
+        actor: Actor,
+        operation: ClusterOrder,
+    ) -> Result<Option<NewInvite>, ClusterError> {
+        let change = match operation {
+            ClusterOrder::Remove { node, force } => Change::RemoveNode { id: node, force },
+            ClusterOrder::Leave => return self.begin_leave(actor).await.map(|()| None),
+            ClusterOrder::Replace { node } => {
+                let remove = Change::RemoveNode { id: node, force: false };
+                self.parts
+                    .directory
+                    .change(actor.clone(), remove)
+                    .await
+                    .map_err(to_cluster_error)?;
+                return self.replacement_invite(actor).await.map(Some);
+            }
+            ClusterOrder::SetSite { node, site } => Change::SetSite { node, site },
+            ClusterOrder::RotateAuthority { finish } => {
+                let done = match finish {
+                    false => self.begin_rotation(actor).await,
+                    true => self.finish_rotation(actor).await,
+                };
+                return done
+                    .map(|()| None)
+                    .map_err(|e| ClusterError::Unavailable(format!("{e:#}")));
+            }
+            ClusterOrder::Promote { store, node } => {
+                self.promote(GroupId(store), node).await?;
+                return Ok(None);
+            }
+            ClusterOrder::Recover { lost } => {
+                let lost = lost.into_iter().collect();
+                return self.begin_recovery(actor, lost).await.map(|()| None);
+            }
+            ClusterOrder::MoveMailbox { account, store } => {
+                let queued =
+                    self.queue_move_change(actor.clone(), AccountId(account), StoreId(store));
+                queued.ok_or_else(|| ClusterError::NotFound("user".into()))?
+            }
+            ClusterOrder::CancelMove { id } => {
+                Change::MoveState { id: id.as_u128(), state: MoveState::Cancelling }
+            }
+            ClusterOrder::Drain { node } => {
+                Change::SetNodeState { node, state: MembershipState::Draining }
+            }
+            ClusterOrder::Activate { node } => {
+                Change::SetNodeState { node, state: MembershipState::Active }
+            }
+            ClusterOrder::SetReplicas { store, replicas } => {
+                let wanted = u8::try_from(replicas).unwrap_or(StoreInfo::MAX_REPLICAS);
+                Change::PutStore(StoreInfo { wanted, ..self.store_info(store)? })
+            }
+            ClusterOrder::Transfer { store, node } => {
+                self.transfer_leadership(GroupId(store), node).await?;
+                return Ok(None);
+            }
+        };
+        self.parts.directory.change(actor, change).await.map_err(to_cluster_error)?;
+        Ok(None)
+    }
+
+    /// Returns the directory change that queues a mailbox move, or `None` if the user does not
+    /// exist.
+    pub(super) fn queue_move_change(
+        &self,
+        by: Actor,
+        account: AccountId,
+        to: StoreId,
+    ) -> Option<Change> {
+        let now = self.parts.env.clock.now();
+        Some(Change::PutMove(MailboxMove {
+            id: Uuid::new_v4().as_u128(),
+            account,
+            from: self.parts.directory.store_of(account)?,
+            to,
+            state: MoveState::Queued,
+            created: now,
+            changed: now,
+            by,
+        }))
+    }
+
+    /// Transfers the leadership of a store to `node`, regardless of which node leads it now.
+    pub(super) async fn transfer_leadership(
+        &self,
+        group: GroupId,
+        node: u64,
+    ) -> Result<(), ClusterError> {
+        let local = self.parts.stores.store(group);
+        if let Some(store) = local.filter(posthouse_store::Store::leads) {
+            let transferred = store.group().transfer_leadership(NodeId(node)).await;
+            return transferred.map_err(|error| ClusterError::Unavailable(error.to_string()));
+        }
+        let status = self.cluster_status().await;
+        let leader = status.stores.iter().find(|s| s.id == group.0).and_then(|s| s.leader);
+        let none = || ClusterError::Unavailable(format!("nobody leads store {} now", group.0));
+        let request = NodeRequest::Transfer { group, to: NodeId(node) };
+        let response = self.send_request(leader.ok_or_else(none)?, &request).await;
+        response.map(drop).map_err(|error| ClusterError::Unavailable(error.to_string()))
+    }
+
+    pub(super) async fn promote(&self, group: GroupId, node: u64) -> Result<(), ClusterError> {
+        let done = if node == self.parts.node {
+            self.promote_locally(group).await
+        } else {
+            let response = self.send_request(node, &NodeRequest::Promote { group }).await;
+            response
+                .map(|text| String::from_utf8_lossy(&text).into_owned())
+                .map_err(|e| e.to_string())
+        };
+        let text = done.map_err(ClusterError::Unavailable)?;
+        tracing::warn!(target: "warning", store = group.0, node, "a learner was promoted: {text}");
+        Ok(())
+    }
+
+    /// Makes this node the only voter of a store that has lost its quorum.
+    pub(super) async fn promote_locally(&self, group: GroupId) -> Result<String, String> {
+        let gone = || "this node has no replica of the store".to_owned();
+        let store = self.parts.stores.remove(group).ok_or_else(gone)?;
+        if store.group().status().quorum {
+            self.parts.stores.add(store);
+            return Err(format!("store {} has a majority: there is nothing to promote", group.0));
+        }
+        // The reconciliation with the directory reopens the store.
+        drop(store);
+        let forced = self.node.force_members(group).await.map_err(|error| error.to_string())?;
+        Ok(format!(
+            "store {} goes on from entry {}; what was acknowledged behind it is missing, and of {} entries before it \
+             nobody knows whether a majority had them",
+            group.0, forced.last_index, forced.uncertain
+        ))
+    }
+
+    pub(super) fn member(&self, node: u64) -> Result<NodeInfo, ClusterError> {
+        let nodes = self.parts.directory.nodes().into_iter();
+        let found = nodes.filter(NodeInfo::is_member).find(|known| known.id == node);
+        found.ok_or_else(|| ClusterError::NotFound(format!("node {node}")))
+    }
+
+    fn store_info(&self, store: u64) -> Result<StoreInfo, ClusterError> {
+        let found = self.parts.directory.stores().into_iter().find(|info| info.id.0 == store);
+        found.ok_or_else(|| ClusterError::NotFound(format!("store {store}")))
+    }
+
+    fn plan_move(
+        &self,
+        account: Uuid,
+        store: u64,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let id = AccountId(account);
+        let not_found = || ClusterError::NotFound("user".into());
+        let user = self.parts.directory.account(id).ok_or_else(not_found)?;
+        let from = self.parts.directory.store_of(id).ok_or_else(not_found)?;
+        let to = self.store_info(store)?;
+        if from == to.id {
+            plan.refuses.push(format!("the mailbox of {} is in store {store} already", user.name));
+        }
+        if to.retired {
+            plan.refuses.push(format!("store {store} is being given up"));
+        }
+        plan.steps.push(format!(
+            "the mailbox of {} is copied from store {} to store {store} while it is used, and then switched within a second",
+            user.name, from.0
+        ));
+        Ok(())
+    }
+
+    fn plan_cancel(&self, id: Uuid, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
+        let directory = &self.parts.directory;
+        let wanted = directory.mailbox_move(id.as_u128());
+        let wanted = wanted.ok_or_else(|| ClusterError::NotFound("move".into()))?;
+        let home = directory.store_of(wanted.account);
+        let is_superseded = wanted.state == MoveState::Done
+            && directory.is_lost(wanted.to)
+            && home.is_some_and(|home| home != wanted.from);
+        if wanted.state.is_final() && !is_superseded {
+            plan.refuses.push("the move has ended already".into());
+        }
+        plan.steps.push(match is_superseded {
+            true => format!(
+                "what store {} still has of the mailbox from before the move is thrown away",
+                wanted.from.0
+            ),
+            false => "what was copied is thrown away; the mailbox stays where it is".into(),
+        });
+        Ok(())
+    }
+
+    fn plan_rotation(&self, finish: bool, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
+        let cas = self.cluster_cas();
+        let cas = cas.map_err(|error| ClusterError::Unavailable(format!("{error:#}")))?;
+        match (finish, cas.is_rotating()) {
+            (false, true) => plan.refuses.push("the authority is being replaced already".into()),
+            (false, false) => plan.steps.extend([
+                "a new authority is made; all nodes trust both".to_owned(),
+                "when all nodes trust it, each gets a certificate of the new one".to_owned(),
+                "when all have it, the old one is not trusted any more; that happens by itself"
+                    .to_owned(),
+            ]),
+            (true, false) => plan.refuses.push("the authority is not being replaced".into()),
+            (true, true) => {
+                plan.steps.push("the old authority is not trusted any more".into());
+                let late = self.nodes_awaiting_certificate(&cas);
+                for node in late {
+                    plan.warnings.push(format!(
+                        "node {node} has no certificate of the new authority yet: it is shut out until `posthouse join --again CODE` is run on it"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn plan_remove(
+        &self,
+        node: u64,
+        force: bool,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let info = self.member(node)?;
+        if node == self.parts.node {
+            plan.refuses
+                .push("a node does not remove itself: use `posthouse cluster leave`".into());
+        }
+        plan.steps.push(format!(
+            "node {node} ({}) is refused by all others from now on, for good",
+            info.host
+        ));
+        let (lost, steps) = self.effects_of_loss(node).await;
+        plan.steps.extend(steps);
+        match force {
+            true => plan.warnings.extend(lost),
+            false => plan.refuses.extend(lost),
+        }
+        Ok(())
+    }
+
+    async fn plan_leave(&self, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
+        self.plan_drain(self.parts.node, plan).await?;
+        plan.steps.push(
+            "when nothing is left on it, this node is removed for good and stops serving".into(),
+        );
+        Ok(())
+    }
+
+    async fn plan_drain(&self, node: u64, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
+        let info = self.member(node)?;
+        let others = self.parts.directory.nodes().into_iter();
+        let others = others.filter(|n| n.id != node && n.state == MembershipState::Active).count();
+        if others == 0 {
+            plan.refuses.push("there is no other node that could take what it has".into());
+        }
+        plan.steps.push(format!("node {node} ({}) gets nothing new", info.host));
+        for store in self.parts.directory.stores() {
+            if store.replicas.contains(&node) {
+                plan.steps.push(format!(
+                    "the replica of store {} moves to another node, which gets a whole copy first",
+                    store.id.0
+                ));
+            }
+            if store.home == node {
+                plan.steps.push(format!("store {} gets another home", store.id.0));
+            }
+        }
+        Ok(())
+    }
+
+    fn plan_activation(&self, node: u64, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
+        let info = self.member(node)?;
+        if info.state == MembershipState::Active {
+            plan.refuses.push(format!("node {node} is in use"));
+        }
+        plan.steps.push(format!(
+            "node {node} ({}) gets replicas again, and a store to lead when it has one whole",
+            info.host
+        ));
+        Ok(())
+    }
+
+    async fn plan_promotion(
+        &self,
+        store: u64,
+        node: u64,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let view = self.cluster_status().await;
+        let found = view.stores.iter().find(|s| s.id == store);
+        let found = found.ok_or_else(|| ClusterError::NotFound(format!("store {store}")))?;
+        if found.quorum {
+            plan.refuses.push(format!("store {store} has a majority: there is nothing to promote"));
+        }
+        if !self.store_info(store)?.replicas.contains(&node) {
+            plan.refuses.push(format!("node {node} has no replica of store {store}"));
+        }
+        for other in self.store_info(store)?.replicas.iter().filter(|other| *other != &node) {
+            plan.refuses.push(format!(
+                "node {other} may come back with its own copy of store {store}: remove it first (posthouse cluster remove {other} --force)"
+            ));
+        }
+        plan.steps.push(format!(
+            "node {node} becomes the only voter of store {store} and takes mail again"
+        ));
+        let state = GroupState::from_statuses(GroupId(store), &self.node_statuses().await);
+        plan.warnings.push(format!(
+            "node {node} has what came and was changed {}: what a lost node had accepted later is missing",
+            describe_last_change(state.member(node))
+        ));
+        Ok(())
+    }
+
+    /// Returns the objections to removing a node, and the steps that the other nodes would take
+    /// afterwards.
+    async fn effects_of_loss(&self, node: u64) -> (Vec<String>, Vec<String>) {
+        let view = self.placement_view().await;
+        let mut objections = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();
+        objections.extend(super::archive::data_loss_warnings(&self.parts.directory, node));
+        let mut steps = Vec::new();
+        if view.domain.voters.contains(&NodeId(node)) {
+            steps.push("another node takes its vote on the directory".to_owned());
+        }
+        for store in view.stores.iter().filter(|store| store.replicas.contains(&NodeId(node))) {
+            let id = store.id.0;
+            steps.push(format!(
+                "store {id} gets a replica on another node instead, if there is one"
+            ));
+            if store.home == NodeId(node) {
+                steps.push(format!("store {id} gets another home"));
+            }
+        }
+        (objections, steps)
+    }
+}

@@ -1,0 +1,53 @@
+//! Registers this node's addresses, key, version and level in the directory, at startup and
+//! whenever they change.
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_directory::{Actor, Change, ChangeError, NodeInfo};
+
+use super::Cluster;
+
+/// The interval at which the directory entry is compared with the actual values.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay after a failed directory change.
+const RETRY_DELAY: Duration = Duration::from_secs(3);
+
+/// Runs until the future is dropped.
+pub(super) async fn run(cluster: Arc<Cluster>) {
+    let clock = cluster.parts.env.clock.clone();
+    loop {
+        let delay = match cluster.register().await {
+            Ok(()) => CHECK_INTERVAL,
+            Err(error) => {
+                tracing::debug!(target: "debug", %error, "this node cannot tell the directory about itself yet");
+                RETRY_DELAY
+            }
+        };
+        clock.sleep(delay).await;
+    }
+}
+
+impl Cluster {
+    async fn register(&self) -> Result<(), ChangeError> {
+        let Some(info) = self.own_info() else { return Ok(()) };
+        let Some(own) = self.own_peer() else { return Ok(()) };
+        if !info.is_member() || is_current(&info, &own.addresses, &own.key, self.config.level()) {
+            return Ok(());
+        }
+        let change = Change::NodeReport {
+            id: self.parts.node,
+            links: own.addresses,
+            key: Some(own.key.to_vec()),
+            version: super::super::VERSION.to_owned(),
+            level: self.config.level(),
+        };
+        self.parts.directory.change(Actor::System("start of the node".into()), change).await
+    }
+}
+
+fn is_current(info: &NodeInfo, links: &[String], key: &[u8], level: u32) -> bool {
+    info.links == links
+        && info.key == key
+        && info.version == super::super::VERSION
+        && info.level == level
+}

@@ -1,0 +1,75 @@
+//! Applies retention policies and scans for mailboxes without a user, both on the leader of the
+//! domain group only. Every node also purges the expired recoverable items of the stores that it
+//! leads.
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_directory::RetentionPolicy;
+use posthouse_retention::{catch_up, expiry::ExpiryRunner, retained};
+
+use super::Cluster;
+
+/// The interval at which the leader checks whether a job is due.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The delay after startup before retention runs automatically, because the clock may still be
+/// wrong. It is also the interval between checks of the schedule.
+const CLOCK_CONFIRMATION_DELAY: Duration = Duration::from_secs(10 * 60);
+/// The delay until the next scan for mailboxes without a user, after a successful scan and after a
+/// failed one.
+const ORPHAN_SCAN_DELAYS: (Duration, Duration) =
+    (Duration::from_secs(6 * 3600), Duration::from_secs(60));
+/// The minimum interval between purges. With checks every [`CLOCK_CONFIRMATION_DELAY`], a purge
+/// runs once an hour.
+const MIN_PURGE_INTERVAL: Duration = Duration::from_secs(55 * 60);
+
+/// Purges expired recoverable items and mailbox audit entries until the future is dropped. Purging
+/// is irreversible, so it guards against a single wrong clock, a briefly wrong clock and a stale
+/// directory.
+pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
+    let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
+    let clock = &cluster.parts.env.clock;
+    let (mut next, mut previous_time) = (Duration::ZERO, None);
+    loop {
+        clock.sleep(CLOCK_CONFIRMATION_DELAY).await;
+        let now = cluster.median_time();
+        if let Some(before) = previous_time.replace(now)
+            && clock.monotonic() >= next
+            && catch_up(directory).await.is_ok()
+        {
+            stores.maintain_recoverable_items(now.min(before)).await;
+            next = clock.monotonic() + MIN_PURGE_INTERVAL;
+        }
+    }
+}
+
+/// Runs until the future is dropped.
+pub(super) async fn run(cluster: Arc<Cluster>) {
+    let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
+    let clock = &cluster.parts.env.clock;
+    let (mut next_scan, mut next_check) =
+        (Duration::ZERO, clock.monotonic() + CLOCK_CONFIRMATION_DELAY);
+    loop {
+        clock.sleep(POLL_INTERVAL).await;
+        if !cluster.is_controller() || directory.level() < RetentionPolicy::LEVEL {
+            continue;
+        }
+        if clock.monotonic() >= next_scan {
+            let found = retained::find_orphans(directory, stores).await;
+            next_scan = clock.monotonic()
+                + if found.is_ok() { ORPHAN_SCAN_DELAYS.0 } else { ORPHAN_SCAN_DELAYS.1 };
+            if let Err(error) = found {
+                tracing::debug!(target: "debug", %error, "not all stores have told their mailboxes");
+            }
+        }
+        let cleaner = ExpiryRunner { directory, stores, now: cluster.median_time() };
+        let check_due = clock.monotonic() >= next_check;
+        if check_due {
+            next_check = clock.monotonic() + CLOCK_CONFIRMATION_DELAY;
+        }
+        if (cleaner.last_run().asked || (check_due && cleaner.is_due()))
+            && let Err(error) = cleaner.run(&|| cluster.is_controller()).await
+        {
+            tracing::warn!(target: "warning", %error, "a clean-out by age is not noted; it is made again");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Provisions a mailbox for every user and room. The node that leads the mailbox's store creates it
+//! when the account appears in the directory, and keeps its quota up to date.
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use posthouse_cluster::GroupId;
+use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
+use posthouse_provisioning::NodeState;
+use posthouse_store::{MailboxId, MailboxReclaimer, Quota, Refusal, Request, Response, StoreError};
+use tokio::sync::broadcast::error::RecvError;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster::DirectoryMoveLedger;
+
+/// The delay after a failure to create a mailbox, and the interval at which store leadership is
+/// checked.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const PAGE_SIZE: usize = 1000;
+
+/// Runs until `stop` is cancelled.
+pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
+    let mut updates = parts.directory.updates();
+    let mut pending: HashSet<AccountId> = HashSet::new();
+    let (mut led, mut level): (Vec<GroupId>, _) = (Vec::new(), parts.stores.level());
+    loop {
+        let now = parts.stores.led_stores();
+        let before = std::mem::replace(&mut level, parts.stores.level());
+        if before != level || now.iter().any(|store| !led.contains(store)) {
+            // The previous leader may not have provisioned all accounts, and an older release did
+            // not provision rooms.
+            pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
+        }
+        led = now;
+        provision_pending(&parts, &led, &mut pending).await;
+        let update = tokio::select! {
+            () = stop.cancelled() => return,
+            () = parts.env.clock.sleep(RETRY_INTERVAL) => continue,
+            update = updates.recv() => update,
+        };
+        match update {
+            Ok(DirectoryUpdate::Account(id)) => {
+                pending.insert(id);
+                while let Ok(DirectoryUpdate::Account(id)) = updates.try_recv() {
+                    pending.insert(id);
+                }
+            }
+            // The default quota may have changed or updates were missed, so all accounts are
+            // checked.
+            Ok(DirectoryUpdate::Configuration) | Err(RecvError::Lagged(_)) => {
+                pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
+            }
+            Ok(
+                DirectoryUpdate::Ephemeral(_)
+                | DirectoryUpdate::Moves
+                | DirectoryUpdate::Document(_),
+            ) => {}
+            Err(RecvError::Closed) => return,
+        }
+    }
+}
+
+/// Provisions the `pending` mailboxes that belong to the `led` stores. Accounts that could not be
+/// provisioned remain in `pending`.
+async fn provision_pending(parts: &NodeState, led: &[GroupId], pending: &mut HashSet<AccountId>) {
+    let ids: Vec<_> = pending.iter().copied().collect();
+    for id in ids {
+        let mailbox = MailboxId(id.0);
+        let account = parts.directory.account(id).filter(|account| match account.kind {
+            AccountKind::User(_) => true,
+            // A resource gets a mailbox even before its first booking, because a missing mailbox
+            // cannot be moved.
+            AccountKind::Resource(_) => parts.stores.level() >= Request::OBJECTS_LEVEL,
+            _ => false,
+        });
+        if let Some(account) = account
+            && led.contains(&parts.stores.store_of(mailbox))
+        {
+            match ensure_mailbox(parts, mailbox, quota(parts, &account)).await {
+                Ok(true) => {}
+                Ok(false) => continue,
+                Err(error) => {
+                    tracing::warn!(target: "warning", %error, "a mailbox could not be made; it is tried again");
+                    return;
+                }
+            }
+        }
+        pending.remove(&id);
+    }
+}
+
+/// Creates the mailbox or updates its quota if necessary. The quota is read first, so that startup
+/// does not write once per user. Returns false if the mailbox is being moved and the call must be
+/// repeated.
+async fn ensure_mailbox(
+    parts: &NodeState,
+    mailbox: MailboxId,
+    quota: Quota,
+) -> Result<bool, StoreError> {
+    let store = parts.stores.store_of(mailbox);
+    let send = |request| parts.stores.request_in(store, request);
+    match send(Request::Quota { mailbox }).await? {
+        Response::Quota { quota: current, .. } if current == quota => return Ok(true),
+        Response::Refused(Refusal::Moved { to, .. }) => {
+            let ledger = DirectoryMoveLedger(parts.directory.clone());
+            let reclaim =
+                MailboxReclaimer { stores: &parts.stores, registry: &ledger, env: &parts.env };
+            if !reclaim.may_create(mailbox, store, to).await? {
+                return Ok(false);
+            }
+        }
+        _ => {}
+    }
+    let created = send(Request::CreateMailbox { mailbox, quota }).await?;
+    Ok(!matches!(created, Response::Refused(refusal) if refusal.is_transient()))
+}
+
+fn quota(parts: &NodeState, account: &Account) -> Quota {
+    let (bytes, items) = parts.directory.quota(account);
+    Quota { bytes, items }
+}
+
+fn accounts_with_mailbox(parts: &NodeState) -> Vec<Arc<Account>> {
+    let mut all = Vec::new();
+    let rooms = parts.directory.rooms().into_iter().filter_map(|id| parts.directory.account(id));
+    loop {
+        let listing = AccountFilter {
+            kind: Some("user"),
+            offset: all.len(),
+            limit: PAGE_SIZE,
+            ..AccountFilter::default()
+        };
+        let (page, total) = parts.directory.list(&listing);
+        let done = page.is_empty();
+        all.extend(page);
+        if done || all.len() >= total {
+            all.extend(rooms);
+            return all;
+        }
+    }
+}

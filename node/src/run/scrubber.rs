@@ -1,0 +1,64 @@
+//! Scrubs stored message bodies in the background, so that corruption is found before a body is
+//! needed, and garbage-collects unreferenced bodies.
+
+use std::time::Duration;
+
+use posthouse_provisioning::NodeState;
+use posthouse_store::Store;
+use tokio_util::sync::CancellationToken;
+
+/// The delay before the first scrub, which lets the node finish starting up.
+const INITIAL_DELAY: Duration = Duration::from_secs(10 * 60);
+const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+/// The rate limit of a scrub, which leaves disk bandwidth for other work.
+const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
+
+/// Runs until `stop` is cancelled.
+pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
+    let mut delay = INITIAL_DELAY;
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = parts.env.clock.sleep(delay) => {}
+        }
+        delay = SCRUB_INTERVAL;
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = scrub_all_stores(&parts) => {}
+        }
+    }
+}
+
+async fn scrub_all_stores(parts: &NodeState) {
+    for store in parts.stores.local() {
+        scrub_and_collect(&store).await;
+    }
+}
+
+async fn scrub_and_collect(store: &Store) {
+    match store.scrub(Some(SCRUB_BYTES_PER_SECOND)).await {
+        Ok(scrub) => {
+            let store = store.id().0.to_string();
+            metrics::gauge!("posthouse_bodies_damaged", "store" => store.clone())
+                .set(scrub.damaged.len() as f64);
+            metrics::gauge!("posthouse_bodies_missing", "store" => store)
+                .set(scrub.missing.len() as f64);
+            for (body, reason) in &scrub.damaged {
+                tracing::error!(target: "error", ?body, reason, "a stored body is damaged on this disk; other copies are used where there are any");
+            }
+            for body in &scrub.missing {
+                tracing::error!(target: "error", ?body, "a stored body is missing on this disk; other copies are used where there are any");
+            }
+            tracing::info!(target: "operation", sound = scrub.intact, damaged = scrub.damaged.len(), missing = scrub.missing.len(), "stored bodies were verified");
+        }
+        Err(error) => {
+            tracing::warn!(target: "warning", %error, "stored bodies could not be verified")
+        }
+    }
+    match store.collect_garbage().await {
+        Ok(collection) => {
+            tracing::info!(target: "operation", bodies = collection.bodies, bytes = collection.bytes, "space was given back");
+        }
+        Err(error) => tracing::warn!(target: "warning", %error, "no space could be given back"),
+    }
+}

@@ -1,0 +1,231 @@
+//! Reads recoverable items. Each request runs on one snapshot of the database.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use posthouse_cluster::Timestamp;
+use rusqlite::{Connection, params};
+
+use super::{StoredBody, audit_log, fold::fold, stored_body};
+use crate::{
+    AgedItems, AuditRecord, Flags, FolderId, MailboxId, MessageSummary, RecoverableFilter,
+    RecoverableFolder, RecoverableItem, RecoverableItemId, RecoverablePage, RecoverableQuery,
+    RecoverableResponse, Response, Uid, UidSet,
+    error::OperationError,
+    recoverable_items::DAY_MILLIS,
+    rows::{
+        ItemRow, MailboxRow, body_hash, cached,
+        recovery_folder::{self, INTERNAL_VIEWER, RecoveryFolder, RecoveryKind, UidStamp},
+        signed, unsigned,
+    },
+};
+
+/// The maximum number of items that a search examines for one page.
+const MAX_EXAMINED: usize = 20_000;
+
+pub(crate) fn execute(
+    db: &Connection,
+    id: MailboxId,
+    query: RecoverableQuery,
+) -> Result<Response, OperationError> {
+    let mailbox = super::mailbox(db, id)?;
+    Ok(Response::Recoverable(match query {
+        RecoverableQuery::Items { filter, text, after, limit } => {
+            let limit = (limit as usize).clamp(1, RecoverableFilter::MAX_ITEMS);
+            RecoverableResponse::Items(items(
+                db,
+                &mailbox,
+                (&filter, &fold(text.trim())),
+                after,
+                limit,
+            )?)
+        }
+        RecoverableQuery::Folders => RecoverableResponse::Folders(folders(db, &mailbox)?),
+        RecoverableQuery::AuditLog(query) => {
+            RecoverableResponse::AuditLog(audit_log::page(db, &mailbox, &query)?)
+        }
+        RecoverableQuery::ArrivedBefore { folder, before } => RecoverableResponse::AgedItems(
+            aged_items(db, super::folder(db, id, folder)?.folder.id, before)?,
+        ),
+    }))
+}
+
+fn items(
+    db: &Connection,
+    mailbox: &MailboxRow,
+    (filter, text): (&RecoverableFilter, &str),
+    after: Option<(Timestamp, RecoverableItemId)>,
+    limit: usize,
+) -> Result<RecoverablePage, OperationError> {
+    let mut recovery_folders = Vec::new();
+    for recovery_folder in RecoveryFolder::all(db, mailbox)? {
+        let selected = recovery_folder.selected_uids(db, filter)?;
+        recovery_folders.extend((!selected.is_empty()).then_some((recovery_folder, selected)));
+    }
+    let mut deletions = Vec::new();
+    for (recovery_folder, selected) in &recovery_folders {
+        let since =
+            |(stamp, _): &(UidStamp, Uid)| filter.since.is_none_or(|since| stamp.at >= since);
+        let own = recovery_folder.deletions(db)?.into_iter().filter(since);
+        deletions.extend(own.map(|(stamp, last)| (recovery_folder, selected, stamp, last)));
+    }
+    deletions.sort_by_key(|(recovery_folder, _, stamp, _)| {
+        Reverse((stamp.at, recovery_folder.row.folder.id, stamp.uid))
+    });
+    let sql = format!(
+        "SELECT {} FROM items WHERE folder = ? AND uid BETWEEN ? AND ? ORDER BY uid DESC",
+        ItemRow::COLUMNS
+    );
+    let mut statement = cached(db, &sql)?;
+    let (mut items, mut examined, mut cursor) = (Vec::new(), 0, after);
+    for (recovery_folder, selected, stamp, mut last) in deletions {
+        let folder = recovery_folder.row.folder.id;
+        match after {
+            Some((at, id)) if (at, id.recovery_folder) < (stamp.at, folder) => continue,
+            Some((at, id)) if (at, id.recovery_folder) == (stamp.at, folder) => {
+                last = last.min(id.uid.saturating_sub(1));
+            }
+            _ => {}
+        }
+        for item in
+            statement.query_map(params![signed(folder.0), stamp.uid, last], ItemRow::read)?
+        {
+            if items.len() == limit || examined == MAX_EXAMINED {
+                return Ok(RecoverablePage { items, next: cursor });
+            }
+            let item = item?;
+            let id = RecoverableItemId { recovery_folder: folder, uid: item.uid };
+            (examined, cursor) = (examined + 1, Some((stamp.at, id)));
+            if selected.contains(item.uid)
+                && let Some(summary) = matching_summary(db, recovery_folder, &item, text)?
+            {
+                items.push(RecoverableItem {
+                    id,
+                    from: recovery_folder.origin.clone(),
+                    deleted: stamp.at,
+                    by: stamp.by.clone(),
+                    is_replaced: recovery_folder.label.kind == RecoveryKind::Replaced,
+                    flags: Flags { system: item.flags & !Flags::DELETED, ..item.flags() },
+                    received: item.received,
+                    size: item.size,
+                    body: body_hash(db, item.body)?,
+                    summary,
+                });
+            }
+        }
+    }
+    Ok(RecoverablePage { items, next: None })
+}
+
+/// Returns the summary of an item if the item contains the case-folded text.
+fn matching_summary(
+    db: &Connection,
+    recovery_folder: &RecoveryFolder,
+    item: &ItemRow,
+    text: &str,
+) -> Result<Option<MessageSummary>, OperationError> {
+    if recovery_folder.label.purpose.is_mail() {
+        let summary = audit_log::decode_summary(recovery_folder::summary(db, item.body)?);
+        return Ok(audit_log::summary_contains(&summary, text).then_some(summary));
+    }
+    let has = text.is_empty()
+        || matches!(stored_body(db, item.body)?, StoredBody::Inline(_, bytes)
+            if fold(&String::from_utf8_lossy(&bytes).replace("\r\n ", "")).contains(text));
+    Ok(has.then(MessageSummary::default))
+}
+
+fn folders(
+    db: &Connection,
+    mailbox: &MailboxRow,
+) -> Result<Vec<RecoverableFolder>, OperationError> {
+    let mut folders = BTreeMap::new();
+    for RecoveryFolder { row, label, origin, last_deletion, .. } in
+        RecoveryFolder::all(db, mailbox)?
+    {
+        if label.kind != RecoveryKind::Replaced {
+            let (name, is_deleted) = (origin.name.clone(), origin.is_deleted);
+            let new =
+                RecoverableFolder { from: origin, items: 0, bytes: 0, deleted: last_deletion };
+            let folder = folders.entry(name).or_insert(new);
+            folder.items += u64::from(row.folder.exists);
+            folder.bytes += row.folder.size;
+            folder.deleted = folder.deleted.max(last_deletion);
+            folder.from.is_deleted |= is_deleted;
+        }
+    }
+    Ok(folders.into_values().collect())
+}
+
+fn aged_items(
+    db: &Connection,
+    folder: FolderId,
+    before: Timestamp,
+) -> Result<AgedItems, OperationError> {
+    let stamps = UidStamp::all(db, folder)?;
+    let below =
+        stamps.iter().take_while(|stamp| stamp.at <= before).last().map_or(0, |stamp| stamp.uid);
+    let (mut uids, mut bytes) = (UidSet::default(), 0);
+    let sql = "SELECT uid, size FROM items WHERE folder = ? AND uid < ? ORDER BY uid";
+    let mut statement = cached(db, sql)?;
+    let mut rows = statement.query(params![signed(folder.0), below])?;
+    while let Some(row) = rows.next()? {
+        uids.push(row.get(0)?);
+        bytes += unsigned(row.get(1)?);
+    }
+    Ok(AgedItems { uids, bytes })
+}
+
+/// The maintenance that a mailbox may need from the leader of its store.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct MaintenanceNeeds {
+    /// The deletion time of the oldest recoverable item.
+    pub oldest: Option<Timestamp>,
+    pub has_expired_audit_rows: bool,
+    /// The folders that have received items since their last arrival stamp, which is about a day
+    /// old or more.
+    pub unstamped_folders: Vec<FolderId>,
+}
+
+/// Returns the maintenance needs of up to `limit` mailboxes after the row id `after`, each with its
+/// row id. Mailboxes that are stored under the hidden id of a move are skipped.
+pub(crate) fn maintenance_needs(
+    db: &Connection,
+    (after, limit): (i64, i64),
+    now: Timestamp,
+) -> rusqlite::Result<Vec<(i64, MailboxId, MaintenanceNeeds)>> {
+    let sql = "SELECT id, uuid FROM mailboxes WHERE id > ?
+               AND uuid NOT IN (SELECT id FROM arrivals) AND uuid NOT IN (SELECT id FROM departures)
+               AND substr(uuid, 1, 7) <> CAST('archive' AS BLOB)
+               ORDER BY id LIMIT ?";
+    let mailboxes: Vec<(i64, [u8; 16])> = cached(db, sql)?
+        .query_map([after, limit], |row| Ok((row.get(0)?, row.get(1)?)))?
+        .collect::<Result<_, _>>()?;
+    // The value of a stamp begins with its time.
+    let oldest = "SELECT min(coalesce((SELECT CAST(value AS INTEGER) FROM properties
+            WHERE folder = f.id AND viewer = ?2 AND name < ':' ORDER BY name LIMIT 1), 0))
+        FROM folders f INDEXED BY sacks WHERE mailbox = ?1 AND purpose = 11";
+    let unstamped_sql = "SELECT id FROM folders f WHERE mailbox = ?1 AND purpose <= 6 AND items > 0
+        AND coalesce((SELECT CAST(name AS INTEGER) < f.uid_next AND CAST(value AS INTEGER) <= ?3
+            FROM properties WHERE folder = f.id AND viewer = ?2 ORDER BY name DESC LIMIT 1), 1)";
+    // The audit log is expired one day's worth at a time.
+    let (old, stamped_before) = (
+        AuditRecord::horizon(now).0.saturating_sub(DAY_MILLIS),
+        now.0.saturating_sub(DAY_MILLIS * 23 / 24),
+    );
+    let mut all = Vec::new();
+    for (row, id) in mailboxes {
+        let oldest: Option<i64> =
+            cached(db, oldest)?.query_row(params![row, INTERNAL_VIEWER], |row| row.get(0))?;
+        let needs = MaintenanceNeeds {
+            oldest: oldest.map(|at| Timestamp(unsigned(at))),
+            has_expired_audit_rows: cached(db, "SELECT 1 FROM trail WHERE mailbox = ? AND at < ?")?
+                .exists([row, signed(old)])?,
+            unstamped_folders: cached(db, unstamped_sql)?
+                .query_map(params![row, INTERNAL_VIEWER, signed(stamped_before)], |row| {
+                    Ok(FolderId(unsigned(row.get(0)?)))
+                })?
+                .collect::<Result<_, _>>()?,
+        };
+        all.push((row, MailboxId(uuid::Uuid::from_bytes(id)), needs));
+    }
+    Ok(all)
+}

@@ -1,0 +1,144 @@
+//! Records the actions of members in a shared mailbox. Each audit entry is a short message in a
+//! folder of that mailbox, so every mail client can display and search it, and it moves with the
+//! mailbox.
+
+use std::fmt::Write as _;
+
+use posthouse_cluster::Timestamp;
+use posthouse_mime::{MailAddress, encode_words, format_date, write_addresses};
+
+use crate::{
+    Flags, FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, StoreError, Stores,
+    UidSet,
+};
+
+/// The number of entries that are retained.
+const MAX_ENTRIES: u32 = 5_000;
+/// The oldest entries are removed each time this many new ones have been added.
+const TRIM_INTERVAL: u32 = 100;
+/// The length to which each text is truncated.
+const MAX_TEXT_CHARS: usize = 200;
+
+/// An action of a member of a shared mailbox.
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct SharedMailboxAuditEntry {
+    /// The member's name.
+    pub name: String,
+    /// The member's address.
+    pub address: String,
+    /// The action, such as `Answered` or `Moved to Trash`.
+    pub what: String,
+    /// The subjects of up to [`SharedMailboxAuditEntry::MAX_SUBJECTS`] affected messages.
+    pub subjects: Vec<String>,
+    /// The number of affected messages.
+    pub count: u64,
+}
+
+/// Reduces a text to a single line of bounded length.
+fn sanitise(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_TEXT_CHARS).collect()
+}
+
+impl SharedMailboxAuditEntry {
+    /// The folder that holds the entries. It is read-only for members.
+    pub const FOLDER: &str = "Who did what";
+    /// The maximum number of messages that one entry lists.
+    pub const MAX_SUBJECTS: usize = 20;
+
+    fn to_message(&self, at: Timestamp) -> Vec<u8> {
+        let mut subject = sanitise(&self.what);
+        let mut text = format!("{}: {subject}\r\n", sanitise(&self.name));
+        if let Some(first) = self.subjects.first() {
+            let _ = write!(subject, ": {}", sanitise(first));
+        }
+        if self.count > 1 {
+            let _ = write!(subject, " (and {} more)", self.count - 1);
+        }
+        for one in &self.subjects {
+            let _ = write!(text, "- {}\r\n", sanitise(one));
+        }
+        let (local, host) = self.address.rsplit_once('@').unwrap_or(("unknown", "invalid"));
+        let from = MailAddress {
+            name: Some(sanitise(&self.name)),
+            mailbox: Some(sanitise(local)),
+            host: Some(sanitise(host)),
+        };
+        let message = format!(
+            "From: {}\r\nSubject: {}\r\nDate: {}\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n\
+             Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n{text}",
+            write_addresses(&[from]),
+            encode_words(&subject),
+            format_date(at.seconds()),
+        );
+        message.into_bytes()
+    }
+}
+
+impl Stores {
+    /// Records an audit entry. The action has already taken effect, so a failure is only logged.
+    pub async fn record_audit_entry(
+        &self,
+        mailbox: MailboxId,
+        audit_entry: &SharedMailboxAuditEntry,
+        at: Timestamp,
+    ) {
+        let cause = match self.append_audit_entry(mailbox, audit_entry, at).await {
+            Ok(Response::Refused(refusal)) => refusal.to_string(),
+            Ok(_) => return,
+            Err(error) => error.to_string(),
+        };
+        tracing::warn!(target: "warning", mailbox = %mailbox.0, cause, "who did what in a shared mailbox is not written down");
+    }
+
+    async fn append_audit_entry(
+        &self,
+        mailbox: MailboxId,
+        audit_entry: &SharedMailboxAuditEntry,
+        at: Timestamp,
+    ) -> Result<Response, StoreError> {
+        let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
+        let item =
+            NewItem { message: Message(audit_entry.to_message(at).into()), flags, received: at };
+        let name = || SharedMailboxAuditEntry::FOLDER.to_owned();
+        let append = Request::Append { mailbox, folder: name(), messages: vec![item] };
+        let mut response = self.request(append.clone()).await?;
+        if response == Response::Refused(Refusal::NoSuchFolder) {
+            let purpose = FolderUse::None;
+            self.request(Request::CreateFolder { mailbox, name: name(), purpose }).await?;
+            self.request(Request::Subscribe { mailbox, name: name(), subscribed: true }).await?;
+            response = self.request(append).await?;
+        }
+        if let Response::Appended { folder, uids, .. } = &response
+            && let Some(uid) =
+                uids.first().filter(|uid| **uid > MAX_ENTRIES && **uid % TRIM_INTERVAL == 0)
+        {
+            let (folder, uids) = (*folder, UidSet(vec![(1, uid - MAX_ENTRIES)]));
+            return self.without_audit().request(Request::Remove { mailbox, folder, uids }).await;
+        }
+        Ok(response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_mime::{Header, decode_words};
+
+    use super::*;
+
+    #[test]
+    fn untrusted_text_cannot_inject_headers() {
+        let audit_entry = SharedMailboxAuditEntry {
+            name: "Jörg\r\nBcc: x".into(),
+            address: "joerg@example.test".into(),
+            what: "Answered".into(),
+            subjects: vec!["Grüße\r\nFrom: boss".into(), "x".repeat(5_000)],
+            count: 2,
+        };
+        let message = audit_entry.to_message(Timestamp(0));
+        let header = Header::parse(&message);
+        assert_eq!((header.all("From").count(), header.all("Bcc").count()), (1, 0));
+        let subject = header.all("Subject").map(|field| header.text(&field)).next().unwrap();
+        assert_eq!(decode_words(&subject).trim(), "Answered: Grüße  From: boss (and 1 more)");
+        assert!(message.split(|byte| *byte == b'\n').all(|line| line.len() < 998));
+    }
+}

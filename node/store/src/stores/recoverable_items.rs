@@ -1,0 +1,206 @@
+//! The client API for recoverable items and audit logs, and their maintenance on the leaders.
+
+use std::time::Duration;
+
+use posthouse_cluster::Timestamp;
+
+use super::Stores;
+use crate::{
+    Actor, AgedItems, AuditLogPage, AuditLogQuery, AuditRecord, DeletedItemRetention, FolderId,
+    MailboxId, RecoverableChange, RecoverableFilter, RecoverableFolder, RecoverableItemId,
+    RecoverableItemsError, RecoverablePage, RecoverableQuery, RecoverableResponse, RecoveryResult,
+    Request, Response, Store, StoreError,
+};
+
+/// The number of mailboxes that maintenance examines per query.
+const MAILBOX_BATCH_SIZE: i64 = 200;
+
+fn unexpected() -> RecoverableItemsError {
+    StoreError::Damaged("an answer of another kind".into()).into()
+}
+
+impl Stores {
+    /// Adds the actor and the retention settings to a request that needs them, so that no caller
+    /// can omit them.
+    pub(super) fn wrap_audited(&self, request: Request) -> Request {
+        if !self.is_audited
+            || !request.is_audited()
+            || self.level() < Request::RECOVERABLE_ITEMS_LEVEL
+        {
+            return request;
+        }
+        let retention =
+            request.mailboxes().first().map(|mailbox| self.deleted_item_retention(*mailbox));
+        let (by, retention) =
+            (Box::new(Actor::current().sanitised()), retention.unwrap_or_default());
+        Request::Audited { by, retention, request: Box::new(request) }
+    }
+
+    /// Returns a handle for the server's own housekeeping, which is not audited and creates no
+    /// recoverable items.
+    pub(crate) fn without_audit(&self) -> Self {
+        Self { is_audited: false, ..self.clone() }
+    }
+
+    /// Returns the deleted item retention of a mailbox.
+    pub fn deleted_item_retention(&self, mailbox: MailboxId) -> DeletedItemRetention {
+        self.inner.locator.deleted_item_retention(mailbox)
+    }
+
+    async fn recoverable_request(
+        &self,
+        request: Request,
+    ) -> Result<RecoverableResponse, RecoverableItemsError> {
+        if self.level() < Request::RECOVERABLE_ITEMS_LEVEL {
+            return Err(RecoverableItemsError::LevelTooLow);
+        }
+        match self.request(request).await? {
+            Response::Recoverable(response) => Ok(response),
+            Response::Refused(refusal) => Err(refusal.into()),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Returns a page of recoverable items. See [`RecoverableQuery::Items`].
+    pub async fn recoverable_items(
+        &self,
+        mailbox: MailboxId,
+        (filter, text): (RecoverableFilter, String),
+        after: Option<(Timestamp, RecoverableItemId)>,
+        limit: u32,
+    ) -> Result<RecoverablePage, RecoverableItemsError> {
+        let query = RecoverableQuery::Items { filter, text, after, limit };
+        match self.recoverable_request(Request::Recoverable { mailbox, query }).await? {
+            RecoverableResponse::Items(page) => Ok(page),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Returns the folders that have recoverable items.
+    pub async fn recoverable_folders(
+        &self,
+        mailbox: MailboxId,
+    ) -> Result<Vec<RecoverableFolder>, RecoverableItemsError> {
+        match self
+            .recoverable_request(Request::Recoverable { mailbox, query: RecoverableQuery::Folders })
+            .await?
+        {
+            RecoverableResponse::Folders(folders) => Ok(folders),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Returns a page of the audit log, which covers the last [`AuditRecord::RETENTION_DAYS`].
+    pub async fn audit_log(
+        &self,
+        mailbox: MailboxId,
+        mut query: AuditLogQuery,
+    ) -> Result<AuditLogPage, RecoverableItemsError> {
+        query.since = query.since.max(Some(AuditRecord::horizon(self.inner.env.clock.now())));
+        let query = RecoverableQuery::AuditLog(query);
+        match self.recoverable_request(Request::Recoverable { mailbox, query }).await? {
+            RecoverableResponse::AuditLog(page) => Ok(page),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Returns the items that arrived in a folder, by delivery or by a move, before a given time. A
+    /// later item is never included, but an earlier one may take a day to appear. Items that
+    /// predate the cluster's support for recoverable items count as having arrived on its first
+    /// day.
+    pub async fn arrived_before(
+        &self,
+        mailbox: MailboxId,
+        folder: FolderId,
+        before: Timestamp,
+    ) -> Result<AgedItems, RecoverableItemsError> {
+        let query = RecoverableQuery::ArrivedBefore { folder, before };
+        match self.recoverable_request(Request::Recoverable { mailbox, query }).await? {
+            RecoverableResponse::AgedItems(items) => Ok(items),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Runs [`RecoverableChange::Recover`] or [`RecoverableChange::Purge`] in batches until it is
+    /// complete or the time limit is reached. In the latter case [`RecoveryResult::more`] is set,
+    /// and repeating the call resumes the work.
+    pub async fn recover_or_purge(
+        &self,
+        mailbox: MailboxId,
+        change: RecoverableChange,
+        time_limit: Duration,
+    ) -> Result<RecoveryResult, RecoverableItemsError> {
+        let clock = &self.inner.env.clock;
+        let (started, mut all) = (clock.monotonic(), RecoveryResult::default());
+        loop {
+            let request = Request::ChangeRecoverable { mailbox, change: change.clone() };
+            let RecoverableResponse::Processed(mut batch) =
+                self.recoverable_request(request).await?
+            else {
+                return Err(unexpected());
+            };
+            std::mem::take(&mut batch.folders).into_iter().for_each(|title| all.add_folder(title));
+            all = RecoveryResult { items: all.items + batch.items, folders: all.folders, ..batch };
+            if !all.more || clock.monotonic().saturating_sub(started) >= time_limit {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Purges the data that has expired by `now` and records arrival times, in the stores that this
+    /// node leads. The caller must ensure that the time is correct and that this node knows of all
+    /// holds.
+    pub async fn maintain_recoverable_items(&self, now: Timestamp) {
+        for store in self.local() {
+            if let Err(error) = self.maintain_store(&store, now).await {
+                tracing::debug!(target: "debug", store = store.id().0, %error, "bins are looked after later");
+            }
+        }
+    }
+
+    async fn maintain_store(&self, store: &Store, now: Timestamp) -> Result<(), StoreError> {
+        let mut after = 0;
+        while self.level() >= Request::RECOVERABLE_ITEMS_LEVEL && store.has_lease() {
+            let all = store.maintenance_needs((after, MAILBOX_BATCH_SIZE), now).await?;
+            let Some((last, ..)) = all.last() else { break };
+            after = *last;
+            for (_, mailbox, needs) in all {
+                if !needs.unstamped_folders.is_empty() {
+                    // Use the current time, because items may have arrived since `now`.
+                    let change = RecoverableChange::RecordArrivals(needs.unstamped_folders);
+                    let at = now.max(self.inner.env.clock.now());
+                    self.maintenance_call(
+                        store,
+                        Request::ChangeRecoverable { mailbox, change },
+                        at,
+                    )
+                    .await?;
+                }
+                let cutoff = self.deleted_item_retention(mailbox).expiry_cutoff(now);
+                let mut more = needs.has_expired_audit_rows
+                    || needs.oldest.is_some_and(|at| Some(at) <= cutoff);
+                while more {
+                    let request =
+                        Request::ChangeRecoverable { mailbox, change: RecoverableChange::Expire };
+                    more =
+                        self.maintenance_call(store, request, now).await? == Response::More(true);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn maintenance_call(
+        &self,
+        store: &Store,
+        request: Request,
+        at: Timestamp,
+    ) -> Result<Response, StoreError> {
+        let clock = &self.inner.env.clock;
+        let started = clock.monotonic();
+        let response = self.call_in(store.id(), crate::Call { at, ..self.new_call(request) }).await;
+        // Pause for as long as the call took, to leave time for other requests.
+        clock.sleep(clock.monotonic().saturating_sub(started)).await;
+        response
+    }
+}

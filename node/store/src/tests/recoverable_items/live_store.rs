@@ -1,0 +1,106 @@
+//! Tests recoverable items in a running store.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use posthouse_cluster::{Node, NodeId, NodeOptions, network::NoNetwork};
+
+use super::*;
+use crate::{AuditLogQuery, RecoverableItemsError, Store, StoreLocator, StoreOptions, Stores};
+
+struct MockDirectory {
+    level: AtomicU32,
+    held: AtomicBool,
+}
+
+impl StoreLocator for MockDirectory {
+    fn store_of(&self, _: MailboxId) -> GroupId {
+        GroupId(1)
+    }
+
+    fn replicas(&self, _: GroupId) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    fn stores(&self) -> Vec<GroupId> {
+        vec![GroupId(1)]
+    }
+
+    fn level(&self) -> u32 {
+        self.level.load(Ordering::Relaxed)
+    }
+
+    fn deleted_item_retention(&self, _: MailboxId) -> DeletedItemRetention {
+        DeletedItemRetention { days: 7, on_hold: self.held.load(Ordering::Relaxed) }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deletions_are_retained_from_level_12_and_expired_by_leader() {
+    let (dir, env) = (tempfile::tempdir().unwrap(), Environment::real());
+    let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));
+    let node = Node::open(env.clone(), options).await.unwrap();
+    let (group, folder) = (GroupId(1), dir.path().join("store"));
+    let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
+    let directory = Arc::new(MockDirectory { level: 11.into(), held: false.into() });
+    let stores = Stores::new(env.clone(), Arc::new(NoNetwork), directory.clone());
+    stores.add(Store::open(&node, options).await.unwrap());
+    let (mailbox, name) = (ADA, "Caf\u{e9}".to_owned());
+    stores.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await.unwrap();
+    let append = async |folder: &str, count| {
+        let messages =
+            messages(count).iter().map(|text| new_item(text.as_bytes(), 0, &[])).collect();
+        match stores.request(Request::Append { mailbox, folder: folder.into(), messages }).await {
+            Ok(Response::Appended { folder, .. }) => folder,
+            other => panic!("{other:?}"),
+        }
+    };
+    let folder = append("INBOX", 3).await;
+    let remove = |uid| stores.request(Request::Remove { mailbox, folder, uids: uid_set(&[uid]) });
+    let recoverable =
+        async || stores.recoverable_items(mailbox, Default::default(), None, 1000).await;
+
+    remove(1).await.unwrap();
+    assert!(matches!(recoverable().await, Err(RecoverableItemsError::LevelTooLow)));
+    directory.level.store(12, Ordering::Relaxed);
+    Actor::server("clean-out").scope(remove(2)).await.unwrap();
+    let items = recoverable().await.unwrap().items;
+    assert_eq!((subjects(&items), items[0].by.as_str()), (vec!["n1"], "clean-out"));
+
+    let purpose = FolderUse::None;
+    stores.request(Request::CreateFolder { mailbox, name: name.clone(), purpose }).await.unwrap();
+    append(&name, BATCH_SIZE + 1).await;
+    // This is the decomposed (NFD) spelling that macOS sends.
+    let request = Request::RemoveFolder { mailbox, name: "Cafe\u{301}".into() };
+    assert_eq!(stores.request(request).await.unwrap(), Response::Done);
+    let change = RecoverableChange::Recover { filter: pick_folder(&name), to: None };
+    let taken = stores.recover_or_purge(mailbox, change, Duration::MAX).await.unwrap();
+    assert_eq!((taken.items, taken.folders, taken.more), (501, vec![name], false));
+
+    let after = |days| Timestamp(env.clock.now().0 + days * DAY_MILLIS);
+    let run_maintenance = async |days| {
+        while stores.led_stores().is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        stores.maintain_recoverable_items(after(days)).await;
+        recoverable().await.unwrap().items.len()
+    };
+    assert_eq!(run_maintenance(6).await, 1);
+    let old = stores.arrived_before(mailbox, folder, after(7)).await.unwrap();
+    assert_eq!(old.uids, uid_set(&[3]));
+    directory.held.store(true, Ordering::Relaxed);
+    assert_eq!(run_maintenance(8).await, 1);
+    directory.held.store(false, Ordering::Relaxed);
+    assert_eq!(run_maintenance(8).await, 0);
+    let audit_log =
+        async || stores.audit_log(mailbox, AuditLogQuery::default()).await.unwrap().records;
+    assert!(!audit_log().await.is_empty());
+    run_maintenance(32).await;
+    assert!(audit_log().await.is_empty());
+    node.shutdown().await.unwrap();
+}
