@@ -1,4 +1,4 @@
-//! Fuzzes SMTP command lines. See [`posthouse_smtp::codec::fuzz_command`].
+//! Fuzzes SMTP command lines. See [`posthouse_smtp_proto::fuzz_command`].
 #![no_main]
 
 const SEEDS: &[&str] = &[
@@ -14,5 +14,5 @@ const SEEDS: &[&str] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    posthouse_smtp::codec::fuzz_command(data)
+    posthouse_smtp_proto::fuzz_command(data)
 });

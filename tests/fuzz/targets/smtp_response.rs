@@ -1,7 +1,7 @@
 //! Fuzzes the SMTP responses of a next hop, both in one buffer and byte by byte.
 #![no_main]
 
-use posthouse_smtp::codec::{ResponseReader, SmtpResponse};
+use posthouse_smtp_proto::{ResponseReader, SmtpResponse};
 
 /// Feeds `data` to the reader in chunks of `step` bytes, and returns the responses up to the first
 /// error.

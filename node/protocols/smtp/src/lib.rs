@@ -6,7 +6,6 @@
 //! quorum has the message on disk.
 #![forbid(unsafe_code)]
 
-pub mod codec;
 #[doc(hidden)]
 pub mod fuzz;
 mod limits;

@@ -1,7 +1,7 @@
 //! The table of fixed limits that a peer can reach. Configurable limits are not included. The guide
 //! lists the same limits, and a test checks that they agree.
 
-use crate::{codec, message, queue, server, session};
+use crate::{message, queue, server, session};
 
 /// A fixed protocol limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ const fn limit(name: &'static str, value: u64, unit: &'static str) -> Limit {
 
 /// All fixed limits.
 pub const LIMITS: &[Limit] = &[
-    limit("command line", codec::MAX_MAIL_LINE as u64, "bytes"),
+    limit("command line", posthouse_smtp_proto::MAX_MAIL_LINE as u64, "bytes"),
     limit("line of a sign-on", session::MAX_SASL_LINE as u64, "bytes"),
     limit("header of a message", message::MAX_HEADER as u64, "bytes"),
     limit("errors in one connection", session::MAX_ERRORS as u64, ""),
@@ -59,7 +59,7 @@ pub const LIMITS: &[Limit] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::Reply;
+    use posthouse_smtp_proto::Reply;
 
     const GUIDE: &str = include_str!("../../../../docs/guide/mail-flow.md");
 

@@ -62,8 +62,6 @@ pub use resolver::Resolver;
 pub use sieve::SRS_SECRET;
 pub(crate) use sieve::srs_key;
 
-#[cfg(test)]
-pub(crate) use client::dot_stuff;
 use clock_skew::ClockSkewTracker;
 use dane::DaneResolver;
 use destinations::Destinations;

@@ -12,12 +12,10 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, key,
 };
 use posthouse_filter::rules::sending_lock;
+use posthouse_smtp_proto::{Address, Rejection, Reply};
 use posthouse_store::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Stores};
 
-use crate::{
-    codec::{Address, Rejection, Reply},
-    message::build_notification,
-};
+use crate::message::build_notification;
 
 /// The number of slices into which a limit is divided.
 const SLICES: u64 = 20;

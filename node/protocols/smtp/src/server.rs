@@ -31,27 +31,28 @@ use posthouse_auth::{
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
 use posthouse_filter::bayes_training::TrainingQueue;
+use posthouse_smtp_proto::Reply;
 use posthouse_store::Stores;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+use crate::{
+    queue::Resolver, rate_limit::OutboundLimiter, session::ListenerMode, tracking::MessageTracker,
+};
+use filter::FilterState;
+use harvest::HarvestGuard;
+use memory_budget::MemoryBudget;
+
 pub(crate) use recipient::{create_mailboxes, is_local, parse_remote};
 
-use crate::{
-    codec::Reply, queue::Resolver, rate_limit::OutboundLimiter, session::ListenerMode,
-    tracking::MessageTracker,
-};
 pub(crate) use accept::{
     DEVICE_FIELD, FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY, MAX_TARGETS,
 };
 pub use diagnostics::ConnectionTest;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
-use filter::FilterState;
 pub(crate) use folder_selector::FolderSelector;
-use harvest::HarvestGuard;
 pub(crate) use harvest::MAX_UNKNOWN_RECIPIENTS;
 pub(crate) use memory_budget::MAX_BUFFERED_BYTES;
-use memory_budget::MemoryBudget;
 
 /// Timeouts for SMTP clients (RFC 5321 §4.5.3.2).
 #[derive(Clone, Copy, Debug)]

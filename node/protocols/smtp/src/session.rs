@@ -10,8 +10,7 @@ mod input;
 mod transaction;
 
 use posthouse_directory::{AccountId, DeliveryTarget};
-
-use crate::codec::{
+use posthouse_smtp_proto::{
     Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Rejection,
     Reply,
 };

@@ -7,8 +7,7 @@
 use posthouse_mime::{
     Field, Header, MailAddress, decode_words, mailbox_list, parse_addresses, write_addresses,
 };
-
-use crate::codec::{Address, Rejection, Reply};
+use posthouse_smtp_proto::{Address, Rejection, Reply};
 
 /// The fields that name the originator of a message, and their resent counterparts.
 const ORIGINATOR_FIELDS: [&str; 2] = ["From", "Sender"];

@@ -4,9 +4,9 @@ use posthouse_cluster::Timestamp;
 use posthouse_mime::{
     Field, Header, address_list, fields::is_mbox_from_line, parse_addresses, write_addresses,
 };
+use posthouse_smtp_proto::{Address, Rejection, Reply};
 
 use super::{MAX_HEADER, date_time, originator};
-use crate::codec::{Address, Rejection, Reply};
 
 /// A submitted message after validation and completion.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,10 +2,10 @@ use std::collections::BTreeSet;
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::{Header, mailbox_list};
+use posthouse_smtp_proto::{Address, Rejection, Reply, has_bare_line_ending};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::*;
-use crate::codec::{Address, Rejection, Reply, has_bare_line_ending};
 
 const AT: Timestamp = Timestamp(1_795_514_400_000);
 

@@ -7,9 +7,9 @@ use std::{
 };
 
 use posthouse_directory::key;
+use posthouse_smtp_proto::Address;
 
 use super::QueueContext;
-use crate::codec::Address;
 
 /// One address of a host.
 #[derive(Clone, Debug)]

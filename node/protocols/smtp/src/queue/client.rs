@@ -13,6 +13,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::RelayTls;
+use posthouse_smtp_proto::{ResponseReader, SmtpResponse};
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
@@ -23,10 +24,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
 use super::relay::{RelayTarget, Transcript};
-use crate::{
-    codec::{ResponseReader, SmtpResponse},
-    server::stream::{Stream, describe_tls},
-};
+use crate::server::stream::{Stream, describe_tls};
 
 // The timeouts follow RFC 5321 §4.5.3.2, but are shorter for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -481,22 +479,6 @@ fn early_rejection(response: SmtpResponse) -> Result<Option<SmtpResponse>, Clien
     }
 }
 
-/// Applies dot-stuffing (RFC 5321 §4.5.2) without adding the final dot. The message has no bare CR
-/// or LF, because line endings were normalised on receipt.
-pub(crate) fn dot_stuff(message: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(message.len() + message.len() / 64 + 8);
-    for line in message.split_inclusive(|byte| *byte == b'\n') {
-        if line.first() == Some(&b'.') {
-            out.push(b'.');
-        }
-        out.extend_from_slice(line);
-    }
-    if !out.is_empty() && !out.ends_with(b"\r\n") {
-        out.extend_from_slice(b"\r\n");
-    }
-    out
-}
-
 /// Returns the NOTIFY parameter, or an empty string for the default value.
 pub(super) fn notify_parameter(bits: u8) -> String {
     if bits & 7 == 6 {
@@ -516,17 +498,6 @@ pub(super) fn notify_parameter(bits: u8) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn dot_stuffing_round_trips() {
-        for message in [&b"a\r\n"[..], b".\r\n", b"..\r\n.a\r\n", b"\r\n.\r\n", b"a", b""] {
-            let mut reader = crate::codec::DataReader::new(1000);
-            let wire = [&dot_stuff(message)[..], b".\r\n"].concat();
-            assert_eq!(reader.feed(&wire), (wire.len(), true), "{message:?}");
-            let read = reader.finish().unwrap();
-            assert!(read.starts_with(message), "{message:?}");
-        }
-    }
 
     #[test]
     fn notify_is_sent_only_if_not_default() {

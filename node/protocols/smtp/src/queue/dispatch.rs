@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, DeliveryTarget};
+use posthouse_smtp_proto::Address;
 use posthouse_store::{RelayRecipient, SpoolEntry, SpoolRecipient};
 
 use super::{
@@ -17,7 +18,6 @@ use super::{
     transaction::DomainDelivery,
 };
 use crate::{
-    codec::Address,
     message::srs,
     server::{FLAG_MAILBOX, is_local},
 };

@@ -2,6 +2,7 @@
 
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::sending_lock::is_locked;
+use posthouse_smtp_proto::Address;
 use posthouse_store::{
     LocalRecipient, MailboxId, OutgoingMessage, Request, Response, SharedMailboxAuditEntry, Store,
     Submission, SubmissionChange, SubmissionQuery,
@@ -12,7 +13,6 @@ use super::{
     local_delivery::{STORE_TIMEOUT, derive_id},
 };
 use crate::{
-    codec::Address,
     message::{build_notification, date_time},
     tracking::TrackingEvent,
 };

@@ -12,6 +12,7 @@ use futures_util::{StreamExt, future::join_all, stream};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_filter::rules::has_rules;
+use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryFolder, DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
     Refusal, RelayRecipient, Request, Response, SpoolEntry, SpoolRecipient, StoreError,
@@ -25,7 +26,6 @@ use super::{
     sieve::IncomingMessage,
 };
 use crate::{
-    codec::Reply,
     message::with_delivered_to,
     server::{
         FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY, FolderSelector,

@@ -4,19 +4,17 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 use posthouse_mime::Header;
+use posthouse_smtp_proto::{SmtpResponse, dot_stuff, encode_xtext};
 use posthouse_store::{Envelope, SpoolRecipient};
 
 use super::{
     active::ActiveEntry,
-    client::{ClientError, SmtpClient, dot_stuff, notify_parameter},
+    client::{ClientError, SmtpClient, notify_parameter},
     destinations::ConnectionPermit,
     recipient_status::RecipientStatuses,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
-use crate::{
-    codec::{SmtpResponse, encode_xtext},
-    message::strip_delivery_fields,
-};
+use crate::message::strip_delivery_fields;
 
 /// Maximum number of recipients in one transaction. RFC 5321 §4.5.3.1.8 guarantees 100.
 pub(crate) const MAX_RECIPIENTS: usize = 100;

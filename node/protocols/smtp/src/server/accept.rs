@@ -11,6 +11,7 @@ use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::{auth_results, reports, rules::has_rules, verdict::Verdict};
 use posthouse_mime::{Field, Header, decode_words};
+use posthouse_smtp_proto::{Address, BodyType, Rejection, Reply};
 use posthouse_store::{
     DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Refusal,
     RelayRecipient, Request, Response, StoreError, Stores,
@@ -26,7 +27,6 @@ use super::{
     submit::SubmissionState,
 };
 use crate::{
-    codec::{Address, BodyType, Rejection, Reply},
     message::{
         ReceivedField, complete_submission, dedup_key, has_long_line, log_id, with_trace,
         wrap_long_lines,

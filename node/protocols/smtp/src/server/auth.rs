@@ -4,12 +4,10 @@ use std::sync::Arc;
 
 use posthouse_auth::{AuthError, Exchange, Step};
 use posthouse_directory::{Account, AccountId, Domain, key};
+use posthouse_smtp_proto::{Auth, Reply};
 
 use super::{SmtpContext, connection::SmtpConnection};
-use crate::{
-    codec::{Auth, Reply},
-    session::{AuthStep, AuthenticatedUser},
-};
+use crate::session::{AuthStep, AuthenticatedUser};
 
 /// Returns the SMTP reply for an authentication failure.
 fn failure_reply(reason: &AuthError) -> Reply {

@@ -8,6 +8,7 @@ use posthouse_auth::{
     TlsSessionInfo,
 };
 use posthouse_directory::key;
+use posthouse_smtp_proto::{Rejection, Reply};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -21,12 +22,8 @@ use super::{
     restrictions::SenderKind,
     stream::{Stream, accept_tls},
 };
-use crate::{
-    codec::{Rejection, Reply},
-    session::{
-        ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig,
-        SessionLimits,
-    },
+use crate::session::{
+    ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig, SessionLimits,
 };
 
 /// The read buffer size in bytes, which also bounds how much pipelined input is buffered.

@@ -4,10 +4,10 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_directory::DomainId;
+use posthouse_smtp_proto::Reply;
 use posthouse_store::{Request, Response, SpoolId};
 
 use super::SmtpContext;
-use crate::codec::Reply;
 
 /// The minimum interval between flushes of a domain, because unauthenticated clients can also send
 /// ETRN.

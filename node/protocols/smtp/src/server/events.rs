@@ -3,10 +3,10 @@
 use std::{collections::HashSet, net::IpAddr};
 
 use parking_lot::Mutex;
+use posthouse_smtp_proto::Reply;
 
 use super::SmtpContext;
 use crate::{
-    codec::Reply,
     session::{AuthenticatedUser, EarlyRejection},
     tracking::{EventKind, TrackingEvent},
 };

@@ -22,6 +22,7 @@ use posthouse_filter::{
     verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
 };
 use posthouse_mime::{Header, MailAddress};
+use posthouse_smtp_proto::{Rejection, Reply};
 use tokio::{
     runtime::Handle,
     time::{Instant, timeout},
@@ -32,10 +33,7 @@ use super::{
     SmtpContext, connection::Peer, folder_selector::MAX_AUTHORS, networks::is_internal,
     recipient::is_report_address,
 };
-use crate::{
-    codec::{Rejection, Reply},
-    session::{AuthenticatedUser, Transaction},
-};
+use crate::session::{AuthenticatedUser, Transaction};
 use inbound::{DomainPolicy, InboundCheck};
 use reject::rejection;
 

@@ -1,9 +1,10 @@
 //! Sends the server's own notifications to postmaster. That address resolves to its assigned owner
 //! in the primary domain, or else to the administrators' mailboxes.
 
+use posthouse_smtp_proto::{Address, BodyType, MailFrom, MailParameters, Reply};
+
 use super::SmtpContext;
 use crate::{
-    codec::{Address, BodyType, MailFrom, MailParameters, Reply},
     message::build_notification,
     session::{Recipient, Transaction},
 };

@@ -5,6 +5,7 @@ use std::{net::IpAddr, time::Duration};
 use posthouse_directory::{
     AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, name,
 };
+use posthouse_smtp_proto::{Address, RcptTo, Reply};
 use posthouse_store::{MailboxId, Quota, Refusal, Request, Response, StoreError, Stores};
 
 use super::{
@@ -12,7 +13,6 @@ use super::{
     restrictions::SenderKind,
 };
 use crate::{
-    codec::{Address, RcptTo, Reply},
     message::srs,
     queue::srs_key,
     session::{ListenerMode, Recipient},

@@ -5,12 +5,10 @@ use posthouse_directory::{
     AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, name,
 };
 use posthouse_mime::Header;
+use posthouse_smtp_proto::{Address, Reply};
 
 use super::SmtpContext;
-use crate::{
-    codec::{Address, Reply},
-    session::{AuthenticatedUser, Transaction},
-};
+use crate::session::{AuthenticatedUser, Transaction};
 
 /// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

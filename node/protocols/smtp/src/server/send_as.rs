@@ -4,16 +4,14 @@ use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
 use posthouse_mime::{Header, MailAddress, decode_words, parse_addresses};
+use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
 
 use super::{
     SmtpContext,
     accept::{FLAG_MAILBOX, FLAG_SENT_COPY},
 };
-use crate::{
-    codec::{Rejection, Reply},
-    session::AuthenticatedUser,
-};
+use crate::session::AuthenticatedUser;
 
 impl SmtpContext {
     /// Returns whether the user may send as `address` or on behalf of its owner.

@@ -6,12 +6,10 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_directory::{AccountFilter, DeliveryTarget, DomainId, Relay};
+use posthouse_smtp_proto::{Address, Reply};
 
 use super::SmtpContext;
-use crate::{
-    codec::{Address, Reply},
-    queue::{CalloutResult, Prober},
-};
+use crate::queue::{CalloutResult, Prober};
 
 /// How long callout results are cached.
 const POSITIVE_TTL: Duration = Duration::from_secs(24 * 3600);

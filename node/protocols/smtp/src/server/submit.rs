@@ -7,6 +7,10 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, key};
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_mime::Header;
+use posthouse_smtp_proto::{
+    Address, ChunkReader, DataError, MailFrom, MailParameters, RcptParameters, RcptTo, Rejection,
+    Reply, encode_xtext,
+};
 use posthouse_store::{
     DeliveryId, Envelope, EnvelopeAddress, MailboxId, Message, Refusal, RelayRecipient, Request,
     Response, SharedMailboxAuditEntry, Stores, Submission, SubmissionChange, SubmissionError,
@@ -17,10 +21,6 @@ use super::{
     SmtpContext, connection::Peer, recipient::store_error_reply, restrictions::SenderKind,
 };
 use crate::{
-    codec::{
-        Address, ChunkReader, DataError, MailFrom, MailParameters, RcptParameters, RcptTo,
-        Rejection, Reply, encode_xtext,
-    },
     message::date_time,
     session::{
         ActionResult, AuthenticatedUser, EarlyRejection, ListenerMode, Recipient, Transaction,

@@ -326,8 +326,8 @@ fn assert_single_message(run: &Run, smuggled: &str, end: &str) {
     assert_eq!(last_code(run), 221, "{end:?}");
     let text = String::from_utf8(only.message.clone()).unwrap();
     assert!(text.ends_with(&format!("\r\n.\r\n{smuggled}\r\n")), "{end:?}: {text:?}");
-    assert!(!crate::codec::has_bare_line_ending(&only.message), "{end:?}");
-    let sent = crate::queue::dot_stuff(&only.message);
+    assert!(!posthouse_smtp_proto::has_bare_line_ending(&only.message), "{end:?}");
+    let sent = posthouse_smtp_proto::dot_stuff(&only.message);
     for line_end in ["\r\n", "\n", "\r"] {
         let lines = std::str::from_utf8(&sent).unwrap().split(line_end);
         assert!(!lines.into_iter().any(|line| line.trim() == "."), "{end:?} by {line_end:?}");

@@ -1,12 +1,10 @@
 //! Handles the end of message data.
 
 use posthouse_mime::Header;
+use posthouse_smtp_proto::{DataError, Reply};
 
 use super::{Session, SessionAction, SessionState, Transaction};
-use crate::{
-    codec::{DataError, Reply},
-    message::MAX_HEADER,
-};
+use crate::message::MAX_HEADER;
 
 impl From<DataError> for Reply {
     fn from(error: DataError) -> Self {

@@ -1,9 +1,9 @@
 //! Converts a filter verdict into an SMTP rejection.
 
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
+use posthouse_smtp_proto::{Rejection, Reply};
 
 use super::FilterResult;
-use crate::codec::{Rejection, Reply};
 
 /// Maximum number of rules that a reply names.
 const MAX_RULES_IN_REPLY: usize = 3;

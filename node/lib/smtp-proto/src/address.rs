@@ -5,7 +5,7 @@ use std::{fmt, net::IpAddr};
 use hickory_resolver::proto::rr::Name;
 
 /// Maximum length of a domain in bytes (RFC 5321 §4.5.3.1.2).
-pub(super) const MAX_DOMAIN: usize = 255;
+pub(crate) const MAX_DOMAIN: usize = 255;
 /// Maximum length of a path in bytes, without the angle brackets (RFC 5321 §4.5.3.1.3). The local
 /// part has no separate limit, because senders that encode the recipient or a key in it far exceed
 /// 64 bytes, and §4.5.3.1 recommends avoiding limits where possible.
@@ -31,7 +31,7 @@ pub struct Path {
 impl Path {
     /// Parses the address of a MAIL or RCPT command. The domain is optional, because devices and
     /// scripts omit it.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let unqualified = || {
             let fits = (1..=MAX_PATH).contains(&text.len()) && is_dot_string(text);
             let address = Address { local: text.to_owned(), domain: String::new() };
@@ -184,7 +184,7 @@ fn domain(text: &str) -> Option<String> {
 
 /// Returns whether `text` consists of labels of at most 63 bytes that contain only letters, digits,
 /// hyphens and underscores. Underscores occur in practice.
-pub(super) fn is_domain(text: &str) -> bool {
+pub(crate) fn is_domain(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && !label.starts_with('-')

@@ -276,3 +276,19 @@ impl ChunkReader {
         self.text.finish()
     }
 }
+
+/// Applies dot-stuffing (RFC 5321 §4.5.2) without adding the final dot. The message has no bare CR
+/// or LF, because line endings were normalised on receipt.
+pub fn dot_stuff(message: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(message.len() + message.len() / 64 + 8);
+    for line in message.split_inclusive(|byte| *byte == b'\n') {
+        if line.first() == Some(&b'.') {
+            out.push(b'.');
+        }
+        out.extend_from_slice(line);
+    }
+    if !out.is_empty() && !out.ends_with(b"\r\n") {
+        out.extend_from_slice(b"\r\n");
+    }
+    out
+}

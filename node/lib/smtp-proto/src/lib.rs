@@ -1,5 +1,6 @@
 //! Parses and encodes the SMTP wire format. This module performs no I/O, reads no clock and applies
 //! no policy.
+#![forbid(unsafe_code)]
 
 mod address;
 mod command;
@@ -11,9 +12,8 @@ mod response;
 mod xtext;
 
 pub use address::{Address, Path};
-pub(crate) use command::decode_sasl;
-pub use command::{Auth, Chunk, Command, HeloName, MailFrom, RcptTo};
-pub use data::{ChunkReader, DataError, DataReader};
+pub use command::{Auth, Chunk, Command, HeloName, MailFrom, RcptTo, decode_sasl};
+pub use data::{ChunkReader, DataError, DataReader, dot_stuff};
 pub use line::{LineError, LineReader};
 pub use parameter::{BodyType, MAX_MAIL_LINE, MailParameters, RcptParameters};
 pub use reply::{Rejection, Reply};

@@ -236,7 +236,7 @@ fn auth(rest: &str) -> Result<Command, Reply> {
 }
 
 /// Decodes a SASL message. `=` denotes the empty message (RFC 4954 §4).
-pub(crate) fn decode_sasl(text: &str) -> Result<Vec<u8>, Reply> {
+pub fn decode_sasl(text: &str) -> Result<Vec<u8>, Reply> {
     match text {
         "=" => Ok(Vec::new()),
         text => STANDARD.decode(text).map_err(|_| Reply::SaslMalformed),

@@ -469,3 +469,14 @@ fn parsers_survive_mutated_commands_and_data() {
         fuzz_data(&mutate(texts[round % texts.len()], &mut random));
     }
 }
+
+#[test]
+fn dot_stuffing_round_trips() {
+    for message in [&b"a\r\n"[..], b".\r\n", b"..\r\n.a\r\n", b"\r\n.\r\n", b"a", b""] {
+        let mut reader = DataReader::new(1000);
+        let wire = [&dot_stuff(message)[..], b".\r\n"].concat();
+        assert_eq!(reader.feed(&wire), (wire.len(), true), "{message:?}");
+        let read = reader.finish().unwrap();
+        assert!(read.starts_with(message), "{message:?}");
+    }
+}
