@@ -24,7 +24,7 @@ const SENT_TTL: Duration = Duration::from_secs(60 * 24 * 3600);
 pub(super) async fn run(
     parts: NodeState,
     tls: ServerTls,
-    mail: Arc<posthouse_smtp::SmtpContext>,
+    mail: Arc<posthouse_mta::Mta>,
     stop: CancellationToken,
 ) {
     let mut last_sent = Vec::new();
@@ -42,7 +42,7 @@ pub(super) async fn run(
     }
 }
 
-async fn check_backups(parts: &NodeState, plans: &BackupPlans, mail: &posthouse_smtp::SmtpContext) {
+async fn check_backups(parts: &NodeState, plans: &BackupPlans, mail: &posthouse_mta::Mta) {
     for BackupAlert { key, title, message, remedy, .. } in plans.alerts() {
         let text = format!("On {}, {message}.\n\n{remedy}\n", parts.directory.cluster_name());
         send_once(parts, mail, key.as_bytes(), &title, &text).await;
@@ -54,7 +54,7 @@ async fn check_backups(parts: &NodeState, plans: &BackupPlans, mail: &posthouse_
 async fn check_certificate(
     parts: &NodeState,
     tls: &ServerTls,
-    mail: &posthouse_smtp::SmtpContext,
+    mail: &posthouse_mta::Mta,
     last_sent: &mut Vec<u8>,
 ) {
     let now = (parts.env.clock.now().0 / 1000) as i64;
@@ -80,7 +80,7 @@ async fn check_certificate(
 /// sent.
 async fn send_once(
     parts: &NodeState,
-    mail: &posthouse_smtp::SmtpContext,
+    mail: &posthouse_mta::Mta,
     key: &[u8],
     subject: &str,
     text: &str,
@@ -154,7 +154,7 @@ mod tests {
             let open = testing::node(folder.path()).await;
             let parts = &open.parts;
             let _ = parts.directory.group().read_barrier().await;
-            let mail = posthouse_smtp::SmtpContext::new(
+            let mail = posthouse_mta::Mta::new(
                 parts.stores.clone(),
                 parts.directory.clone(),
                 parts.auth.clone(),

@@ -44,8 +44,8 @@ use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
 use posthouse_http::SourceControl;
 use posthouse_migration::{MigrationScheduler, Migrations};
+use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;
-use posthouse_smtp::tracking::MessageTracker;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
@@ -54,11 +54,12 @@ use crate::{
     identity::{NodeIdentity, TrustStore},
     start::OpenNode,
 };
+use status::NodeStatus;
+
 pub(crate) use ca::CA_SECRET as CLUSTER_CA_SECRET;
 pub(super) use leave::REMOVED_MESSAGE;
 pub(super) use mailbox_moves::DirectoryMoveLedger;
 pub(super) use sources::ClusterSources;
-use status::NodeStatus;
 pub(super) use updates::UpdateManager;
 
 /// Runs blocking disk I/O outside the async worker threads.

@@ -6,8 +6,8 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::{NodeId, Timestamp};
 use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
+use posthouse_mta::{QueueContext, SRS_SECRET, dkim_secret_name};
 use posthouse_provisioning::NodeState;
-use posthouse_smtp::{QueueContext, SRS_SECRET, dkim_secret_name};
 use tokio_util::sync::CancellationToken;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);

@@ -14,11 +14,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(20);
 const POLL_LEASE_SPACE: &str = "pickup";
 
 /// Runs until `stop` is cancelled.
-pub(super) async fn run(
-    parts: NodeState,
-    mail: Arc<posthouse_smtp::SmtpContext>,
-    stop: CancellationToken,
-) {
+pub(super) async fn run(parts: NodeState, mail: Arc<posthouse_mta::Mta>, stop: CancellationToken) {
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -32,7 +28,7 @@ pub(super) async fn run(
     }
 }
 
-async fn send_etrn(mail: &posthouse_smtp::SmtpContext, poll: EtrnServer) {
+async fn send_etrn(mail: &posthouse_mta::Mta, poll: EtrnServer) {
     let host = poll.server.host.clone();
     let result = mail.poll_etrn(poll).await;
     match result.problem.as_str() {

@@ -9,7 +9,7 @@ use posthouse_http::{
     Correction, DnsRecordView, LogLines, LogSearch, MailControl, MailCount, MailReport,
     MessageList, MessageSearch, RelayTest,
 };
-use posthouse_smtp::{DnsRecord, RecordState};
+use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
@@ -21,7 +21,7 @@ const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The implementation of `MailControl` for the admin API. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct MailService {
-    smtp: Arc<posthouse_smtp::SmtpContext>,
+    mta: Arc<posthouse_mta::Mta>,
     cluster: Arc<Cluster>,
     /// The warnings from the last DNS check.
     missing: Arc<Mutex<Vec<String>>>,
@@ -64,8 +64,8 @@ fn dns_warning(domain: &str, records: &[DnsRecord]) -> Option<String> {
 }
 
 impl MailService {
-    pub(super) fn new(smtp: Arc<posthouse_smtp::SmtpContext>, cluster: Arc<Cluster>) -> Self {
-        Self { smtp, cluster, missing: Arc::default() }
+    pub(super) fn new(mta: Arc<posthouse_mta::Mta>, cluster: Arc<Cluster>) -> Self {
+        Self { mta, cluster, missing: Arc::default() }
     }
 
     /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
@@ -79,7 +79,7 @@ impl MailService {
             delay = DNS_CHECK_INTERVAL;
             let mut missing = Vec::new();
             for domain in self.cluster.directory().domains() {
-                missing.extend(dns_warning(&domain.name, &self.smtp.dns_records(&domain).await));
+                missing.extend(dns_warning(&domain.name, &self.mta.dns_records(&domain).await));
             }
             for text in &missing {
                 tracing::warn!(target: "warning", "{text}");
@@ -97,7 +97,7 @@ impl MailControl for MailService {
             let Some(domain) = domains.into_iter().find(|one| one.id == domain) else {
                 return Vec::new();
             };
-            let records = this.smtp.dns_records(&domain).await;
+            let records = this.mta.dns_records(&domain).await;
             let prefix = format!("the DNS records of {} ", domain.name);
             let warning = dns_warning(&domain.name, &records);
             let mut missing = this.missing.lock();
@@ -113,17 +113,17 @@ impl MailControl for MailService {
     }
 
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest> {
-        let smtp = self.smtp.clone();
+        let mta = self.mta.clone();
         Box::pin(async move {
-            let result = smtp.test_relay(relay, &sender, &recipient).await;
+            let result = mta.test_relay(relay, &sender, &recipient).await;
             RelayTest { talk: result.transcript, problem: result.problem }
         })
     }
 
     fn poll_etrn(&self, pickup: EtrnServer) -> BoxFuture<RelayTest> {
-        let smtp = self.smtp.clone();
+        let mta = self.mta.clone();
         Box::pin(async move {
-            let result = smtp.poll_etrn(pickup).await;
+            let result = mta.poll_etrn(pickup).await;
             RelayTest { talk: result.transcript, problem: result.problem }
         })
     }
@@ -154,7 +154,7 @@ impl MailControl for MailService {
     }
 
     fn problems(&self) -> Vec<String> {
-        self.smtp.filter_problems()
+        self.mta.filter_problems()
     }
 }
 

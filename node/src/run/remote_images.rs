@@ -10,7 +10,7 @@ use hyper::{Response, Uri};
 
 type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-pub(super) struct RemoteImageFetcher(pub(super) posthouse_smtp::HttpClient);
+pub(super) struct RemoteImageFetcher(pub(super) posthouse_mta::HttpClient);
 
 impl posthouse_jmap::RemoteImageClient for RemoteImageFetcher {
     fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Vec<IpAddr>> {

@@ -10,8 +10,8 @@ use posthouse_datadir::{DataDirectory, NodeConfig, Port, notice::publish_not_rea
 use posthouse_directory::key;
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
 use posthouse_http::{ConnectionLimits, LocalToken, ServeOptions};
+use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;
-use posthouse_smtp::tracking::MessageTracker;
 use tokio::{
     net::TcpListener,
     task::{JoinHandle, JoinSet, spawn_blocking},
@@ -138,10 +138,10 @@ pub(super) async fn run(
     tasks.spawn(named_task("DNS records", mail.check_dns_daily(stop.clone())));
     let keys = dkim_keys::run(parts.clone(), launcher.queue.clone(), stop.clone());
     tasks.spawn(named_task("keys for signing mail", keys));
-    let smtp = launcher.smtp.clone();
-    let etrn_task = etrn::run(parts.clone(), smtp.clone(), stop.clone());
+    let mta = launcher.mta.clone();
+    let etrn_task = etrn::run(parts.clone(), mta.clone(), stop.clone());
     tasks.spawn(named_task("mail that waits", etrn_task));
-    let alerts_task = alerts::run(parts.clone(), node.tls.clone(), smtp, stop.clone());
+    let alerts_task = alerts::run(parts.clone(), node.tls.clone(), mta, stop.clone());
     tasks.spawn(named_task("notices", alerts_task));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     tasks.spawn(named_task("backups", backups.run_plans(stop.clone())));
@@ -192,8 +192,9 @@ async fn named_task(name: &'static str, task: impl Future<Output = ()>) -> TaskR
 
 /// Holds the contexts of all services, and starts a service on each listener.
 struct ServiceLauncher {
+    mta: Arc<posthouse_mta::Mta>,
     smtp: Arc<posthouse_smtp::SmtpContext>,
-    queue: Arc<posthouse_smtp::QueueContext>,
+    queue: Arc<posthouse_mta::QueueContext>,
     imap: Arc<posthouse_imap::ImapContext>,
     pop3: Arc<posthouse_pop3::Pop3Context>,
     ldap: Arc<posthouse_ldap::LdapContext>,
@@ -301,9 +302,9 @@ impl ServiceLauncher {
         auth.register_tls_listener(tls.clone());
         let resolver = resolver(node.config)?;
         let image_client = Arc::new(super::remote_images::RemoteImageFetcher(
-            posthouse_smtp::HttpClient::new(resolver.clone()),
+            posthouse_mta::HttpClient::new(resolver.clone()),
         ));
-        let mut smtp = posthouse_smtp::SmtpContext::new(
+        let mut mta = posthouse_mta::Mta::new(
             stores.clone(),
             directory.clone(),
             auth.clone(),
@@ -313,7 +314,7 @@ impl ServiceLauncher {
         )
         .with_resolver(resolver.clone())
         .with_trainer(training);
-        let mut queue = posthouse_smtp::QueueContext::new(
+        let mut queue = posthouse_mta::QueueContext::new(
             stores.clone(),
             directory.clone(),
             resolver,
@@ -323,11 +324,12 @@ impl ServiceLauncher {
         .with_auth(auth.clone())
         .with_zones(zones());
         if let Some(tracking) = tracking {
-            smtp = smtp.with_tracker(tracking.clone());
+            mta = mta.with_tracker(tracking.clone());
             queue = queue.with_tracker(tracking);
         }
-        let smtp = Arc::new(smtp);
-        let mail = MailService::new(smtp.clone(), owner.clone());
+        let mta = Arc::new(mta);
+        let smtp = Arc::new(posthouse_smtp::SmtpContext::new(mta.clone(), Default::default()));
+        let mail = MailService::new(mta.clone(), owner.clone());
         let imap = posthouse_imap::ImapContext::new(posthouse_imap::ImapServices {
             directory: directory.clone(),
             auth: auth.clone(),
@@ -368,7 +370,7 @@ impl ServiceLauncher {
         let metrics_tls = tls.clone();
         let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
         let backups = posthouse_http::Backups::new(Arc::new(backups));
-        let writer = smtp.clone();
+        let writer = mta.clone();
         let calendar = Arc::new(posthouse_calendar::CalendarService {
             send_policy: Box::new(move |account, to| {
                 let writer = writer.clone();
@@ -389,7 +391,7 @@ impl ServiceLauncher {
             env: env.clone(),
             host: host.clone(),
             calendar_service: calendar,
-            submission_service: smtp.clone(),
+            submission_service: mta.clone(),
             shared: posthouse_jmap::JmapSharedState::default(),
             image_client,
         };
@@ -422,6 +424,7 @@ impl ServiceLauncher {
         let router =
             posthouse_http::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), http.clone());
         let launcher = Self {
+            mta,
             smtp,
             queue: Arc::new(queue),
             imap,
@@ -492,7 +495,7 @@ impl ServiceLauncher {
     fn start_queue(&self, tasks: &mut JoinSet<TaskResult>) {
         tasks.spawn(named_task(
             "queue",
-            posthouse_smtp::run_queue(self.queue.clone(), self.stop.clone()),
+            posthouse_mta::run_queue(self.queue.clone(), self.stop.clone()),
         ));
     }
 }
@@ -506,10 +509,10 @@ fn record_certificate_expiry(tls: &ServerTls) {
 }
 
 /// Returns a resolver that uses the DNS server from `node.toml`, or the system configuration.
-fn resolver(config: &NodeConfig) -> Result<posthouse_smtp::Resolver> {
+fn resolver(config: &NodeConfig) -> Result<posthouse_net::dns::Resolver> {
     let resolver = match config.dns {
-        Some(server) => posthouse_smtp::Resolver::with_server(server),
-        None => posthouse_smtp::Resolver::system(),
+        Some(server) => posthouse_net::dns::Resolver::with_server(server),
+        None => posthouse_net::dns::Resolver::system(),
     };
     resolver.map_err(|error| anyhow::anyhow!("the DNS configuration cannot be used: {error}"))
 }

@@ -4,7 +4,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_mime::Header;
-use posthouse_smtp::message::complete_submission;
+use posthouse_mta::message::complete_submission;
 
 const SEEDS: &[&str] = &[
     "From: \"Example, Anna\" <a@x.test> (c), b@y.test\r\nBcc: c@x.test\r\n\r\nhi\r\n",

@@ -2,7 +2,7 @@
 //! next-hop certificates (DANE).
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_smtp::fuzz::TEXTS), |data: &[u8]| {
-    posthouse_smtp::fuzz::text(data);
-    posthouse_smtp::fuzz::certificate(data);
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(posthouse_mta::fuzz::TEXTS), |data: &[u8]| {
+    posthouse_mta::fuzz::text(data);
+    posthouse_mta::fuzz::certificate(data);
 });

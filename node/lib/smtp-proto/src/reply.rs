@@ -1,5 +1,7 @@
 //! The table of SMTP replies.
 
+use crate::DataError;
+
 macro_rules! replies {
     ($($(#[doc = $doc:literal])+ $name:ident = $code:literal, $enhanced:literal, $text:literal;)*) => {
         /// Every reply that the server sends, except for the greeting, the EHLO response and SASL
@@ -238,5 +240,15 @@ impl Reply {
     /// Returns whether the code is 4xx or 5xx.
     pub const fn is_error(self) -> bool {
         self.code() >= 400
+    }
+}
+
+impl From<DataError> for Reply {
+    fn from(error: DataError) -> Self {
+        match error {
+            DataError::Nul => Self::NulInMessage,
+            DataError::TooLarge => Self::TooLarge,
+            DataError::NoMemory => Self::NoMemory,
+        }
     }
 }

@@ -1,7 +1,9 @@
 //! The table of fixed limits that a peer can reach. Configurable limits are not included. The guide
 //! lists the same limits, and a test checks that they agree.
 
-use crate::{message, queue, server, session};
+use posthouse_mta::{message, queue};
+
+use crate::{server, session};
 
 /// A fixed protocol limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +28,7 @@ pub const LIMITS: &[Limit] = &[
     limit("commands without a message in one connection", session::MAX_COMMANDS as u64, ""),
     limit(
         "unknown recipients from one outside address in an hour",
-        server::MAX_UNKNOWN_RECIPIENTS as u64,
+        posthouse_mta::MAX_UNKNOWN_RECIPIENTS as u64,
         "",
     ),
     limit(
@@ -34,7 +36,11 @@ pub const LIMITS: &[Limit] = &[
         server::MAX_BUFFERED_BYTES as u64,
         "bytes",
     ),
-    limit("mailboxes and outside addresses behind one message", server::MAX_TARGETS as u64, ""),
+    limit(
+        "mailboxes and outside addresses behind one message",
+        posthouse_mta::MAX_TARGETS as u64,
+        "",
+    ),
     limit("wait for a command line", server::Timeouts::DEFAULT.command.as_secs(), "seconds"),
     limit("silence within a message", server::Timeouts::DEFAULT.data_idle.as_secs(), "seconds"),
     limit("wait for a whole message", server::Timeouts::DEFAULT.data_total.as_secs(), "seconds"),

@@ -9,7 +9,7 @@ mod command;
 mod input;
 mod transaction;
 
-use posthouse_directory::{AccountId, DeliveryTarget};
+use posthouse_mta::{AuthenticatedUser, Channel, EarlyRejection, Recipient, Transaction};
 use posthouse_smtp_proto::{
     Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Rejection,
     Reply,
@@ -27,6 +27,10 @@ pub enum ListenerMode {
 }
 
 impl ListenerMode {
+    pub(crate) const fn channel(self) -> Channel {
+        if self.is_submission() { Channel::Submission } else { Channel::Transfer }
+    }
+
     /// Returns whether the listener is for message submission by authenticated users (RFC 6409).
     pub const fn is_submission(self) -> bool {
         !matches!(self, Self::Transfer)
@@ -71,50 +75,6 @@ pub struct SessionConfig {
     pub default_domain: Option<String>,
     /// The client's IP address as an address literal, such as `[192.0.2.1]`.
     pub client_literal: String,
-}
-
-/// The user that a session has authenticated as.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AuthenticatedUser {
-    pub account: AccountId,
-    /// The account that authenticated, if it acts as another account.
-    pub acting: Option<AccountId>,
-    /// The name to use in the log.
-    pub name: String,
-    /// The user's own maximum message size in bytes, if one is set.
-    pub max_message_size: Option<u64>,
-    /// The domain that qualifies addresses without one.
-    pub default_domain: String,
-}
-
-/// An accepted recipient.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recipient {
-    /// The address as the client specified it.
-    pub address: Address,
-    /// The ORCPT parameter.
-    pub original: Option<String>,
-    /// The NOTIFY parameter as a bit set.
-    pub notify: u8,
-    /// The mailboxes and remote addresses that the recipient resolves to.
-    pub targets: Vec<DeliveryTarget>,
-}
-
-/// A message with its envelope.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transaction {
-    /// The arguments of MAIL.
-    pub mail: MailFrom,
-    /// The accepted recipients.
-    pub recipients: Vec<Recipient>,
-    pub message: Vec<u8>,
-}
-
-impl Transaction {
-    /// Returns the envelope sender, or `None` for the null sender.
-    pub fn sender(&self) -> Option<&Address> {
-        self.mail.path.as_ref().map(|path| &path.address)
-    }
 }
 
 /// An action that the I/O layer must perform for the session.
@@ -213,18 +173,6 @@ pub enum ExpectedInput {
     /// Message data whose last line is a dot with non-standard line endings, which the client may
     /// regard as the end of data.
     BareTerminator,
-}
-
-/// A sender, recipient or message that was rejected before the message reached the acceptance
-/// stage.
-#[derive(Debug, PartialEq, Eq)]
-pub struct EarlyRejection {
-    /// The envelope sender, or empty for the null sender.
-    pub sender: String,
-    /// The affected recipients.
-    pub recipients: Vec<String>,
-    /// The reply that was sent.
-    pub reply: Reply,
 }
 
 /// The protocol state of one connection.

@@ -10,7 +10,7 @@ use posthouse_http::{
     Correction, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent, MessageList,
     MessageSearch,
 };
-use posthouse_smtp::tracking::{MessageTracker, TrackingQuery};
+use posthouse_mta::tracking::{MessageTracker, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Cluster, status::NodeRequest};
@@ -190,7 +190,7 @@ pub(in crate::run) fn open_tracking_log(folder: &std::path::Path) -> Option<Mess
 
 #[cfg(test)]
 mod tests {
-    use posthouse_smtp::tracking::{EventKind, MatchedRule, TrackingEvent};
+    use posthouse_mta::tracking::{EventKind, MatchedRule, TrackingEvent};
 
     use super::*;
 

@@ -1,13 +1,11 @@
 //! Runs the session's SASL exchanges with [`posthouse_auth`].
 
-use std::sync::Arc;
-
 use posthouse_auth::{AuthError, Exchange, Step};
-use posthouse_directory::{Account, AccountId, Domain, key};
+use posthouse_directory::key;
 use posthouse_smtp_proto::{Auth, Reply};
 
-use super::{SmtpContext, connection::SmtpConnection};
-use crate::session::{AuthStep, AuthenticatedUser};
+use super::connection::SmtpConnection;
+use crate::session::AuthStep;
 
 /// Returns the SMTP reply for an authentication failure.
 fn failure_reply(reason: &AuthError) -> Reply {
@@ -23,7 +21,7 @@ fn failure_reply(reason: &AuthError) -> Reply {
 
 impl SmtpConnection {
     pub(super) async fn start_auth(&mut self, auth: Auth) -> AuthStep {
-        match self.context.auth.start(&auth.mechanism, self.origin()) {
+        match self.context.mta.auth().start(&auth.mechanism, self.origin()) {
             Ok(mut exchange) => match auth.initial {
                 Some(initial) => self.step(exchange, &initial).await,
                 None => {
@@ -50,40 +48,20 @@ impl SmtpConnection {
                 AuthStep::Challenge(challenge)
             }
             Step::Done { identity, last } => {
-                let per_user = self.context.directory.integer(key::SESSIONS_PER_ADDRESS);
+                let per_user = self.context.mta.directory().integer(key::SESSIONS_PER_ADDRESS);
                 if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
                     tracing::info!(target: "security", user = ?identity.account.name, %refused, "submission refused");
                     return AuthStep::Failed(Reply::TooManyUserConnections);
                 }
-                self.auth_watch = Some(self.context.auth.watch_session(&identity, &self.origin()));
+                self.auth_watch =
+                    Some(self.context.mta.auth().watch_session(&identity, &self.origin()));
                 let acting = identity.proxy_user.as_ref().map(|person| person.id);
                 AuthStep::Done(
-                    self.context.session_user(&identity.account, acting),
+                    self.context.mta.session_user(&identity.account, acting),
                     last.unwrap_or_default(),
                 )
             }
             Step::Failed(reason) => AuthStep::Failed(failure_reply(&reason)),
-        }
-    }
-}
-
-impl SmtpContext {
-    /// Builds the session's view of an authenticated account.
-    pub(super) fn session_user(
-        &self,
-        account: &Account,
-        acting: Option<AccountId>,
-    ) -> AuthenticatedUser {
-        let max_message_size = self.directory.own_mail_limits(account.id).message_bytes;
-        let own = |domain: &Arc<Domain>| domain.id == account.domain;
-        let default_domain = self.directory.domains().into_iter().find(own);
-        let default_domain = default_domain.map(|domain| domain.name.clone()).unwrap_or_default();
-        AuthenticatedUser {
-            account: account.id,
-            acting,
-            name: account.name.clone(),
-            max_message_size,
-            default_domain,
         }
     }
 }

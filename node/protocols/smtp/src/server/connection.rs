@@ -4,10 +4,12 @@
 use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{
-    ConnectionPermit, Exchange, LoginOrigin, Service, SessionEndReason, SessionWatch,
+    ConnectionPermit, Exchange, LoginOrigin, ServerTls, Service, SessionEndReason, SessionWatch,
     TlsSessionInfo,
 };
 use posthouse_directory::key;
+use posthouse_mta::{Accepted, Peer, SenderKind};
+use posthouse_net::Stream;
 use posthouse_smtp_proto::{Rejection, Reply};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -16,32 +18,13 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    SmtpContext,
-    memory_budget::MemoryReservation,
-    restrictions::SenderKind,
-    stream::{Stream, accept_tls},
-};
+use super::{SmtpContext, memory_budget::MemoryReservation};
 use crate::session::{
     ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig, SessionLimits,
 };
 
 /// The read buffer size in bytes, which also bounds how much pipelined input is buffered.
 const READ_SIZE: usize = 32 * 1024;
-
-/// The client of a connection.
-#[derive(Clone, Debug)]
-pub(super) struct Peer {
-    pub(super) address: IpAddr,
-    /// The local address of the connection.
-    pub(super) local: Option<IpAddr>,
-    /// The client's HELO name.
-    pub(super) helo: String,
-    /// The client sent EHLO.
-    pub(super) extended: bool,
-    /// The TLS version and cipher suite.
-    pub(super) tls: Option<String>,
-}
 
 pub(super) struct SmtpConnection {
     pub(super) context: Arc<SmtpContext>,
@@ -75,13 +58,14 @@ pub(super) async fn run(
         (stream, tls, facts) = (secured, Some(tls_description), Some(seen));
     }
     let peer = Peer { address, local, helo: String::new(), extended: false, tls };
-    let limit = |name| context.directory.integer(name);
+    let limit = |name| context.mta.directory().integer(name);
     let settings = SessionConfig {
-        host: context.host.clone(),
+        host: context.mta.host().to_owned(),
         mode,
         // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
         // offered to it after a failed handshake.
-        tls_available: mode != ListenerMode::Transfer || !context.tls.is_incompatible_peer(address),
+        tls_available: mode != ListenerMode::Transfer
+            || !context.mta.tls().is_incompatible_peer(address),
         tls: peer.tls.is_some(),
         limits: SessionLimits {
             max_message_size: limit(key::SMTP_MAX_MESSAGE),
@@ -89,7 +73,7 @@ pub(super) async fn run(
             max_hops: usize::try_from(limit(key::SMTP_MAX_HOPS)).unwrap_or(usize::MAX),
         },
         mechanisms: Vec::new(),
-        default_domain: context.default_domain(&peer),
+        default_domain: context.mta.default_domain(&peer),
         client_literal: match address {
             IpAddr::V4(address) => format!("[{address}]"),
             IpAddr::V6(address) => format!("[IPv6:{address}]"),
@@ -119,7 +103,7 @@ async fn handshake(
     context: &SmtpContext,
     address: IpAddr,
 ) -> io::Result<(Box<dyn Stream>, String, TlsSessionInfo)> {
-    let accept = accept_tls(stream, &context.tls, address);
+    let accept = accept_tls(stream, context.mta.tls(), address);
     let result = timeout(context.timeouts.handshake, accept).await.map_err(io::Error::from);
     result.flatten().inspect_err(|error| {
         tracing::info!(target: "security", from = %address, ?error, "TLS handshake failed");
@@ -134,14 +118,14 @@ impl SmtpConnection {
 
     fn track_rejections(&mut self) {
         for rejection in self.session.take_rejections() {
-            self.context.track_rejection(self.peer.address, self.session.user(), rejection);
+            self.context.mta.track_rejection(self.peer.address, self.session.user(), rejection);
         }
     }
 
     /// Updates the SASL mechanisms that the session advertises.
     fn update_mechanisms(&mut self) {
         if self.mode.is_submission() {
-            let mechanisms = self.context.auth.offered_mechanisms(&self.origin());
+            let mechanisms = self.context.mta.auth().offered_mechanisms(&self.origin());
             self.session.set_mechanisms(mechanisms);
         }
     }
@@ -261,12 +245,12 @@ impl SmtpConnection {
             SessionAction::Sasl(message) => ActionResult::Auth(self.continue_auth(&message).await),
             SessionAction::CheckSender(address) => self.check_sender(&address.to_string()),
             SessionAction::Flush(domain) => {
-                ActionResult::Checked(self.context.flush_domain(&domain).await)
+                ActionResult::Checked(self.context.mta.flush_domain(&domain).await)
             }
             SessionAction::Resolve { rcpt, size, null_sender } => {
                 let from = (self.peer.address, SenderKind::new(self.session.user(), null_sender));
                 ActionResult::Resolved(
-                    self.context.check_recipient(self.mode, from, *rcpt, size).await,
+                    self.context.mta.check_recipient(self.mode.channel(), from, *rcpt, size).await,
                 )
             }
             SessionAction::Accept(transaction) => {
@@ -275,7 +259,10 @@ impl SmtpConnection {
                 let user = self.session.user();
                 match self.auth_watch.as_ref().map(SessionWatch::check) {
                     Some(Err(cause)) => ActionResult::Rejected(revocation_reply(&cause).into()),
-                    _ => self.context.accept(&self.peer, user, *transaction, None).await,
+                    _ => match self.context.mta.accept(&self.peer, user, *transaction).await {
+                        Ok(Accepted { reply, id }) => ActionResult::Accepted(reply, id),
+                        Err(rejection) => ActionResult::Rejected(rejection),
+                    },
                 }
             }
             SessionAction::CancelAuth => {
@@ -292,11 +279,11 @@ impl SmtpConnection {
             return ActionResult::Checked(revocation_reply(&cause));
         }
         match self.session.user() {
-            Some(user) if self.context.may_send_from(user.account, address) => {
+            Some(user) if self.context.mta.may_send_from(user.account, address) => {
                 ActionResult::Checked(Reply::SenderOk)
             }
             Some(user) => {
-                let detail = Some(self.context.explain_unowned_address(user.account, address));
+                let detail = Some(self.context.mta.explain_unowned_address(user.account, address));
                 ActionResult::Rejected(Rejection { reply: Reply::SenderNotOwned, detail })
             }
             None => ActionResult::Checked(Reply::SenderNotOwned),
@@ -317,4 +304,16 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
         | SessionEndReason::NotAllowedHere
         | SessionEndReason::ProxyRevoked => Reply::AuthRevoked,
     }
+}
+
+/// Performs the server's TLS handshake. Returns the stream, a description such as
+/// `TLS1.3 TLS13_AES_256_GCM_SHA384`, and the TLS details that authentication needs.
+async fn accept_tls(
+    stream: Box<dyn Stream>,
+    tls: &ServerTls,
+    from: IpAddr,
+) -> io::Result<(Box<dyn Stream>, String, TlsSessionInfo)> {
+    let (stream, facts) = tls.accept(stream, from).await?;
+    let description = posthouse_net::tls::describe(stream.get_ref().1);
+    Ok((Box::new(stream), description, facts))
 }

@@ -1,12 +1,10 @@
 //! The AUTH command (RFC 4954).
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_mta::AuthenticatedUser;
 use posthouse_smtp_proto::{Auth, Reply, decode_sasl};
 
-use super::{
-    ActionResult, AuthStep, AuthenticatedUser, MAX_AUTH_FAILURES, Session, SessionAction,
-    SessionState,
-};
+use super::{ActionResult, AuthStep, MAX_AUTH_FAILURES, Session, SessionAction, SessionState};
 
 impl Session {
     /// Returns whether a mechanism is available. A -PLUS variant may be used even if only its base

@@ -1,10 +1,11 @@
 //! Command handling and command sequencing (RFC 5321 §4.1.4).
 
+use posthouse_mta::{Recipient, Transaction};
 use posthouse_smtp_proto::{
     Address, Chunk, ChunkReader, Command, DataReader, HeloName, MailFrom, Path, RcptTo, Reply,
 };
 
-use super::{MAX_COMMANDS, Recipient, Session, SessionAction, SessionState, Transaction};
+use super::{MAX_COMMANDS, Session, SessionAction, SessionState};
 
 impl Session {
     pub(super) fn on_command(&mut self, command: Command) -> Option<SessionAction> {

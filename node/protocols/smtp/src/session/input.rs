@@ -1,10 +1,11 @@
 //! Parses client input into commands, message data and SASL lines.
 
+use posthouse_mta::Transaction;
 use posthouse_smtp_proto::{
     ChunkReader, Command, DataReader, LineError, MAX_MAIL_LINE, Rejection, Reply,
 };
 
-use super::{MAX_SASL_LINE, Session, SessionAction, SessionState, Transaction};
+use super::{MAX_SASL_LINE, Session, SessionAction, SessionState};
 
 impl Session {
     /// Buffers input from the client. The caller must read at most a few tens of KiB between calls

@@ -1,20 +1,10 @@
 //! Handles the end of message data.
 
 use posthouse_mime::Header;
+use posthouse_mta::{Transaction, message::MAX_HEADER};
 use posthouse_smtp_proto::{DataError, Reply};
 
-use super::{Session, SessionAction, SessionState, Transaction};
-use crate::message::MAX_HEADER;
-
-impl From<DataError> for Reply {
-    fn from(error: DataError) -> Self {
-        match error {
-            DataError::Nul => Self::NulInMessage,
-            DataError::TooLarge => Self::TooLarge,
-            DataError::NoMemory => Self::NoMemory,
-        }
-    }
-}
+use super::{Session, SessionAction, SessionState};
 
 impl Session {
     /// Runs the checks that need no I/O on a complete message, and then requests its acceptance.

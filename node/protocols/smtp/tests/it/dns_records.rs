@@ -1,13 +1,13 @@
 //! Tests for comparing a domain's expected DNS records with the published ones.
 
 use hickory_resolver::proto::rr::rdata::tlsa::Selector;
-use posthouse_smtp::RecordState::{self, Missing, Right, Wrong};
+use posthouse_mta::RecordState::{self, Missing, Right, Wrong};
 
 use crate::support::{HOST, TestServer};
 
 async fn states(site: &TestServer) -> Vec<(String, RecordState)> {
     let domain = site.directory.domains()[0].clone();
-    let records = site.context.dns_records(&domain).await;
+    let records = site.mta.dns_records(&domain).await;
     records.into_iter().map(|one| (format!("{} {}", one.kind, one.name), one.state)).collect()
 }
 
@@ -28,7 +28,7 @@ async fn records_are_reported_as_correct_missing_or_wrong() {
     {
         assert_eq!(state_of(&before, name), Missing, "{name}");
     }
-    let records = site.context.dns_records(&site.directory.domains()[0]).await;
+    let records = site.mta.dns_records(&site.directory.domains()[0]).await;
     let first = records.iter().find(|one| one.kind == "TLSA").unwrap();
     assert_eq!((first.state, first.needed, first.value.len()), (Missing, false, 6 + 64));
     let paths = records.iter().filter(|one| one.kind == "TXT" && one.value == "path=/dav/");
@@ -55,7 +55,7 @@ async fn records_are_reported_as_correct_missing_or_wrong() {
     // A TLSA record for a different key blocks inbound mail.
     site.dns.tlsa(HOST, Selector::Spki, &[7; 32]);
     let domain = site.directory.domains()[0].clone();
-    let records = site.context.dns_records(&domain).await;
+    let records = site.mta.dns_records(&domain).await;
     let key = records.iter().find(|one| one.kind == "TLSA").unwrap();
     assert_eq!(
         (key.state, key.found.as_slice()),

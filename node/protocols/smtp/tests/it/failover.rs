@@ -6,14 +6,16 @@ use std::{
 };
 
 use posthouse_cluster::{Environment, GroupId, NodeId};
-use posthouse_smtp::{QueueContext, Resolver, run_queue};
+use posthouse_mta::{QueueContext, run_queue};
+use posthouse_net::dns::Resolver;
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
-use crate::support;
-use crate::support::{NextHop, Script, TEST_TIMEOUT, TestServer, enqueue, next_hop::WELL_BEHAVED};
+use crate::{
+    cluster::Cluster,
+    support::{self, NextHop, Script, TEST_TIMEOUT, TestServer, enqueue, next_hop::WELL_BEHAVED},
+};
 
 /// Three nodes that share a store, each with a queue runner. A separate test server provides the
 /// directory and DNS.

@@ -10,18 +10,15 @@ use posthouse_filter::rules::{
     Condition, Decision, MailRule, MatchType, SenderList, StoredScript, sending_lock,
     set_mail_rules, set_sender_list,
 };
-use posthouse_smtp::{
-    Timeouts,
-    tracking::{EventKind, TrackingQuery},
-};
+use posthouse_mta::tracking::{EventKind, TrackingQuery};
+use posthouse_smtp::Timeouts;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
 };
 use uuid::Uuid;
 
-use crate::support;
-use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
+use crate::support::{self, NextHop, TestOptions, TestServer, next_hop::WELL_BEHAVED};
 
 const TO: &[&str] = &["anna@example.test"];
 
@@ -197,9 +194,9 @@ async fn virus_is_rejected_and_scanner_outage_defers_mail() {
         site.tracker.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
     let want = ["accepted", "postponed", "postponed:unchecked", "refused", "refused:virus"];
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
-    assert_eq!(site.context.filter_problems().len(), 1);
+    assert_eq!(site.mta.filter_problems().len(), 1);
     site.set(key::FILTER_SCANNERS, "\"\"").await;
-    assert_eq!(site.context.filter_problems(), [""; 0], "there is no scanner to miss");
+    assert_eq!(site.mta.filter_problems(), [""; 0], "there is no scanner to miss");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -511,7 +508,7 @@ async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
     let _clamd = Clamd::start(&socket).await;
     assert!(send(&site, TO, &clean).await.starts_with("250"));
     assert_eq!(counts(&site).await, (1, 0));
-    assert_eq!(site.context.filter_problems(), [""; 0]);
+    assert_eq!(site.mta.filter_problems(), [""; 0]);
 }
 
 /// Starts a server that sends `answer` once a request ends with `end`. Returns its address and a
@@ -561,10 +558,10 @@ async fn spamd_score_counts_and_unscanned_outbound_mail_is_marked() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn filter_timeout_defers_the_message() {
-    let site = TestServer::with_timeouts(Timeouts {
-        filtering: Duration::from_millis(200),
-        ..Timeouts::default()
-    })
+    let site = TestServer::with_options(
+        Timeouts::default(),
+        TestOptions { filter_timeout: Duration::from_millis(200), ..TestOptions::default() },
+    )
     .await;
     site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
     let (mute, _) = mock_daemon(b"never", "").await;

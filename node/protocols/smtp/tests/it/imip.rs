@@ -6,7 +6,7 @@ use std::{sync::LazyLock, time::Duration};
 use posthouse_directory::{
     AccountId, AccountKind, Actor, BookingPolicy, Change, Delegate, ResourceInfo, key, new_id,
 };
-use posthouse_smtp::tracking::{EventKind, TrackingQuery};
+use posthouse_mta::tracking::{EventKind, TrackingQuery};
 use posthouse_store::{FolderUse, MailboxId, ObjectSelector, Request, Response};
 
 use crate::support::{NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};

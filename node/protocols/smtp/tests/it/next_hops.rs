@@ -3,7 +3,8 @@
 use std::{net::SocketAddr, time::Duration};
 
 use posthouse_cluster::GroupId;
-use posthouse_smtp::{Resolver, Timeouts};
+use posthouse_net::dns::Resolver;
+use posthouse_smtp::Timeouts;
 use posthouse_store::{Request, SpoolEntry};
 
 use crate::support::{MockDns, NextHop, Script, TestOptions, TestServer, next_hop::WELL_BEHAVED};

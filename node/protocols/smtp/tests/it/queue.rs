@@ -154,7 +154,7 @@ async fn greylisting_is_retried_without_duplicates_for_others() {
         }
     };
     let spool = site.wait_for_spool(deferred(1)).await;
-    let described = posthouse_smtp::describe(&spool[0]);
+    let described = posthouse_mta::describe(&spool[0]);
     assert_eq!(described.recipients[0].last_error.as_deref(), Some("450 4.2.0 greylisted"));
     let delay = spool[0].due.since(spool[0].accepted).as_secs();
     assert!((40..=80).contains(&delay), "{delay} s");
@@ -462,7 +462,7 @@ async fn dkim_signing_starts_once_keys_are_published() {
     let keys = posthouse_filter::dkim::DkimKeys::generate("ph2612").unwrap();
     let actor = posthouse_directory::Actor::System("test".into());
     let sealed = serde_json::to_vec(&keys).unwrap();
-    site.auth.put_secret(actor, &posthouse_smtp::dkim_secret_name(domain), &sealed).await.unwrap();
+    site.auth.put_secret(actor, &posthouse_mta::dkim_secret_name(domain), &sealed).await.unwrap();
     let message = "From: anna@example.test\r\nSubject: x\r\n\r\nhello\r\n";
     for published in [false, true] {
         if published {

@@ -63,10 +63,7 @@ async fn the_dkim_setting_of_a_relay_host_selects_the_signatures() {
     let domain = site.directory.domain_by_name("example.test").unwrap().id;
     let keys = posthouse_filter::dkim::DkimKeys::generate("s").unwrap();
     let secret = serde_json::to_vec(&keys).unwrap();
-    site.auth
-        .put_secret(actor(), &posthouse_smtp::dkim_secret_name(domain), &secret)
-        .await
-        .unwrap();
+    site.auth.put_secret(actor(), &posthouse_mta::dkim_secret_name(domain), &secret).await.unwrap();
     for record in keys.records().unwrap() {
         site.dns.text(&format!("{}.example.test", record.name), &record.value);
     }
@@ -134,7 +131,7 @@ async fn relay_connection_test_hides_the_password() {
     let (hop, relay) = relay(&site, SECURE).await;
     let password = site.auth.seal(Relay::SECRET_CONTEXT, b"of the company");
     let relay = Relay { password, ..relay };
-    let tried = site.context.test_relay(relay.clone(), "anna@example.test", "pal@far.test").await;
+    let tried = site.mta.test_relay(relay.clone(), "anna@example.test", "pal@far.test").await;
     let transcript = tried.transcript.join("\n");
     assert!(tried.problem.is_empty() && transcript.contains("> (the password)"), "{tried:?}");
     assert!(
@@ -143,14 +140,14 @@ async fn relay_connection_test_hides_the_password() {
     );
     let password = site.auth.seal(Relay::SECRET_CONTEXT, b"wrong");
     let wrong = Relay { password, ..relay };
-    let tried = site.context.test_relay(wrong, "anna@example.test", "pal@far.test").await;
+    let tried = site.mta.test_relay(wrong, "anna@example.test", "pal@far.test").await;
     assert!(tried.problem.contains("who is that?"), "{tried:?}");
     drop(hop);
     // A password that looks like a command is hidden as well.
     let login = Script { extensions: &["hop.test", "STARTTLS", "AUTH LOGIN"], ..SECURE };
     let (_hop, relay) = self::relay(&site, login).await;
     let relay = Relay { password: site.auth.seal(Relay::SECRET_CONTEXT, b"ab"), ..relay };
-    let tried = site.context.test_relay(relay, "anna@example.test", "pal@far.test").await;
+    let tried = site.mta.test_relay(relay, "anna@example.test", "pal@far.test").await;
     let transcript = tried.transcript.join("\n");
     assert!(tried.problem.is_empty() && !transcript.contains("YWI="), "{tried:?}");
 }
@@ -177,12 +174,12 @@ async fn etrn_poll_requests_each_domain() {
     let domains = vec!["example.test".to_owned(), "other.test".to_owned()];
     let server = Relay { password, ..relay };
     let poll = EtrnServer { server: server.clone(), domains, ..EtrnServer::default() };
-    let result = site.context.poll_etrn(poll.clone()).await;
+    let result = site.mta.poll_etrn(poll.clone()).await;
     assert_eq!(result.problem, "", "{result:?}");
     let commands = hop.commands();
     let result: Vec<_> = commands.iter().filter(|line| line.starts_with("ETRN")).collect();
     assert_eq!(result, ["ETRN example.test", "ETRN other.test"], "{commands:?}");
     let server = Relay { port: free_port().await, ..server };
-    let gone = site.context.poll_etrn(EtrnServer { server, ..poll }).await;
+    let gone = site.mta.poll_etrn(EtrnServer { server, ..poll }).await;
     assert!(!gone.problem.is_empty(), "{gone:?}");
 }

@@ -13,11 +13,10 @@ use posthouse_filter::{
     dkim::{DkimKeys, DomainSigner},
     fuzz::{DMARC_REPORT, TLS_REPORT},
 };
-use posthouse_smtp::{SRS_SECRET, tracking::EventKind};
+use posthouse_mta::{SRS_SECRET, tracking::EventKind};
 use posthouse_store::{Request, Response, UidSet};
 
-use crate::support;
-use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
+use crate::support::{self, NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const TO: &[&str] = &["anna@example.test"];
 

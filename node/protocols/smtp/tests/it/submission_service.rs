@@ -6,18 +6,18 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
 use posthouse_directory::{AccountId, Change, Delegate, DocumentSpace, key};
 use posthouse_filter::rules::sending_lock::set_locked;
-use posthouse_smtp::{
-    QueueContext, Resolver, SmtpContext, message::date_time, run_queue, tracking::EventKind,
-};
+use posthouse_mta::{Mta, QueueContext, message::date_time, run_queue, tracking::EventKind};
+use posthouse_net::dns::Resolver;
 use posthouse_store::{
     EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
     SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService, UndoStatus,
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
-use crate::support;
-use crate::support::{HOST, NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};
+use crate::{
+    cluster::Cluster,
+    support::{self, HOST, NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED},
+};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const TEXT: &str = "From: anna@example.test\nDate: Thu, 1 Jan 2026 10:00:00 +0000\n\
@@ -66,14 +66,14 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     let (to, until) = (["ben@example.test", "friend@partner.test"], from_now(30 * DAY));
-    let held = site.context.submit(submission(&site, 1, &to, until)).await.unwrap();
-    let cancelled = site.context.submit(submission(&site, 2, &to, until)).await.unwrap();
+    let held = site.mta.submit(submission(&site, 1, &to, until)).await.unwrap();
+    let cancelled = site.mta.submit(submission(&site, 2, &to, until)).await.unwrap();
     assert_eq!(held.status, UndoStatus::Pending);
     assert!(matches!(cancel(&site.stores, &cancelled).await, Response::Submissions(_)));
 
     // Once this message has arrived, the queue runner has scanned the spool.
     site.stores.request_in(GroupId(1), Request::SpoolRetry { id: None }).await.unwrap();
-    site.context.submit(submission(&site, 3, &["anna@example.test"], None)).await.unwrap();
+    site.mta.submit(submission(&site, 3, &["anna@example.test"], None)).await.unwrap();
     let own = site.wait_for_inbox("anna", 1).await;
     assert!(own[0].contains("Date: Thu, 1 Jan 2026"), "{own:?}");
     site.wait_for_spool(<[_]>::is_empty).await;
@@ -92,7 +92,7 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
     let counts = [site.inbox("anna").await.len(), site.inbox("ben").await.len()];
     assert_eq!((counts, hop.wait(1).await.len()), ([1, 1], 1));
 
-    let held = site.context.submit(submission(&site, 4, &to, from_now(40 * DAY))).await.unwrap();
+    let held = site.mta.submit(submission(&site, 4, &to, from_now(40 * DAY))).await.unwrap();
     site.change(set_locked(AccountId(held.owner.0), true, held.send_at)).await;
     site.advance_clock(10 * DAY);
     site.wait_for_event("anna@example.test", |event| event.what == EventKind::Discarded).await;
@@ -105,7 +105,7 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
 async fn submission_gets_the_same_checks_as_smtp() {
     let site = TestServer::new().await;
     let good = submission(&site, 1, &["ben@example.test"], None);
-    let refused = async |letter: SubmissionRequest| site.context.submit(letter).await.unwrap_err();
+    let refused = async |letter: SubmissionRequest| site.mta.submit(letter).await.unwrap_err();
     let as_ben = TEXT.replace("From: anna", "From: ben");
     let from_ben = SubmissionRequest { message: as_ben.into(), ..good.clone() };
     assert!(matches!(refused(from_ben.clone()).await, SubmissionError::From(_)));
@@ -147,7 +147,7 @@ async fn submission_gets_the_same_checks_as_smtp() {
         let mut letter = SubmissionRequest { sent_copy_mailbox, ..from_ben.clone() };
         letter.options.key = key;
         letter.from.parameters.push(("ENVID".into(), Some("a\r\nb".into())));
-        site.context.submit(letter).await.unwrap();
+        site.mta.submit(letter).await.unwrap();
     }
     let got = site.wait_for_inbox("ben", 2).await;
     assert!(got[0].contains("\r\nSender: <anna@example.test>\r\n"), "{got:?}");
@@ -166,7 +166,7 @@ async fn held_message_is_sent_once_after_accepting_node_fails() {
     let service = |node| {
         let (stores, tls) = (cluster.stores(node).clone(), support::self_signed_tls(&[HOST]).0);
         let (directory, auth) = (site.directory.clone(), site.auth.clone());
-        SmtpContext::new(stores, directory, auth, tls, HOST.into(), Environment::real())
+        Mta::new(stores, directory, auth, tls, HOST.into(), Environment::real())
     };
     let [first, second, third] = [1, 2, 3].map(service);
     let [kept, cancelled] =

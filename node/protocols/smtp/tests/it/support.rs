@@ -29,10 +29,12 @@ use posthouse_directory::{
     new_id,
 };
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
-use posthouse_smtp::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
-use posthouse_smtp::{
-    QueueContext, Resolver, SmtpContext, Timeouts, run_queue, serve, session::ListenerMode,
+use posthouse_mta::{
+    FILTER_TIMEOUT, Mta, QueueContext, run_queue,
+    tracking::{MessageTracker, TrackingEvent, TrackingQuery},
 };
+use posthouse_net::dns::Resolver;
+use posthouse_smtp::{SmtpContext, Timeouts, serve, session::ListenerMode};
 use posthouse_store::{
     Call, Envelope, ItemParts, MailboxId, Message, Quota, RelayRecipient, Request, RequestId,
     Response, SpoolEntry, SpoolId, Store, StoreLocator, StoreOptions, Stores, UidSet,
@@ -93,7 +95,7 @@ pub struct TestServer {
     timeouts: Timeouts,
     config: TestOptions,
     pub tracker: MessageTracker,
-    pub context: Arc<SmtpContext>,
+    pub mta: Arc<Mta>,
 }
 
 /// Overrides for the node's network, mailbox locations and DNS.
@@ -105,11 +107,18 @@ pub struct TestOptions {
     pub resolver: Option<Resolver>,
     /// The DNSSEC trust anchors.
     pub anchors: Option<Arc<TrustAnchors>>,
+    pub filter_timeout: Duration,
 }
 
 impl Default for TestOptions {
     fn default() -> Self {
-        Self { network: Arc::new(NoNetwork), locate: None, resolver: None, anchors: None }
+        Self {
+            network: Arc::new(NoNetwork),
+            locate: None,
+            resolver: None,
+            anchors: None,
+            filter_timeout: FILTER_TIMEOUT,
+        }
     }
 }
 
@@ -135,16 +144,10 @@ impl TestServer {
         populate(&directory, &auth, remote_port).await;
         let none: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let env = environment(ahead.clone());
-        let plain = SmtpContext::new(
-            stores.clone(),
-            directory.clone(),
-            auth.clone(),
-            tls(),
-            HOST.into(),
-            env,
-        );
+        let plain =
+            Mta::new(stores.clone(), directory.clone(), auth.clone(), tls(), HOST.into(), env);
         let mut site = Self {
-            context: Arc::new(plain),
+            mta: Arc::new(plain),
             folder,
             ahead,
             dns,
@@ -170,7 +173,7 @@ impl TestServer {
         let resolver = self.config.resolver.clone();
         let resolver = resolver.unwrap_or_else(|| Resolver::with_server(self.dns.address).unwrap());
         let (trainer, pending) = TrainingQueue::new();
-        let context = SmtpContext::new(
+        let mta = Mta::new(
             self.stores.clone(),
             self.directory.clone(),
             auth,
@@ -178,12 +181,12 @@ impl TestServer {
             HOST.into(),
             env.clone(),
         )
-        .with_timeouts(self.timeouts)
+        .with_filter_timeout(self.config.filter_timeout)
         .with_resolver(resolver.clone())
         .with_tracker(self.tracker.clone())
         .with_trainer(trainer);
-        let context = Arc::new(context);
-        self.context = context.clone();
+        self.mta = Arc::new(mta);
+        let context = Arc::new(SmtpContext::new(self.mta.clone(), self.timeouts));
         let running = self.running.as_mut().unwrap();
         let learning = TrainingContext {
             directory: self.directory.clone(),

@@ -28,7 +28,7 @@ async fn deferral_reason(site: &TestServer) -> String {
 async fn dane_accepts_only_the_key_in_the_tlsa_record() {
     let dns = MockDns::start().await;
     let anchors = dns.sign();
-    let resolver = posthouse_smtp::Resolver::with_server(dns.address).unwrap();
+    let resolver = posthouse_net::dns::Resolver::with_server(dns.address).unwrap();
     let options =
         TestOptions { resolver: Some(resolver), anchors: Some(anchors), ..TestOptions::default() };
     let site = TestServer::with_options(posthouse_smtp::Timeouts::default(), options).await;

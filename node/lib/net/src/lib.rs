@@ -1,0 +1,13 @@
+//! Network building blocks that protocols and services share. They know nothing of accounts or
+//! mail.
+#![forbid(unsafe_code)]
+
+pub mod dns;
+pub mod tls;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+
+/// A bidirectional byte stream, with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}

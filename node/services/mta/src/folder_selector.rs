@@ -1,0 +1,109 @@
+//! Selects the delivery folder from the filter verdict recorded at acceptance and from the mailbox
+//! owner's allow and block lists.
+
+use std::{
+    net::{IpAddr, Ipv4Addr},
+    sync::OnceLock,
+};
+
+use posthouse_directory::{AccountId, Directory, DocumentSpace};
+use posthouse_filter::{
+    auth_results::{AUTHENTICATED_DOMAIN_FIELD, CLIENT_FIELD, JUNK_IN_FIELD},
+    rules::{ListMatch, SenderIdentity, resolved_sender_list},
+    verdict::is_junk,
+};
+use posthouse_mime::Header;
+use posthouse_store::{FolderUse, MailboxId};
+use uuid::Uuid;
+
+/// Maximum number of From addresses that are compared with allow and block lists.
+pub(crate) const MAX_AUTHORS: usize = 10;
+
+/// The author of a message, as this server recorded it in the header.
+struct AuthorInfo {
+    addresses: Vec<String>,
+    authenticated_domain: Option<String>,
+    client: Option<IpAddr>,
+}
+
+/// Selects the folder of one message for each mailbox.
+pub(crate) struct FolderSelector<'a> {
+    message: &'a [u8],
+    is_junk: bool,
+    /// The ids of domains for whose users the message is junk despite the overall verdict.
+    junk_in: Vec<Uuid>,
+    author: OnceLock<AuthorInfo>,
+}
+
+impl<'a> FolderSelector<'a> {
+    pub(crate) fn new(message: &'a [u8]) -> Self {
+        let header = Header::parse(message);
+        let ids =
+            header.all(JUNK_IN_FIELD).filter_map(|field| header.text(&field).trim().parse().ok());
+        Self { message, is_junk: is_junk(message), junk_in: ids.collect(), author: OnceLock::new() }
+    }
+
+    fn author(&self) -> &AuthorInfo {
+        self.author.get_or_init(|| {
+            let header = Header::parse(self.message);
+            let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
+            let from = header.addresses("From");
+            let written = from.filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
+            let written = written.take(MAX_AUTHORS);
+            let path = first("Return-Path").unwrap_or_default();
+            let path = path.trim().trim_matches(['<', '>']).to_owned();
+            AuthorInfo {
+                addresses: written.chain([path]).filter(|address| !address.is_empty()).collect(),
+                authenticated_domain: first(AUTHENTICATED_DOMAIN_FIELD)
+                    .map(|domain| domain.trim().trim_matches('"').to_owned()),
+                client: first(CLIENT_FIELD).and_then(|address| address.trim().parse().ok()),
+            }
+        })
+    }
+
+    /// Returns the author's address if its domain is authenticated.
+    pub(crate) fn authenticated_author(&self) -> Option<&str> {
+        let AuthorInfo { addresses, authenticated_domain, .. } = self.author();
+        let (address, authenticated_domain) =
+            addresses.first().zip(authenticated_domain.as_ref())?;
+        address.rsplit_once('@')?.1.eq_ignore_ascii_case(authenticated_domain).then_some(address)
+    }
+
+    /// Returns the delivery folder for `mailbox`.
+    pub(crate) fn folder(&self, directory: &Directory, mailbox: MailboxId) -> FolderUse {
+        self.list_override(directory, mailbox)
+            .unwrap_or_else(|| self.default_folder(directory, mailbox))
+    }
+
+    fn default_folder(&self, directory: &Directory, mailbox: MailboxId) -> FolderUse {
+        let is_own_domain = |domain: &Uuid| {
+            directory.account(AccountId(mailbox.0)).is_some_and(|one| one.domain.0 == *domain)
+        };
+        match self.is_junk || self.junk_in.iter().any(is_own_domain) {
+            true => FolderUse::Junk,
+            false => FolderUse::Inbox,
+        }
+    }
+
+    /// Returns the folder that the owner's allow or block list selects, if it differs from the
+    /// default folder.
+    pub(crate) fn list_override(
+        &self,
+        directory: &Directory,
+        mailbox: MailboxId,
+    ) -> Option<FolderUse> {
+        directory.document(DocumentSpace::SenderList, mailbox.0.as_bytes())?;
+        let AuthorInfo { addresses, authenticated_domain, client } = self.author();
+        let client = client.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+        let who = SenderIdentity {
+            client,
+            addresses,
+            authenticated_domain: authenticated_domain.as_deref(),
+        };
+        let folder = match resolved_sender_list(directory, mailbox.0).check(&who)? {
+            ListMatch::Allowed => FolderUse::Inbox,
+            ListMatch::Blocked => FolderUse::Junk,
+        };
+        (folder != self.default_folder(directory, mailbox)).then_some(folder)
+    }
+}

@@ -1,0 +1,135 @@
+//! Inbound mail: checks senders and recipients, and takes responsibility for messages.
+
+mod accept;
+mod diagnostics;
+mod dns_records;
+mod etrn;
+mod events;
+pub(crate) mod filter;
+mod harvest;
+mod invitation_limits;
+mod networks;
+mod postmaster;
+mod provenance;
+mod recipient;
+mod restrictions;
+mod send_as;
+mod split_domain;
+mod submit;
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_auth::{Authenticator, ServerTls};
+use posthouse_cluster::Environment;
+use posthouse_directory::Directory;
+use posthouse_filter::bayes_training::TrainingQueue;
+use posthouse_net::dns::Resolver;
+use posthouse_store::Stores;
+
+use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
+use filter::FilterState;
+use harvest::HarvestGuard;
+
+pub use accept::{Accepted, MAX_TARGETS};
+pub use diagnostics::ConnectionTest;
+pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
+pub use harvest::MAX_UNKNOWN_RECIPIENTS;
+pub use restrictions::SenderKind;
+
+/// The default timeout for all filtering of a message. Real senders give up long before the RFC
+/// allows them to.
+pub const FILTER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Accepts messages on behalf of all protocols of a node.
+pub struct Mta {
+    stores: Stores,
+    directory: Directory,
+    auth: Authenticator,
+    tls: ServerTls,
+    host: String,
+    env: Environment,
+    filter_timeout: Duration,
+    harvest_guard: HarvestGuard,
+    /// The resolver for filtering inbound mail. If it is `None`, the DNS-based checks are skipped.
+    resolver: Option<Resolver>,
+    filter: Arc<FilterState>,
+    outbound_limiter: OutboundLimiter,
+    refused_clients: events::RefusedClients,
+    callout_cache: split_domain::CalloutCache,
+    etrn_throttle: etrn::EtrnThrottle,
+    tracker: Option<MessageTracker>,
+}
+
+impl Mta {
+    /// Creates the MTA. `host` is this node's name in trace fields.
+    pub fn new(
+        stores: Stores,
+        directory: Directory,
+        auth: Authenticator,
+        tls: ServerTls,
+        host: String,
+        env: Environment,
+    ) -> Self {
+        let outbound_limiter =
+            OutboundLimiter::new(directory.clone(), stores.clone(), host.clone(), env.clone());
+        Self {
+            stores,
+            directory,
+            auth,
+            tls,
+            host,
+            env,
+            filter_timeout: FILTER_TIMEOUT,
+            harvest_guard: HarvestGuard::default(),
+            resolver: None,
+            filter: Arc::default(),
+            outbound_limiter,
+            refused_clients: events::RefusedClients::default(),
+            callout_cache: split_domain::CalloutCache::default(),
+            etrn_throttle: etrn::EtrnThrottle::default(),
+            tracker: None,
+        }
+    }
+
+    /// Enables automatic Bayes training.
+    pub fn with_trainer(self, trainer: TrainingQueue) -> Self {
+        let filter = FilterState { trainer: Some(trainer), ..FilterState::default() };
+        Self { filter: Arc::new(filter), ..self }
+    }
+
+    /// Enables message tracking.
+    pub fn with_tracker(self, tracker: MessageTracker) -> Self {
+        Self { tracker: Some(tracker), ..self }
+    }
+
+    /// Returns this node's message tracker.
+    pub fn tracker(&self) -> Option<&MessageTracker> {
+        self.tracker.as_ref()
+    }
+
+    /// Enables the DNS-based filtering of inbound mail.
+    pub fn with_resolver(self, resolver: Resolver) -> Self {
+        Self { resolver: Some(resolver), ..self }
+    }
+
+    /// Overrides the timeout for all filtering of a message.
+    pub fn with_filter_timeout(self, filter_timeout: Duration) -> Self {
+        Self { filter_timeout, ..self }
+    }
+
+    pub fn directory(&self) -> &Directory {
+        &self.directory
+    }
+
+    pub fn auth(&self) -> &Authenticator {
+        &self.auth
+    }
+
+    pub fn tls(&self) -> &ServerTls {
+        &self.tls
+    }
+
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+}

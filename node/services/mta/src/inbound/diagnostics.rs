@@ -1,0 +1,58 @@
+//! Diagnostics for administrators: relay host connection tests, ETRN polling and filter health.
+
+use posthouse_directory::{EtrnServer, Relay};
+use posthouse_filter::scan::ScannerAddress;
+
+use super::Mta;
+use crate::queue::Prober;
+
+/// The result of a test session with another server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConnectionTest {
+    /// The session transcript, without passwords.
+    pub transcript: Vec<String>,
+    /// The reason for the failure, or empty on success.
+    pub problem: String,
+}
+
+impl Mta {
+    /// Authenticates to a relay host and checks whether it accepts the sender and recipient. No
+    /// message is sent.
+    pub async fn test_relay(&self, relay: Relay, sender: &str, recipient: &str) -> ConnectionTest {
+        let Some(resolver) = &self.resolver else { return ConnectionTest::default() };
+        let prober = Prober { resolver, auth: &self.auth, host: &self.host };
+        let (transcript, outcome) = prober.test_relay(relay, (sender, recipient)).await;
+        ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
+    }
+
+    /// Sends ETRN to another server to request its queued mail for local domains.
+    pub async fn poll_etrn(&self, poll: EtrnServer) -> ConnectionTest {
+        let Some(resolver) = &self.resolver else { return ConnectionTest::default() };
+        let prober = Prober { resolver, auth: &self.auth, host: &self.host };
+        let (transcript, outcome) = prober.send_etrn(poll.server, &poll.domains).await;
+        ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
+    }
+
+    /// Returns one sentence for each filter component that is currently failing.
+    pub fn filter_problems(&self) -> Vec<String> {
+        let lists = self.filter.dnsbl.problems().into_iter();
+        let mut problems: Vec<String> = lists
+            .map(|(list, reason)| format!("the DNS list {list} is not used: {reason}"))
+            .collect();
+        if let Some((since, reason)) =
+            self.filter.scanners.current_outage(&self.scanner_config().addresses)
+        {
+            let minutes = since.as_secs() / 60;
+            problems.push(format!("no virus scanner has answered for {minutes} minutes: {reason}"));
+        }
+        for name in [
+            posthouse_directory::key::FILTER_SCANNERS,
+            posthouse_directory::key::FILTER_EXTERNAL_SCORER,
+        ] {
+            if let Err(error) = ScannerAddress::parse_list(&self.directory.text(name)) {
+                problems.push(format!("{name} cannot be read: {error}"));
+            }
+        }
+        problems
+    }
+}

@@ -1,0 +1,399 @@
+//! Compares the DNS records that a domain needs for mail delivery and sender authentication with
+//! those that are published.
+
+use std::net::IpAddr;
+
+use futures_util::future::{join, join_all};
+use hickory_resolver::proto::rr::{RData, RecordType};
+use posthouse_directory::{Domain, key};
+use posthouse_filter::{
+    dkim::DkimKeys,
+    dnsbl::reverse_address,
+    sender_auth::{AuthResult, check_spf},
+};
+use posthouse_net::dns::{DnsLookup, Resolver};
+use tokio::time::{Duration, Instant};
+
+use super::{Mta, networks::is_internal};
+use crate::queue::dkim_secret_name;
+
+/// The timeout for SPF evaluation.
+const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The TXT record that gives the CalDAV and CardDAV context path.
+const DAV_PATH_TXT: &str = "path=/dav/";
+
+/// The result of comparing a published record with the expected one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordState {
+    /// The record is correct.
+    Right,
+    /// The record does not exist.
+    Missing,
+    /// The record has a different value.
+    Wrong,
+    /// No name server responded.
+    Unknown,
+}
+
+/// An expected DNS record and its current state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DnsRecord {
+    /// The fully qualified name.
+    pub name: String,
+    /// The record type, such as `TXT`.
+    pub kind: &'static str,
+    /// The expected value. It is empty for an address that only the administrator knows.
+    pub value: String,
+    /// The published values.
+    pub found: Vec<String>,
+    pub state: RecordState,
+    /// Without this record, mail does not arrive or other servers do not trust outbound mail.
+    pub needed: bool,
+    /// The purpose of the record, or a description of the problem.
+    pub text: String,
+}
+
+/// An expected record that has not been looked up yet.
+struct ExpectedRecord<'a> {
+    resolver: &'a Resolver,
+    name: String,
+    kind: &'static str,
+    value: String,
+    needed: bool,
+    text: &'a str,
+}
+
+impl ExpectedRecord<'_> {
+    /// Looks up the record and checks the published values with `is_right`.
+    async fn check(self, record: RecordType, is_right: impl Fn(&[String]) -> bool) -> DnsRecord {
+        let Self { resolver, name, kind, value, needed, text } = self;
+        let (found, state) = match resolver.lookup(&name, record).await {
+            DnsLookup::Records(records) => {
+                let found: Vec<String> = records.iter().filter_map(format_rdata).collect();
+                let state = match is_right(&found) {
+                    true => RecordState::Right,
+                    false if found.is_empty() => RecordState::Missing,
+                    false => RecordState::Wrong,
+                };
+                (found, state)
+            }
+            DnsLookup::NoRecords => (Vec::new(), RecordState::Missing),
+            DnsLookup::TempError(_) => (Vec::new(), RecordState::Unknown),
+        };
+        DnsRecord { name, kind, value, found, state, needed, text: text.to_owned() }
+    }
+}
+
+fn normalise_name(name: &str) -> String {
+    name.trim_end_matches('.').to_ascii_lowercase()
+}
+
+/// Formats record data in zone file notation.
+fn format_rdata(data: &RData) -> Option<String> {
+    Some(match data {
+        RData::MX(mx) => format!("{} {}", mx.preference, normalise_name(&mx.exchange.to_ascii())),
+        RData::TXT(text) => text.to_string(),
+        RData::PTR(name) => normalise_name(&name.0.to_ascii()),
+        RData::TLSA(key) => key.to_string().to_ascii_lowercase(),
+        RData::SRV(service) => {
+            let target = normalise_name(&service.target.to_ascii());
+            format!("{} {} {} {target}", service.priority, service.weight, service.port)
+        }
+        other => other.ip_addr()?.to_string(),
+    })
+}
+
+fn strip_formatting(text: &str) -> String {
+    text.chars().filter(|c| !c.is_whitespace() && *c != '"').collect()
+}
+
+impl Mta {
+    /// Returns all expected records of a domain with their state. The result is empty if there is
+    /// no resolver.
+    pub async fn dns_records(&self, domain: &Domain) -> Vec<DnsRecord> {
+        let Some(resolver) = &self.resolver else { return Vec::new() };
+        let nodes = self.directory.nodes().into_iter().filter(|node| node.is_member());
+        let mut hosts: Vec<String> = nodes.map(|node| normalise_name(&node.host)).collect();
+        if hosts.is_empty() {
+            hosts.push(normalise_name(&self.host));
+        }
+        let (of_hosts, of_domain) = join(
+            join_all(hosts.iter().map(|host| self.host_records(resolver, host))),
+            self.domain_records(resolver, domain, &hosts),
+        )
+        .await;
+        let mut addresses = Vec::new();
+        let mut records = of_domain;
+        for (of_host, host_addresses) in of_hosts {
+            records.extend(of_host);
+            addresses.extend(host_addresses);
+        }
+        records.insert(1.min(records.len()), self.spf(resolver, domain, &hosts, &addresses).await);
+        records
+    }
+
+    /// Checks the A, PTR and TLSA records of a node, and also returns its public addresses.
+    async fn host_records(&self, resolver: &Resolver, host: &str) -> (Vec<DnsRecord>, Vec<IpAddr>) {
+        let expected = ExpectedRecord {
+            resolver,
+            name: host.to_owned(),
+            kind: "A",
+            value: String::new(),
+            needed: true,
+            text: "The address by which the Internet reaches this server.",
+        };
+        let is_public = |text: &String| text.parse().is_ok_and(|address| !is_internal(address));
+        let mut own = expected.check(RecordType::A, |found| found.iter().any(is_public)).await;
+        let addresses: Vec<IpAddr> = own
+            .found
+            .iter()
+            .filter_map(|text| text.parse().ok())
+            .filter(|address| !is_internal(*address))
+            .collect();
+        if own.state == RecordState::Wrong {
+            own.text = "This address is known inside your network only.".to_owned();
+        }
+        let reverse = addresses.iter().map(|address| {
+            let zone = if address.is_ipv4() { "in-addr.arpa" } else { "ip6.arpa" };
+            let expected = ExpectedRecord {
+                resolver,
+                name: format!("{}.{zone}", reverse_address(*address)),
+                kind: "PTR",
+                value: host.to_owned(),
+                needed: true,
+                text: "Many servers take no mail from an address that has no name. Your Internet provider sets it.",
+            };
+            expected.check(RecordType::PTR, |found| found.iter().any(|name| name == host))
+        });
+        let (reverse, key) = join(join_all(reverse), self.tlsa_record(resolver, host)).await;
+        (std::iter::once(own).chain(reverse).chain(key).collect(), addresses)
+    }
+
+    /// Checks the TLSA record for this node's certificate (DANE, RFC 7672). A wrong record blocks
+    /// inbound mail, whereas a missing one is harmless.
+    async fn tlsa_record(&self, resolver: &Resolver, host: &str) -> Option<DnsRecord> {
+        let certificate =
+            self.tls.certificate_info().filter(|_| host == normalise_name(&self.host))?;
+        let expected = ExpectedRecord {
+            resolver,
+            name: format!("_25._tcp.{host}"),
+            kind: "TLSA",
+            value: format!("3 1 1 {}", certificate.spki_hash),
+            needed: true,
+            text: "The key of this server's certificate, for senders that check it by DNS. Only for a zone that is signed (DNSSEC), and a wrong one keeps mail away: change it before each new certificate, or remove it.",
+        };
+        // Other kinds of record, such as one for a CA (2 1 1), cannot be checked against this
+        // certificate alone.
+        let is_ours = |one: &String| {
+            let is_other = !one.starts_with("3 ") || one.split(' ').nth(2) != Some("1");
+            is_other
+                || one.ends_with(&certificate.spki_hash)
+                || one.ends_with(&certificate.fingerprint)
+        };
+        let record = expected.check(RecordType::TLSA, |found| found.iter().any(is_ours)).await;
+        Some(DnsRecord { needed: !record.found.is_empty(), ..record })
+    }
+
+    async fn domain_records(
+        &self,
+        resolver: &Resolver,
+        domain: &Domain,
+        hosts: &[String],
+    ) -> Vec<DnsRecord> {
+        let first = hosts.first().map(String::as_str).unwrap_or_default();
+        let own = &domain.name;
+        let expected = |name: String, kind, value: String, needed, text| ExpectedRecord {
+            resolver,
+            name,
+            kind,
+            value,
+            needed,
+            text,
+        };
+        let is_ours = |found: &[String]| {
+            found.iter().any(|mx| hosts.iter().any(|host| mx.ends_with(&format!(" {host}"))))
+        };
+        let all: Vec<String> = hosts.iter().map(|host| format!("10 {host}")).collect();
+        let mx =
+            expected(own.clone(), "MX", all.join("\n"), true, "Where mail for this domain goes.");
+        let mut mx = mx.check(RecordType::MX, is_ours).await;
+        if mx.state == RecordState::Wrong {
+            mx.text = "Mail goes to another server. That is right only if it filters mail and passes it on to this one.".to_owned();
+        }
+        let mut records = vec![mx];
+        let keys = self.auth.secret(&dkim_secret_name(domain.id));
+        let keys = keys.and_then(|secret| serde_json::from_slice::<DkimKeys>(&secret).ok());
+        let next = keys.as_ref().and_then(|keys| keys.next.clone());
+        for (keys, needed, text) in [
+            (
+                keys,
+                true,
+                "The key by which others check the signature of your mail. Nothing is signed before both are there.",
+            ),
+            (
+                next.map(|next| *next),
+                false,
+                "Your key is a year old, and this one follows it as soon as both of its records are there. Leave the old records for another week.",
+            ),
+        ] {
+            for record in keys.and_then(|keys| keys.records().ok()).into_iter().flatten() {
+                let value = strip_formatting(&record.value);
+                let name = format!("{}.{own}", record.name);
+                let is_match =
+                    |found: &[String]| found.iter().any(|one| strip_formatting(one) == value);
+                let key = expected(name, "TXT", record.value, needed, text);
+                records.push(key.check(RecordType::TXT, is_match).await);
+            }
+        }
+        let starts = |start: &'static str| {
+            move |found: &[String]| {
+                found.iter().filter(|text| text.to_ascii_lowercase().starts_with(start)).count()
+                    == 1
+            }
+        };
+        let dmarc = expected(
+            format!("_dmarc.{own}"),
+            "TXT",
+            format!("v=DMARC1; p=none; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
+            true,
+            "What others do with mail that only pretends to be yours. Begin with p=none, and change it to p=quarantine when the reports name nobody but you.",
+        );
+        records.push(dmarc.check(RecordType::TXT, starts("v=dmarc1")).await);
+        let tls = expected(
+            format!("_smtp._tls.{own}"),
+            "TXT",
+            format!("v=TLSRPTv1; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
+            false,
+            "Others tell you when they cannot reach you by an encrypted connection.",
+        );
+        records.push(tls.check(RecordType::TXT, starts("v=tlsrptv1")).await);
+        if self.directory.text(key::MTA_STS) != "none" {
+            let id = mta_sts_id(&self.directory.text(key::MTA_STS), hosts);
+            let sts = expected(
+                format!("_mta-sts.{own}"),
+                "TXT",
+                format!("v=STSv1; id={id}"),
+                false,
+                "Others send to you by encrypted connections only. It needs the next record as well, and that name in your certificate.",
+            );
+            records.push(
+                sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(&id)))
+                    .await,
+            );
+            let host = expected(
+                format!("mta-sts.{own}"),
+                "CNAME",
+                first.to_owned(),
+                false,
+                "Where others read this rule. An A record is as good.",
+            );
+            records.push(host.check(RecordType::A, |found| !found.is_empty()).await);
+        }
+        let mail = "Mail programs find the server by the address alone.";
+        let calendars = "So do programs with calendars and contacts.";
+        for (service, port, text) in [
+            ("_submissions", 465, mail),
+            ("_imaps", 993, mail),
+            ("_autodiscover", 443, mail),
+            ("_caldavs", 443, calendars),
+            ("_carddavs", 443, calendars),
+        ] {
+            let value = format!("0 1 {port} {first}");
+            let service = expected(format!("{service}._tcp.{own}"), "SRV", value, false, text);
+            let is_ours = |found: &[String]| {
+                found.iter().any(|one| hosts.iter().any(|host| one.ends_with(host.as_str())))
+            };
+            records.push(service.check(RecordType::SRV, is_ours).await);
+        }
+        for service in ["_caldavs", "_carddavs"] {
+            let text = "Where on the server these programs begin (RFC 6764).";
+            let path = expected(
+                format!("{service}._tcp.{own}"),
+                "TXT",
+                DAV_PATH_TXT.to_owned(),
+                false,
+                text,
+            );
+            records.push(
+                path.check(RecordType::TXT, |found| found.iter().any(|one| one == DAV_PATH_TXT))
+                    .await,
+            );
+        }
+        let host = format!("autoconfig.{own}");
+        let text = "Thunderbird and its relatives ask there how to reach the server.";
+        let autoconfig = expected(host, "CNAME", first.to_owned(), false, text);
+        records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
+        records
+    }
+
+    /// Evaluates SPF as a receiving server would, to check that `addresses` may send mail for the
+    /// domain.
+    async fn spf(
+        &self,
+        resolver: &Resolver,
+        domain: &Domain,
+        hosts: &[String],
+        addresses: &[IpAddr],
+    ) -> DnsRecord {
+        let is_spf = |text: &&String| text.to_ascii_lowercase().starts_with("v=spf1");
+        let text = "Which servers may send mail of this domain.";
+        let expected = ExpectedRecord {
+            resolver,
+            name: domain.name.clone(),
+            kind: "TXT",
+            value: String::new(),
+            needed: true,
+            text,
+        };
+        let mut record =
+            expected.check(RecordType::TXT, |found| found.iter().filter(is_spf).count() == 1).await;
+        record.found.retain(|text| is_spf(&text));
+        let relay = self.directory.relay_for(&format!("x@{}", domain.name));
+        record.value = match record.found.first() {
+            // The existing mechanisms serve other senders, so the suggested value keeps them.
+            Some(existing) if !existing.contains(" mx") => {
+                existing.replacen(char::is_whitespace, " mx ", 1)
+            }
+            Some(existing) => existing.clone(),
+            None => match &relay {
+                Some(relay) => format!("v=spf1 mx a:{} ~all", relay.host),
+                None => "v=spf1 mx ~all".to_owned(),
+            },
+        };
+        match record.found.len() {
+            0 if record.state != RecordState::Unknown => record.state = RecordState::Missing,
+            0 => {}
+            1 => {
+                let (Some(dns), None) = (resolver.first(), &relay) else { return record };
+                let deadline = Instant::now() + DNS_TIMEOUT;
+                let host = hosts.first().map(String::as_str).unwrap_or_default();
+                for address in addresses {
+                    let outcome = check_spf(&dns, *address, host, &domain.name, deadline).await;
+                    if !matches!(outcome, AuthResult::Pass | AuthResult::TempError) {
+                        record.state = RecordState::Wrong;
+                        record.text =
+                            format!("It does not let {address} send, which is this server.");
+                    }
+                }
+            }
+            _ => {
+                record.state = RecordState::Wrong;
+                record.text =
+                    "There are several, and then none of them counts: make one of them.".to_owned();
+            }
+        }
+        record
+    }
+}
+
+/// The local part that receives DMARC and TLS reports. The server processes them itself and
+/// delivers them to no mailbox.
+pub(crate) const REPORT_LOCAL_PART: &str = "mail-reports";
+
+/// Returns the MTA-STS policy id. It changes with the policy, so that other servers fetch the
+/// policy again.
+pub fn mta_sts_id(mode: &str, hosts: &[String]) -> String {
+    let hash = blake3::hash(format!("{mode} {}", hosts.join(" ")).as_bytes());
+    hash.to_hex().chars().take(16).collect()
+}

@@ -1,0 +1,308 @@
+//! Filters mail before it is accepted, so that a rejected sender is notified by the sending server.
+//!
+//! Mail from external senders undergoes all checks. Mail from local users and devices is checked
+//! only for its attachments and for viruses.
+
+mod attachment_policy;
+mod inbound;
+pub(crate) mod received;
+mod reject;
+mod reputation;
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use posthouse_directory::{DeliveryTarget, DomainId, key, name, parse_hosts};
+use posthouse_filter::{
+    bayes_training::{BayesTableCache, TrainingQueue, training_sample},
+    dnsbl::DnsblClient,
+    rules::{ActiveMailRules, resolved_sender_list},
+    scan::{ScanRequest, ScanResult, ScannerAddress, Scanners},
+    spam_score::{Points, RuleHit},
+    verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
+};
+use posthouse_mime::{Header, MailAddress};
+use posthouse_smtp_proto::{Rejection, Reply};
+use tokio::{
+    runtime::Handle,
+    time::{Instant, timeout},
+};
+use uuid::Uuid;
+
+use super::{Mta, networks::is_internal, recipient::is_report_address};
+use crate::{
+    folder_selector::MAX_AUTHORS,
+    transaction::{AuthenticatedUser, Peer, Transaction},
+};
+use inbound::{DomainPolicy, InboundCheck};
+use reject::rejection;
+
+/// The timeout for virus scanners and external spam filters.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
+/// Larger messages are filtered on a blocking thread, because hashing and parsing them would stall
+/// other connections.
+const MAX_INLINE_BYTES: usize = 256 << 10;
+/// Maximum number of trusted relays that are skipped in the Received fields.
+const MAX_TRUSTED_HOPS: usize = 10;
+
+/// The filter state that persists between messages.
+#[derive(Default)]
+pub(crate) struct FilterState {
+    pub(crate) dnsbl: DnsblClient,
+    pub(crate) scanners: Scanners,
+    pub(super) bayes_tables: BayesTableCache,
+    pub(super) trainer: Option<TrainingQueue>,
+}
+
+/// The configured virus scanners.
+pub(super) struct ScannerConfig {
+    pub(super) addresses: Vec<ScannerAddress>,
+    /// How long mail is deferred while the scanners are unavailable. `None` means indefinitely.
+    max_outage: Option<Duration>,
+}
+
+impl ScannerConfig {
+    /// Scans a message. If no scanner is configured, the message counts as clean.
+    async fn scan(&self, filter: &FilterState, request: &ScanRequest<'_>) -> ScanResult {
+        if self.addresses.is_empty() {
+            return ScanResult::Clean;
+        }
+        filter
+            .scanners
+            .scan(&self.addresses, request, self.max_outage, Instant::now() + SCAN_TIMEOUT)
+            .await
+    }
+}
+
+fn not_scanned(reason: &str) -> RuleHit {
+    RuleHit::custom("not-scanned", 0, reason)
+}
+
+/// The result of filtering a message.
+struct FilterResult {
+    verdict: Verdict,
+    /// No scanner responded, so the client must retry.
+    scanner_unavailable: bool,
+    /// The header fields that record the result in the message.
+    fields: String,
+    /// Whether to train on the message as spam or as ham, if its class is certain without user
+    /// feedback.
+    train_as_spam: Option<bool>,
+}
+
+impl Mta {
+    /// Filters a message and prepends the result fields to it. The error contains the rejection for
+    /// the client.
+    pub(super) async fn filter_message(
+        &self,
+        peer: &Peer,
+        (user, id): (Option<&AuthenticatedUser>, &str),
+        transaction: &mut Transaction,
+    ) -> Result<Option<Verdict>, (Rejection, Option<Verdict>)> {
+        let message = Arc::new(std::mem::take(&mut transaction.message));
+        let result = self.evaluate(peer, user, transaction, &message);
+        let result =
+            timeout(self.filter_timeout, result).await.unwrap_or(Err(Reply::FilterTimeout));
+        if let Ok(Some(result)) = &result {
+            self.auto_train(id, result, transaction, &message).await;
+        }
+        let result = match result {
+            Ok(Some(result)) => result,
+            other => {
+                transaction.message = Arc::unwrap_or_clone(message);
+                return other.map(|_| None).map_err(|reply| (reply.into(), None));
+            }
+        };
+        transaction.message = [result.fields.as_bytes(), &message].concat();
+        match rejection(&result) {
+            // If the scanner was unavailable, there is no verdict yet.
+            Some(refused) => Err((
+                refused,
+                Some(result.verdict).filter(|one| one.action == FilterAction::Reject),
+            )),
+            None => Ok(Some(result.verdict)),
+        }
+    }
+
+    /// Runs the checks that apply to the client. Returns `None` if there is nothing to report.
+    async fn evaluate(
+        &self,
+        peer: &Peer,
+        user: Option<&AuthenticatedUser>,
+        transaction: &Transaction,
+        message: &Arc<Vec<u8>>,
+    ) -> Result<Option<FilterResult>, Reply> {
+        let origin = user.is_none().then(|| self.original_client(peer, message)).flatten();
+        let is_device = || self.may_relay(peer.address) || !self.is_trusted_relay(peer.address);
+        if user.is_some() || origin.is_none() && is_device() {
+            return Ok(self.filter_outbound(peer, user, transaction, message).await);
+        }
+        let check = self.inbound_check((peer, origin), transaction, message).await;
+        let message = message.clone();
+        // The message is tokenised separately for each domain.
+        if message.len().saturating_mul(check.domains.len()) <= MAX_INLINE_BYTES {
+            return Ok(Some(check.run(message).await));
+        }
+        let handle = Handle::current();
+        let result = self.env.blocking(move || handle.block_on(check.run(message))).await;
+        result.map(Some).map_err(|_| Reply::FilterTimeout)
+    }
+
+    /// Trains the Bayes filter if the class is certain. A rejected message is not stored, so its
+    /// tokens are kept in case an administrator reclassifies it.
+    async fn auto_train(
+        &self,
+        id: &str,
+        result: &FilterResult,
+        to: &Transaction,
+        message: &Arc<Vec<u8>>,
+    ) {
+        let domains = || self.recipient_domains(to).into_iter().map(|(domain, _)| domain);
+        if let (Some(trainer), Some(is_spam)) = (&self.filter.trainer, result.train_as_spam) {
+            let message = Bytes::copy_from_slice(message);
+            domains().for_each(|domain| trainer.submit_message(domain, message.clone(), is_spam));
+        }
+        let Verdict { action, decided_by, .. } = &result.verdict;
+        if let Some(tracker) = &self.tracker
+            && *action == FilterAction::Reject
+            && !matches!(decided_by, DecidedBy::Virus(_) | DecidedBy::Attachment(_))
+        {
+            let (domains, message) = (domains(), message.clone());
+            let tokenise =
+                move || domains.map(|domain| training_sample(domain, &message, true)).collect();
+            tracker.store_tokens(id, self.env.blocking(tokenise).await.unwrap_or_default());
+        }
+    }
+
+    /// Collects the input for checking inbound mail. Without `origin` the sender cannot be
+    /// identified, and the DNS checks are skipped.
+    async fn inbound_check(
+        &self,
+        (peer, origin): (&Peer, Option<(IpAddr, String)>),
+        transaction: &Transaction,
+        message: &[u8],
+    ) -> InboundCheck {
+        let dns = origin.as_ref().and_then(|_| self.resolver.as_ref()?.first());
+        let (client, helo) = origin.unwrap_or_else(|| (peer.address, peer.helo.clone()));
+        let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
+        let header = Header::parse(message);
+        let from: Vec<MailAddress> = header.addresses("From").collect();
+        let reputation = self.sender_reputation(&from);
+        let authors = from.iter().filter_map(reputation::format_address).take(MAX_AUTHORS);
+        let authors = authors.chain([sender.clone()]);
+        let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();
+        let list = |name| parse_hosts(&self.directory.text(name)).unwrap_or_default();
+        let mut domains = Vec::new();
+        for (id, name) in self.recipient_domains(transaction) {
+            let bayes =
+                self.filter.bayes_tables.get(&self.directory, id, self.env.clock.monotonic());
+            let (bayes, senders) = (bayes.await, resolved_sender_list(&self.directory, id.0));
+            domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes });
+        }
+        let has = |group: &str| {
+            let targets = || transaction.recipients.iter().flat_map(|to| &to.targets);
+            let is_in = |target: &DeliveryTarget| self.target_belongs_to(target, group);
+            targets().any(is_in).then(|| targets().all(is_in))
+        };
+        let raters = ScannerAddress::parse_list(&self.directory.text(key::FILTER_EXTERNAL_SCORER))
+            .unwrap_or_default();
+        InboundCheck {
+            filter: self.filter.clone(),
+            env: self.env.clone(),
+            dns,
+            client,
+            helo,
+            host: self.host.clone(),
+            sender,
+            recipients: transaction.recipients.iter().map(|to| to.address.to_string()).collect(),
+            authors,
+            reputation,
+            thresholds: self.spam_thresholds(),
+            ip_dnsbls: list(key::FILTER_DNSBLS),
+            uri_dnsbls: list(key::FILTER_URIBLS),
+            senders: resolved_sender_list(&self.directory, Uuid::nil()),
+            domains,
+            rules: ActiveMailRules::load(&self.directory, false, has),
+            attachment_policy: self.attachment_policy(transaction),
+            scanner_config: self.scanner_config(),
+            external_filter: raters.into_iter().next(),
+            hit_spam_trap: transaction.recipients.iter().any(|to| {
+                to.targets.is_empty() && !is_report_address(&self.directory, &to.address)
+            }),
+            only_role_recipients: transaction
+                .recipients
+                .iter()
+                .all(|to| name::is_role(to.address.local())),
+        }
+    }
+
+    pub(super) fn scanner_config(&self) -> ScannerConfig {
+        let addresses = ScannerAddress::parse_list(&self.directory.text(key::FILTER_SCANNERS))
+            .unwrap_or_default();
+        let minutes = self.directory.integer(key::FILTER_SCANNER_TIMEOUT);
+        ScannerConfig {
+            addresses,
+            max_outage: (minutes > 0).then(|| Duration::from_secs(minutes * 60)),
+        }
+    }
+
+    /// Returns the id and name of each distinct local recipient domain.
+    fn recipient_domains(&self, transaction: &Transaction) -> Vec<(DomainId, String)> {
+        let named = transaction.recipients.iter().map(|to| to.address.domain());
+        let found = named.filter_map(|name| self.directory.domain_by_name(name));
+        let mut domains: Vec<_> = found.map(|domain| (domain.id, domain.name.clone())).collect();
+        domains.sort_by_key(|(id, _)| id.0);
+        domains.dedup();
+        domains
+    }
+
+    /// Returns the IP address and HELO name of the original client. For mail from a trusted relay
+    /// they are taken from the Received fields.
+    fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
+        if self.is_trusted_relay(peer.address) {
+            let header = Header::parse(message);
+            // A gateway may pass a message to itself, so the first untrusted address counts.
+            for field in header.all("Received").take(MAX_TRUSTED_HOPS) {
+                let (address, helo) = received::parse_client(&header.text(&field))?;
+                if !is_internal(address) && !self.is_trusted_relay(address) {
+                    return Some((address, helo));
+                }
+            }
+            return None;
+        }
+        (!is_internal(peer.address) && !self.may_relay(peer.address))
+            .then(|| (peer.address, peer.helo.clone()))
+    }
+
+    fn spam_thresholds(&self) -> Thresholds {
+        let points = |name| {
+            let points = Points::try_from(self.directory.integer(name)).unwrap_or(0);
+            (points > 0).then_some(points * 10)
+        };
+        let dmarc_enforcement = match self.directory.text(key::FILTER_DMARC_POLICY).as_str() {
+            "nothing" => DmarcEnforcement::ScoreOnly,
+            "junk" => DmarcEnforcement::QuarantineOnly,
+            _ => DmarcEnforcement::Full,
+        };
+        Thresholds {
+            junk: points(key::FILTER_JUNK_SCORE),
+            reject: points(key::FILTER_REJECT_SCORE),
+            dmarc_enforcement,
+        }
+    }
+
+    /// Returns whether an address is a spam trap.
+    pub(super) fn is_spam_trap(&self, address: &str) -> bool {
+        let traps = self.directory.text(key::FILTER_SPAM_TRAPS);
+        traps.split(',').any(|trap| trap.trim().eq_ignore_ascii_case(address))
+    }
+
+    /// Returns whether the target mailbox belongs to the account with this address, or to a member
+    /// of the group with this address.
+    fn target_belongs_to(&self, target: &DeliveryTarget, address: &str) -> bool {
+        let DeliveryTarget::Mailbox(account) = target else { return false };
+        let named = self.directory.accounts_by_address(address);
+        let groups = self.directory.memberships(*account);
+        named.iter().any(|one| one.id == *account || groups.contains(&one.id))
+    }
+}

@@ -1,0 +1,33 @@
+//! Applies the delivery restrictions and the outbound rate limit ([`crate::rate_limit`]) to mail
+//! that users send without SMTP.
+
+use posthouse_directory::Account;
+
+use super::{Mta, restrictions::SenderKind};
+use crate::{mailboxes::parse_remote, rate_limit::fingerprint};
+
+impl Mta {
+    /// Checks whether an account may send an invitation to these recipients, under the same rules
+    /// as for a mail client. The error gives the reason for a rejection.
+    pub async fn check_invitation_recipients(
+        &self,
+        account: &Account,
+        to: &[String],
+    ) -> Result<(), String> {
+        let mut external = 0;
+        for text in to {
+            let Some(address) = parse_remote(text) else { continue };
+            // An unknown recipient causes a bounce later.
+            let Ok(mut targets) = self.targets(true, &address) else { continue };
+            self.apply_restrictions(SenderKind::User(account.id), &address, &mut targets)
+                .map_err(|reply| format!("{text}: {}", reply.parts().2))?;
+            external += u64::from(self.directory.domain_by_name(address.domain()).is_none());
+        }
+        self.outbound_limiter.count(account.id, external, fingerprint(to, &[])).await.map_err(
+            |refused| {
+                let detail = refused.detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+                format!("{}{detail}", refused.reply.parts().2)
+            },
+        )
+    }
+}

@@ -1,0 +1,33 @@
+//! Sends the server's own notifications to postmaster. That address resolves to its assigned owner
+//! in the primary domain, or else to the administrators' mailboxes.
+
+use posthouse_smtp_proto::{Address, BodyType, MailFrom, MailParameters, Reply};
+
+use super::Mta;
+use crate::{
+    message::build_notification,
+    transaction::{Recipient, Transaction},
+};
+
+impl Mta {
+    /// Delivers a notification like any other message. On success, a quorum has it on disk.
+    pub async fn notify_administrators(&self, subject: &str, text: &str) -> Result<(), String> {
+        let to = Address::postmaster(&self.directory.cluster_name());
+        let refused = |reply: Reply| format!("it is refused with code {}", reply.code());
+        let targets = self.targets(false, &to).map_err(refused)?;
+        let (id, at) = (self.env.random.u128(), self.env.clock.now());
+        let own = to.to_string();
+        let message = build_notification((&self.host, id, at), (&own, &own), subject, text);
+        let parameters =
+            MailParameters { body: BodyType::EightBitMime, ..MailParameters::default() };
+        // The message has the null sender, so no DSN is requested.
+        let recipient = Recipient { address: to, original: None, notify: 0, targets };
+        let transaction = Transaction {
+            mail: MailFrom { path: None, parameters },
+            recipients: vec![recipient],
+            message,
+        };
+        let reply = self.deliver_system_message(&transaction).await;
+        if reply.is_error() { Err(refused(reply)) } else { Ok(()) }
+    }
+}

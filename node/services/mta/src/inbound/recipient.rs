@@ -1,0 +1,237 @@
+//! Resolves recipients in the directory and checks their quota.
+
+use std::{net::IpAddr, time::Duration};
+
+use posthouse_directory::{
+    AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, name,
+};
+use posthouse_smtp_proto::{Address, RcptTo, Reply};
+use posthouse_store::{MailboxId, Refusal, Request, Response, StoreError};
+
+use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
+use crate::{
+    mailboxes::{is_local, mailbox_quota, parse_remote},
+    message::srs,
+    queue::srs_key,
+    spool_flags::NOTIFY_SUCCESS,
+    transaction::{Channel, Recipient},
+};
+
+/// Maximum number of accounts scanned to find the administrators for postmaster and other role
+/// addresses.
+const MAX_POSTMASTER_SCAN: usize = 1000;
+
+const DAY: u64 = 24 * 3_600_000;
+
+/// The timeout for a quota check.
+const QUOTA_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Returns whether an address belongs to a bookable room or piece of equipment.
+pub(crate) fn is_room(directory: &Directory, address: &str) -> bool {
+    directory.address_owner(address).is_some_and(|one| matches!(one.kind, AccountKind::Resource(_)))
+}
+
+impl Mta {
+    /// Validates and resolves the recipient of a RCPT command.
+    pub async fn check_recipient(
+        &self,
+        channel: Channel,
+        (from, sender): (IpAddr, SenderKind),
+        rcpt: RcptTo,
+        size: u64,
+    ) -> Result<Recipient, Reply> {
+        let now = self.env.clock.monotonic();
+        if channel == Channel::Transfer
+            && self.harvest_guard.is_blocked(from, now)
+            && !self.is_trusted(from)
+        {
+            return Err(Reply::TooManyUnknownRecipients);
+        }
+        let may_relay = channel == Channel::Submission || self.may_relay(from);
+        let is_external = !may_relay && (!is_internal(from) || self.is_trusted_relay(from));
+        let address = rcpt.path.address.clone();
+        if is_external && !rcpt.bare_postmaster && self.is_spam_trap(&address.to_string()) {
+            let (notify, targets) = (rcpt.parameters.notify, Vec::new());
+            return Ok(Recipient { address, original: None, notify, targets });
+        }
+        if is_report_address(&self.directory, &address) {
+            return Ok(Recipient { address, original: None, notify: 0, targets: Vec::new() });
+        }
+        let result = self.resolve(may_relay, sender, rcpt, size).await;
+        if channel == Channel::Transfer && result == Err(Reply::NoSuchMailbox) {
+            metrics::counter!("posthouse_smtp_unknown_recipients_total").increment(1);
+            if !self.is_trusted(from) {
+                self.harvest_guard.record_unknown(from, now);
+            }
+        }
+        result
+    }
+
+    async fn resolve(
+        &self,
+        may_relay: bool,
+        sender: SenderKind,
+        rcpt: RcptTo,
+        size: u64,
+    ) -> Result<Recipient, Reply> {
+        let mut address = rcpt.path.address;
+        if rcpt.bare_postmaster {
+            let primary = self.directory.domains().first().map(|domain| domain.name.clone());
+            address = Address::postmaster(&primary.ok_or(Reply::NoSuchMailbox)?);
+        }
+        if sender == SenderKind::Null
+            && let Some(original_sender) = self.decode_srs(&address)
+        {
+            let (notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
+            return Ok(Recipient {
+                address,
+                original,
+                notify,
+                targets: vec![DeliveryTarget::Remote(original_sender)],
+            });
+        }
+        let mut targets = match self.targets(may_relay, &address) {
+            Err(Reply::NoSuchMailbox) => match self.resolve_split_domain(&address).await {
+                Some(found) => found?,
+                None => return Err(Reply::NoSuchMailbox),
+            },
+            found => found?,
+        };
+        let limited = self.apply_restrictions(sender, &address, &mut targets)?;
+        if let [DeliveryTarget::Mailbox(account)] = targets.as_slice()
+            && self.directory.old_server_address(*account).is_none()
+        {
+            self.check_quota(*account, size).await?;
+        }
+        let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
+        if limited {
+            // To issue a success DSN, the queue would resolve the address again without the
+            // restrictions.
+            notify &= !NOTIFY_SUCCESS;
+        }
+        Ok(Recipient { address, original, notify, targets })
+    }
+
+    /// Returns the original sender for a bounce that is addressed to an SRS address.
+    fn decode_srs(&self, address: &Address) -> Option<String> {
+        if !srs::is_srs(address.local()) || !is_local(&self.directory, address.domain()) {
+            return None;
+        }
+        let key = srs_key(&self.auth)?;
+        let original_sender = srs::decode(&key, self.env.clock.now().0 / DAY, address.local())?;
+        parse_remote(&original_sender).map(|_| original_sender)
+    }
+
+    pub(super) fn targets(
+        &self,
+        may_relay: bool,
+        address: &Address,
+    ) -> Result<Vec<DeliveryTarget>, Reply> {
+        if address.is_quoted() {
+            // No account has a quoted name, and `"a@b"@local` must never be reinterpreted as
+            // another address.
+            return match (is_local(&self.directory, address.domain()), may_relay) {
+                (true, _) => Err(Reply::NoSuchMailbox),
+                (false, true) => Ok(vec![DeliveryTarget::Remote(address.to_string())]),
+                (false, false) => Err(Reply::RelayDenied),
+            };
+        }
+        let resolution = self.directory.resolve(&address.to_string());
+        if !resolution.local_domain {
+            return if may_relay {
+                Ok(vec![DeliveryTarget::Remote(address.to_string())])
+            } else {
+                Err(Reply::RelayDenied)
+            };
+        }
+        if let Some(limit) = &resolution.limit {
+            tracing::warn!(target: "warning", ?limit, address = %address, "recipient cannot be resolved");
+            return Err(Reply::Loop);
+        }
+        let mut targets = resolution.targets;
+        targets.retain(|target| match target {
+            DeliveryTarget::Mailbox(_) => true,
+            DeliveryTarget::Remote(text) => parse_remote(text).is_some(),
+        });
+        if targets.is_empty()
+            && may_relay
+            && self.stores.level() >= Request::OBJECTS_LEVEL
+            && is_room(&self.directory, &address.to_string())
+        {
+            // The room has no manager, but it still replies to invitations.
+            targets.push(DeliveryTarget::Remote(address.to_string()));
+        }
+        if targets.is_empty() && name::is_role(address.local()) {
+            targets = self.administrators();
+        }
+        match (targets.is_empty(), resolution.left) {
+            (false, _) => Ok(targets),
+            (true, true) => Err(Reply::RecipientHasLeft),
+            (true, false) => Err(Reply::NoSuchMailbox),
+        }
+    }
+
+    /// Returns the administrators' mailboxes, because postmaster must always exist
+    /// (RFC 5321 §4.5.1). They are also used if a configured postmaster address has no usable
+    /// target.
+    fn administrators(&self) -> Vec<DeliveryTarget> {
+        let listing = AccountFilter {
+            kind: Some("user"),
+            limit: MAX_POSTMASTER_SCAN,
+            ..AccountFilter::default()
+        };
+        let (users, _) = self.directory.list(&listing);
+        let full = |id: &AccountId| self.directory.rights(*id) == Rights::Full;
+        users.iter().map(|user| user.id).filter(full).map(DeliveryTarget::Mailbox).collect()
+    }
+
+    /// Rejects the recipient if the mailbox is full, or if a message of the declared size would
+    /// exceed its quota.
+    async fn check_quota(&self, account: AccountId, size: u64) -> Result<(), Reply> {
+        let mailbox = MailboxId(account.0);
+        if !self.stores.is_reachable(self.stores.store_of(mailbox)) {
+            // The message will wait in the spool, and the quota is checked at delivery.
+            return Ok(());
+        }
+        let configured = mailbox_quota(&self.directory, account);
+        let stores = self.stores.with_timeout(QUOTA_TIMEOUT);
+        match stores.request(Request::Quota { mailbox }).await {
+            Ok(Response::Quota { usage, quota }) => {
+                if quota != configured {
+                    let request = Request::CreateMailbox { mailbox, quota: configured };
+                    stores.request(request).await.map_err(|e| store_error_reply(&e))?;
+                }
+                let bytes = configured
+                    .bytes
+                    .is_some_and(|max| usage.bytes.saturating_add(size.max(1)) > max);
+                let items = configured.items.is_some_and(|max| usage.items >= max);
+                if bytes || items { Err(Reply::MailboxFull) } else { Ok(()) }
+            }
+            Ok(Response::Refused(
+                Refusal::NoSuchMailbox(_) | Refusal::Moving(_) | Refusal::Moved { .. },
+            ))
+            | Err(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => Ok(()),
+            Ok(_) => Err(Reply::StoreUnavailable),
+            Err(error) => Err(store_error_reply(&error)),
+        }
+    }
+}
+
+/// Returns whether `address` is the built-in address for DMARC and TLS reports and is not assigned
+/// to an account.
+pub(super) fn is_report_address(directory: &Directory, address: &Address) -> bool {
+    address.local().eq_ignore_ascii_case(REPORT_LOCAL_PART)
+        && is_local(directory, address.domain())
+        && directory.resolve(&address.to_string()).targets.is_empty()
+}
+
+/// Logs a store error and returns the SMTP reply for it.
+pub(super) fn store_error_reply(error: &StoreError) -> Reply {
+    tracing::error!(target: "error", %error, "mail cannot be taken");
+    match error {
+        StoreError::Storage(_) => Reply::DiskFull,
+        StoreError::Unavailable(_) | StoreError::Unreachable(_) | StoreError::Damaged(_) => {
+            Reply::StoreUnavailable
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Delivery restrictions for restricted lists and for users who are limited to their own domain
+//! ([`posthouse_directory::MailLimits`]).
+
+use posthouse_directory::{
+    AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, name,
+};
+use posthouse_mime::Header;
+use posthouse_smtp_proto::{Address, Reply};
+
+use super::Mta;
+use crate::transaction::{AuthenticatedUser, Transaction};
+
+/// The class of a sender for delivery restrictions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SenderKind {
+    /// An authenticated user.
+    User(AccountId),
+    /// An unauthenticated client.
+    Unauthenticated,
+    /// An unauthenticated client with the null sender, as used by DSNs.
+    /// [`Mta::restrict_unless_report`] checks whether the message is a report once it has
+    /// arrived.
+    Null,
+}
+
+impl SenderKind {
+    pub fn new(user: Option<&AuthenticatedUser>, null_sender: bool) -> Self {
+        match user {
+            Some(user) => Self::User(user.account),
+            None if null_sender => Self::Null,
+            None => Self::Unauthenticated,
+        }
+    }
+}
+
+impl Mta {
+    /// Removes the targets that the sender may not reach and returns whether any were removed.
+    /// Rejects the recipient if no target remains, or if the sender would not learn who is left
+    /// out.
+    pub(super) fn apply_restrictions(
+        &self,
+        sender: SenderKind,
+        address: &Address,
+        targets: &mut Vec<DeliveryTarget>,
+    ) -> Result<bool, Reply> {
+        let user = match sender {
+            SenderKind::User(account) => Some(account),
+            SenderKind::Unauthenticated => None,
+            SenderKind::Null => return self.restrict_null_sender(address, targets),
+        };
+        // Postmaster must always be reachable (RFC 5321 §4.5.1), and the same applies to the abuse
+        // address.
+        if name::is_role(address.local()) {
+            return Ok(false);
+        }
+        // If the owner of the address receives the mail, the removed targets would only have
+        // received copies.
+        let text = address.to_string();
+        let owns_address = |target: &DeliveryTarget| match target {
+            DeliveryTarget::Mailbox(account) => self.directory.is_address_of(*account, &text),
+            DeliveryTarget::Remote(_) => false,
+        };
+        let closed = self.directory.restricted_recipient(&text, user);
+        if let Some(closed) = closed {
+            self.retain_address_owner(closed, &text, targets);
+            if targets.is_empty() {
+                return Err(
+                    user.map_or(Reply::ExternalSenderDenied, |_| Reply::RecipientRestricted)
+                );
+            }
+        }
+        let limited: MailLimitViolations = self.directory.apply_mail_limits(user, targets);
+        match limited {
+            MailLimitViolations { sender: true, .. } if !targets.iter().any(owns_address) => {
+                Err(Reply::OwnDomainOnly)
+            }
+            MailLimitViolations { recipient: true, .. } if targets.is_empty() => {
+                Err(Reply::ExternalSenderDenied)
+            }
+            limited => Ok(closed.is_some() || limited.any()),
+        }
+    }
+
+    fn is_list(&self, account: AccountId) -> bool {
+        self.directory.account(account).is_some_and(|account| account.user().is_none())
+    }
+
+    /// Reduces the targets of a restricted list to the user who has the same address, or to that
+    /// user's forwarding targets.
+    fn retain_address_owner(
+        &self,
+        closed: AccountId,
+        address: &str,
+        targets: &mut Vec<DeliveryTarget>,
+    ) {
+        if !self.is_list(closed) {
+            return targets.clear();
+        }
+        let own = self.directory.resolve_user(address, QueuedRecipientFlags::default()).targets;
+        targets.retain(|target| match target {
+            // This comparison also matches subaddresses.
+            DeliveryTarget::Mailbox(user) if self.directory.is_address_of(*user, address) => true,
+            target => own.contains(target),
+        });
+    }
+
+    /// Applies the restrictions for the null sender. Reports may reach users, and lists that
+    /// members can send as. Any other restricted list has sent nothing that could cause a report.
+    fn restrict_null_sender(
+        &self,
+        address: &Address,
+        targets: &mut Vec<DeliveryTarget>,
+    ) -> Result<bool, Reply> {
+        let text = address.to_string();
+        let closed = self
+            .directory
+            .restricted_recipient(&text, None)
+            .filter(|_| !name::is_role(address.local()));
+        let never_sends =
+            |list: &AccountId| self.is_list(*list) && !self.directory.send_as(*list).members;
+        let Some(closed) = closed.filter(never_sends) else { return Ok(false) };
+        self.retain_address_owner(closed, &text, targets);
+        if targets.is_empty() { Err(Reply::ExternalSenderDenied) } else { Ok(true) }
+    }
+
+    /// Applies the restrictions for unauthenticated senders to a null-sender message that is not a
+    /// report, because any client can use the null sender.
+    pub(super) fn restrict_unless_report(
+        &self,
+        user: Option<&AuthenticatedUser>,
+        transaction: &mut Transaction,
+    ) -> Result<(), Reply> {
+        if user.is_some() || transaction.sender().is_some() || is_report(&transaction.message) {
+            return Ok(());
+        }
+        for recipient in &mut transaction.recipients {
+            let (address, targets) = (&recipient.address, &mut recipient.targets);
+            if self.apply_restrictions(SenderKind::Unauthenticated, address, targets)? {
+                recipient.notify &= !crate::spool_flags::NOTIFY_SUCCESS;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the message is a multipart/report (RFC 6522), such as a DSN.
+fn is_report(message: &[u8]) -> bool {
+    let header = Header::parse(message);
+    let kinds: Vec<String> = header.all("Content-Type").map(|field| header.text(&field)).collect();
+    matches!(kinds.as_slice(), [kind] if kind.to_ascii_lowercase().starts_with("multipart/report"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reports_are_recognised_by_content_type() {
+        for (header, report) in [
+            (
+                "Content-Type: multipart/report; report-type=delivery-status;\r\n boundary=x\r\n",
+                true,
+            ),
+            ("content-type: Multipart/Report; boundary=x\r\n", true),
+            ("Content-Type: text/plain\r\n", false),
+            ("Subject: multipart/report\r\n", false),
+            ("Content-Type: text/html\r\nContent-Type: multipart/report\r\n", false),
+            ("", false),
+        ] {
+            assert_eq!(is_report(format!("{header}\r\ntext\r\n").as_bytes()), report, "{header}");
+        }
+    }
+}

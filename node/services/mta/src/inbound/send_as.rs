@@ -1,0 +1,112 @@
+//! Sending as a shared mailbox, or as a delegate on behalf of another user.
+
+use std::sync::Arc;
+
+use posthouse_directory::{Account, AccountId};
+use posthouse_mime::{Header, MailAddress, decode_words, parse_addresses};
+use posthouse_smtp_proto::{Rejection, Reply};
+use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
+
+use super::Mta;
+use crate::{
+    spool_flags::{FLAG_MAILBOX, FLAG_SENT_COPY},
+    transaction::AuthenticatedUser,
+};
+
+impl Mta {
+    /// Returns whether the user may send as `address` or on behalf of its owner.
+    pub fn may_send_from(&self, user: AccountId, address: &str) -> bool {
+        self.directory.may_send_as(user, address)
+            || self.directory.sends_for(user, address).is_some()
+    }
+
+    /// Ensures that a delegate is named in the Sender field (RFC 5322 §3.6.2). Members who send as
+    /// a shared mailbox need no Sender field.
+    pub(super) fn ensure_sender_field(
+        &self,
+        user: AccountId,
+        originators: &[String],
+        message: Vec<u8>,
+    ) -> Result<Vec<u8>, Rejection> {
+        let directory = &self.directory;
+        let others = originators.iter().filter_map(|address| directory.sends_for(user, address));
+        let is_person = |id| directory.account(id).is_some_and(|one| !one.is_shared_mailbox());
+        if !{ others }.any(is_person) {
+            return Ok(message);
+        }
+        let header = Header::parse(&message);
+        let named = header
+            .all("Sender")
+            .next()
+            .map(|field| parse_addresses(&header.text(&field), 1).pop().and_then(format_address));
+        match (named, directory.addresses_of(user).first()) {
+            (Some(Some(named)), _) if directory.is_address_of(user, &named) => Ok(message),
+            (None, Some(own)) => Ok([format!("Sender: <{own}>\r\n").as_bytes(), &message].concat()),
+            _ => {
+                let text = "who writes for somebody else has his own address as Sender";
+                Err(Rejection::new(Reply::BadHeader, text))
+            }
+        }
+    }
+
+    /// Returns the account on whose behalf the user sends the message, if any.
+    pub(super) fn author(&self, user: &AuthenticatedUser, message: &[u8]) -> Option<Arc<Account>> {
+        let header = Header::parse(message);
+        let from = parse_addresses(&header.text(&header.all("From").next()?), usize::MAX);
+        let mut from = from.into_iter().filter_map(format_address);
+        self.directory.account(from.find_map(|one| self.directory.sends_for(user.account, &one))?)
+    }
+
+    /// Returns a spool recipient that saves a copy in the author's Sent folder, as part of the
+    /// request that accepts the message.
+    pub(super) fn sent_copy(&self, author: &Account) -> Option<RelayRecipient> {
+        if author.user().is_none() || self.stores.level() < Request::OBJECTS_LEVEL {
+            return None;
+        }
+        // This address appears in the queue and in message tracking, and must differ from the
+        // author's address as a recipient.
+        let address = format!("Sent/{}", self.directory.address_of(author)?);
+        let original = Some(author.id.0.to_string());
+        Some(RelayRecipient { address, original, notify: FLAG_MAILBOX | FLAG_SENT_COPY })
+    }
+
+    /// Returns the audit entry for a message that a member sends from a shared mailbox.
+    pub(super) fn audit_entry(
+        &self,
+        user: &AuthenticatedUser,
+        author: Option<&Account>,
+        message: &[u8],
+    ) -> Option<(MailboxId, SharedMailboxAuditEntry)> {
+        let (mailbox, person) = match (author, user.acting) {
+            (Some(author), _) => (author.id, user.account),
+            (None, Some(person)) => (user.account, person),
+            (None, None) => return None,
+        };
+        let is_shared = self.directory.account(mailbox).is_some_and(|one| one.is_shared_mailbox());
+        let person = self.directory.account(person).filter(|_| is_shared)?;
+        let header = Header::parse(message);
+        let subject = header.all("Subject").next().map(|field| header.text(&field));
+        let audit_entry = SharedMailboxAuditEntry {
+            name: person.display_name_or_login().to_owned(),
+            address: self.directory.address_of(&person).unwrap_or_default(),
+            what: "Sent".to_owned(),
+            subjects: subject.iter().map(|text| decode_words(text).trim().to_owned()).collect(),
+            count: 1,
+        };
+        Some((MailboxId(mailbox.0), audit_entry))
+    }
+
+    /// Writes the audit entry in the background.
+    pub(super) fn record_audit_entry(
+        &self,
+        (mailbox, audit_entry): (MailboxId, SharedMailboxAuditEntry),
+    ) {
+        let (stores, now) = (self.stores.clone(), self.env.clock.now());
+        let write = async move { stores.record_audit_entry(mailbox, &audit_entry, now).await };
+        self.env.spawner.spawn("note-sent", Box::pin(write));
+    }
+}
+
+fn format_address(address: MailAddress) -> Option<String> {
+    Some(format!("{}@{}", address.mailbox?, address.host?))
+}

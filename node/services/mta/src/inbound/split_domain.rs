@@ -1,0 +1,95 @@
+//! Split-domain routing: recipients in a local domain may be hosted on another server, during a
+//! migration or because this server is a backup MX. They are verified with a callout during RCPT,
+//! which avoids backscatter.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_directory::{AccountFilter, DeliveryTarget, DomainId, Relay};
+use posthouse_smtp_proto::{Address, Reply};
+
+use super::Mta;
+use crate::queue::{CalloutResult, Prober};
+
+/// How long callout results are cached.
+const POSITIVE_TTL: Duration = Duration::from_secs(24 * 3600);
+const NEGATIVE_TTL: Duration = Duration::from_secs(600);
+/// Maximum number of cached callout results.
+const MAX_CACHE_ENTRIES: usize = 50_000;
+
+/// The cached callout results and their times.
+#[derive(Default)]
+pub(super) struct CalloutCache(Mutex<HashMap<String, (Duration, bool)>>);
+
+impl Mta {
+    /// Resolves an address in a local domain that has no local recipient. Returns `None` if the
+    /// domain has no other server.
+    pub(super) async fn resolve_split_domain(
+        &self,
+        address: &Address,
+    ) -> Option<Result<Vec<DeliveryTarget>, Reply>> {
+        let domain = self.directory.domain_by_name(address.domain())?;
+        let relay = self.directory.split_domain_host(domain.id)?;
+        let text = address.to_string();
+        let accept = || Ok(vec![DeliveryTarget::Remote(text.clone())]);
+        let now = self.env.clock.monotonic();
+        let cached = self.callout_cache.0.lock().get(&text.to_lowercase()).copied();
+        let fresh = cached.filter(|(at, exists)| {
+            now.saturating_sub(*at) < if *exists { POSITIVE_TTL } else { NEGATIVE_TTL }
+        });
+        if let Some((_, exists)) = fresh {
+            return Some(if exists { accept() } else { Err(Reply::NoSuchMailbox) });
+        }
+        Some(match self.callout(relay, &text).await {
+            CalloutResult::Accepted => {
+                self.cache_callout(&text, now, true);
+                accept()
+            }
+            CalloutResult::Rejected(_) => {
+                self.cache_callout(&text, now, false);
+                Err(Reply::NoSuchMailbox)
+            }
+            // A recipient that was verified earlier is assumed to still exist, and a backup MX
+            // exists precisely for such an outage.
+            CalloutResult::Unavailable(_)
+                if cached.is_some_and(|(_, exists)| exists) || self.is_backup_mx(domain.id) =>
+            {
+                accept()
+            }
+            CalloutResult::Unavailable(reason) => {
+                tracing::warn!(target: "warning", to = text, why = reason, "the server that has other recipients does not answer");
+                Err(Reply::CalloutFailed)
+            }
+        })
+    }
+
+    async fn callout(&self, relay: Relay, address: &str) -> CalloutResult {
+        match &self.resolver {
+            Some(resolver) => {
+                Prober { resolver, auth: &self.auth, host: &self.host }
+                    .verify_recipient(relay, address)
+                    .await
+            }
+            None => CalloutResult::Unavailable("DNS is not used".to_owned()),
+        }
+    }
+
+    fn cache_callout(&self, address: &str, now: Duration, exists: bool) {
+        let mut cache = self.callout_cache.0.lock();
+        if cache.len() >= MAX_CACHE_ENTRIES {
+            cache.clear();
+        }
+        cache.insert(address.to_lowercase(), (now, exists));
+    }
+
+    /// Returns whether the domain has no local users.
+    fn is_backup_mx(&self, domain: DomainId) -> bool {
+        let listing = AccountFilter {
+            domain: Some(domain),
+            kind: Some("user"),
+            limit: 1,
+            ..AccountFilter::default()
+        };
+        self.directory.list(&listing).1 == 0
+    }
+}

@@ -1,0 +1,28 @@
+//! Message processing in transit: header fields, trace fields, submission checks and fix-ups, and
+//! DSNs.
+
+mod dedup;
+mod dsn;
+mod long_lines;
+mod notification;
+mod originator;
+pub(crate) mod srs;
+mod submission;
+mod trace;
+
+pub use dedup::{dedup_key, log_id};
+pub use dsn::{DsnAction, DsnRecipient, DsnSpec, build_dsn};
+pub use long_lines::{has_long_line, wrap_long_lines};
+pub(crate) use notification::build_notification;
+pub use submission::{CompletedMessage, complete_submission};
+pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};
+
+/// Maximum size of a header in bytes.
+pub const MAX_HEADER: usize = 512 * 1024;
+
+/// Marks mail that an unauthenticated device sends to external recipients, so that it gets a DKIM
+/// signature.
+pub(crate) const DEVICE_FIELD: &str = "X-Posthouse-Sender: device\r\n";
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,328 @@
+//! The queue runner: delivers the spool of each store and reports the result for each recipient.
+//!
+//! Each result is recorded by a single [`posthouse_store::Request::SpoolUpdate`], together with the
+//! DSN that it causes. A recipient receives a duplicate only if this process crashes, or loses
+//! contact with all other nodes, between the next hop's 250 reply and that update.
+
+mod active;
+mod bounce;
+mod candidates;
+mod client;
+mod clock_skew;
+pub(crate) mod dane;
+mod describe;
+mod destinations;
+mod dispatch;
+mod dkim;
+mod future_release;
+mod http_client;
+mod imip;
+mod in_flight;
+mod local_delivery;
+pub(crate) mod mta_sts;
+mod probe;
+mod recipient_status;
+mod relay;
+mod remote_delivery;
+mod retry;
+mod sent_copy;
+mod sieve;
+mod spool_update;
+mod tls_failures;
+mod transaction;
+
+use std::{collections::HashSet, sync::Arc, time::Duration};
+
+use hickory_resolver::proto::dnssec::TrustAnchors;
+use parking_lot::Mutex;
+use posthouse_auth::Authenticator;
+use posthouse_cluster::{Environment, GroupId};
+use posthouse_directory::Directory;
+use posthouse_groupware::TimeZones;
+use posthouse_net::{dns::Resolver, tls};
+use posthouse_store::{Event, Request, Response, SpoolEntry, SpoolId, Store, Stores};
+use tokio::sync::{
+    Notify, Semaphore, SemaphorePermit,
+    broadcast::{Receiver, error::RecvError},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
+use clock_skew::ClockSkewTracker;
+use dane::DaneResolver;
+use destinations::Destinations;
+use dkim::SignerCache;
+use in_flight::{EntryId, InFlight};
+use mta_sts::StsCache;
+use tls_failures::HandshakeFailures;
+
+pub use describe::{RecipientDescription, SpoolDescription, describe};
+pub use dkim::dkim_secret_name;
+pub use http_client::HttpClient;
+pub(crate) use probe::{CalloutResult, Prober};
+pub use sieve::SRS_SECRET;
+pub(crate) use sieve::srs_key;
+
+pub use destinations::{MAX_CONNECTIONS, MAX_CONNECTIONS_PER_DOMAIN};
+pub use remote_delivery::{MAX_ADDRESSES, MAX_RECONNECTS, MAX_SESSIONS};
+pub use retry::RETRY_SCHEDULE;
+pub use transaction::MAX_RECIPIENTS;
+
+/// The number of spool entries read per request.
+const PAGE_SIZE: u32 = 200;
+/// How often the spool is scanned without an event, because entries also become due as time passes.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// After a scan the runner sleeps for this multiple of the scan time, so that a large spool is not
+/// scanned continuously.
+const SCAN_BACKOFF_FACTOR: u32 = 4;
+/// How long shutdown waits for deliveries in progress.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);
+/// The memory budget for concurrent local deliveries, in KiB. Remote deliveries are bounded by the
+/// connection limits.
+const LOCAL_DELIVERY_KIB: u32 = 256 * 1024;
+
+/// The shared state of the queue runner.
+pub struct QueueContext {
+    stores: Stores,
+    directory: Directory,
+    resolver: Resolver,
+    host: String,
+    env: Environment,
+    tls: Arc<rustls::ClientConfig>,
+    destinations: Destinations,
+    handshakes: HandshakeFailures,
+    local_memory: Semaphore,
+    /// Limits the number of threads that process calendars.
+    calendar_workers: Arc<Semaphore>,
+    in_flight: Mutex<InFlight>,
+    clock_skew: Mutex<ClockSkewTracker>,
+    finished: Notify,
+    /// Decrypts relay host passwords and the keys of domains.
+    auth: Option<Authenticator>,
+    signing: SignerCache,
+    tracker: Option<MessageTracker>,
+    /// Counts messages forwarded by Sieve scripts.
+    outbound_limiter: OutboundLimiter,
+    sts: StsCache,
+    dane: DaneResolver,
+    /// The time zones, including the default for events that specify none.
+    zones: TimeZones,
+    /// Cancelled when no further deliveries may start.
+    stop: CancellationToken,
+    /// Cancelled when the shutdown grace period has ended.
+    abort: CancellationToken,
+}
+
+impl QueueContext {
+    /// Creates the context. `host` is the name of this node, and mail is never sent to a next hop
+    /// with that name.
+    pub fn new(
+        stores: Stores,
+        directory: Directory,
+        resolver: Resolver,
+        host: String,
+        env: Environment,
+    ) -> Result<Self, rustls::Error> {
+        Ok(Self {
+            outbound_limiter: OutboundLimiter::new(
+                directory.clone(),
+                stores.clone(),
+                host.clone(),
+                env.clone(),
+            ),
+            stores,
+            directory,
+            resolver,
+            host,
+            env,
+            tls: tls::opportunistic()?,
+            destinations: Destinations::default(),
+            handshakes: HandshakeFailures::default(),
+            local_memory: Semaphore::new(LOCAL_DELIVERY_KIB as usize),
+            calendar_workers: Arc::new(Semaphore::new(imip::CALENDAR_WORKERS)),
+            in_flight: Mutex::default(),
+            clock_skew: Mutex::default(),
+            finished: Notify::new(),
+            auth: None,
+            signing: SignerCache::default(),
+            tracker: None,
+            sts: StsCache::default(),
+            dane: DaneResolver::default(),
+            zones: TimeZones::default(),
+            stop: CancellationToken::new(),
+            abort: CancellationToken::new(),
+        })
+    }
+
+    /// Sets the authenticator that decrypts passwords and keys.
+    pub fn with_auth(self, auth: Authenticator) -> Self {
+        Self { auth: Some(auth), ..self }
+    }
+
+    /// Replaces the DNSSEC root trust anchors, for tests.
+    pub fn with_trust_anchors(self, anchors: Arc<TrustAnchors>) -> Self {
+        Self { dane: DaneResolver::with_trust_anchors(anchors), ..self }
+    }
+
+    /// Sets the time zones, with this machine's zone as the default.
+    pub fn with_zones(self, zones: TimeZones) -> Self {
+        Self { zones, ..self }
+    }
+
+    /// Enables message tracking.
+    pub fn with_tracker(self, tracker: MessageTracker) -> Self {
+        Self { tracker: Some(tracker), ..self }
+    }
+
+    /// Returns whether this node holds the leader lease for the store and is therefore responsible
+    /// for its spool.
+    fn is_leader(&self, store: GroupId) -> bool {
+        self.stores.store(store).is_some_and(|local| local.has_lease())
+    }
+
+    /// Returns whether an entry that the store listed as due must nevertheless wait.
+    fn must_wait(&self, store: GroupId, entry: &SpoolEntry) -> bool {
+        let clock = &self.env.clock;
+        !entry.is_due(clock.now())
+            && !self.clock_skew.lock().is_unclaimed((store, entry.id), entry.due, clock.monotonic())
+    }
+
+    /// Waits until the local delivery memory budget has room for a message of `size` bytes.
+    async fn reserve_memory(&self, size: u32) -> Option<SemaphorePermit<'_>> {
+        self.local_memory.acquire_many((size / 1024 + 1).min(LOCAL_DELIVERY_KIB)).await.ok()
+    }
+}
+
+/// Delivers due messages until `stop` is cancelled. Deliveries that are waiting for the next hop's
+/// final reply then get a grace period. All others are left to the next leader or the next start.
+pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
+    let mut events = context.stores.events();
+    let tasks = TaskTracker::new();
+    let clock = context.env.clock.clone();
+    while !stop.is_cancelled() {
+        let began = clock.monotonic();
+        // A node that has lost the lease starts no deliveries.
+        for store in context.stores.local().iter().filter(|store| store.has_lease()) {
+            context.release_due(store).await;
+            start_due(&context, store, &tasks).await;
+        }
+        let backoff =
+            (clock.monotonic().saturating_sub(began) * SCAN_BACKOFF_FACTOR).min(POLL_INTERVAL);
+        let wakeup = async {
+            tokio::time::sleep(backoff).await;
+            tokio::select! {
+                () = spool_event(&mut events) => {}
+                () = context.finished.notified() => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
+            }
+        };
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = wakeup => {}
+        }
+    }
+    context.stop.cancel();
+    tasks.close();
+    let _ = tokio::time::timeout(SHUTDOWN_GRACE, tasks.wait()).await;
+    context.abort.cancel();
+}
+
+/// Waits until the spool may have new entries.
+async fn spool_event(events: &mut Receiver<Event>) {
+    loop {
+        match events.recv().await {
+            Ok(Event::Spool | Event::Missed) | Err(RecvError::Lagged(_)) => return,
+            Ok(_) => {}
+            Err(RecvError::Closed) => std::future::pending().await,
+        }
+    }
+}
+
+/// Spawns a task for each due entry that the concurrency limits allow.
+async fn start_due(context: &Arc<QueueContext>, store: &Store, tasks: &TaskTracker) {
+    let domains = context.directory.domains();
+    let names = domains.iter().flat_map(|domain| domain.aliases.iter().chain([&domain.name]));
+    let local_domains: HashSet<String> = names.cloned().collect();
+    let mut after = SpoolId(0);
+    while !context.in_flight.lock().is_full() {
+        let due = Some(context.env.clock.now());
+        let entries = match store.request(Request::Spool { after, limit: PAGE_SIZE, due }).await {
+            Ok(Response::Spool(entries)) => entries,
+            Ok(other) => {
+                tracing::error!(target: "error", ?other, "the spool cannot be listed");
+                return;
+            }
+            Err(error) => {
+                tracing::warn!(target: "warning", %error, "the spool cannot be listed");
+                return;
+            }
+        };
+        let Some(last) = entries.last().map(|entry| entry.id) else { return };
+        after = last;
+        for entry in entries {
+            if context.must_wait(store.id(), &entry) {
+                continue;
+            }
+            if context.in_flight.lock().begin(store.id(), &entry, &local_domains) {
+                start(context, store.id(), tasks, entry);
+            }
+        }
+    }
+}
+
+fn start(context: &Arc<QueueContext>, store: GroupId, tasks: &TaskTracker, entry: SpoolEntry) {
+    let context = context.clone();
+    tasks.spawn(async move {
+        let guard = InFlightGuard { context: &context, id: (store, entry.id) };
+        dispatch::process(&context, store, entry).await;
+        drop(guard);
+    });
+}
+
+/// Marks an entry as in flight until it is dropped, so that the entry is released even if the task
+/// panics.
+struct InFlightGuard<'a> {
+    context: &'a QueueContext,
+    id: EntryId,
+}
+
+impl Drop for InFlightGuard<'_> {
+    fn drop(&mut self) {
+        self.context.in_flight.lock().end(self.id);
+        self.context.finished.notify_one();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_cluster::Timestamp;
+    use posthouse_store::{BodyHash, Envelope, RelayRecipient, SpoolRecipient};
+
+    use super::*;
+
+    /// Returns an entry without delivery attempts.
+    pub(super) fn entry(id: u64, to: &[&str]) -> SpoolEntry {
+        let recipient = |address: &&str| SpoolRecipient {
+            recipient: RelayRecipient { address: (*address).into(), original: None, notify: 6 },
+            attempts: 0,
+            last_error: None,
+            delay_reported: false,
+        };
+        SpoolEntry {
+            id: SpoolId(id),
+            accepted: Timestamp(0),
+            due: Timestamp(0),
+            envelope: Envelope {
+                sender: "sender@x.test".into(),
+                envelope_id: None,
+                return_full: false,
+                eight_bit: false,
+                utf8: false,
+            },
+            recipients: to.iter().map(recipient).collect(),
+            body: BodyHash([0; 32]),
+            size: 1,
+            delivery: None,
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Groups the recipients of a spool entry by destination and dispatches them to local or remote
+//! delivery.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use posthouse_cluster::GroupId;
+use posthouse_directory::{Account, DeliveryTarget};
+use posthouse_smtp_proto::Address;
+use posthouse_store::{RelayRecipient, SpoolEntry, SpoolRecipient};
+
+use super::{
+    QueueContext,
+    active::ActiveEntry,
+    retry::{DeliveryFailure, DeliveryOutcome},
+    sieve::srs_key,
+    transaction::DomainDelivery,
+};
+use crate::{mailboxes::is_local, message::srs, spool_flags::FLAG_MAILBOX};
+
+/// Recipients of one entry that are delivered together.
+enum RecipientGroup<'a> {
+    Local(Vec<&'a SpoolRecipient>),
+    Domain(String, Vec<&'a SpoolRecipient>),
+    Malformed(&'a SpoolRecipient),
+}
+
+/// Attempts delivery to all recipients of an entry and records each result as soon as it is known.
+pub(super) async fn process(context: &QueueContext, store: GroupId, entry: SpoolEntry) {
+    let active = ActiveEntry::new(context, store, &entry);
+    let groups = groups(context, &entry).into_iter().map(|group| run(&active, group));
+    tokio::select! {
+        _ = join_all(groups) => {}
+        () = active.renew_lease() => {}
+    }
+    active.release().await;
+}
+
+fn groups<'a>(context: &QueueContext, entry: &'a SpoolEntry) -> Vec<RecipientGroup<'a>> {
+    let mut domains: BTreeMap<String, Vec<&SpoolRecipient>> = BTreeMap::new();
+    let (mut groups, mut local) = (Vec::new(), Vec::new());
+    for state in &entry.recipients {
+        match Address::parse(&state.recipient.address) {
+            Some(path) if is_local(&context.directory, path.address.domain()) => {
+                match context.is_split_routed(&state.recipient) {
+                    true => {
+                        let domain = path.address.domain().to_owned();
+                        domains.entry(domain).or_default().push(state);
+                    }
+                    false => local.push(state),
+                }
+            }
+            Some(path) => domains.entry(path.address.domain().to_owned()).or_default().push(state),
+            None => groups.push(RecipientGroup::Malformed(state)),
+        }
+    }
+    if !local.is_empty() {
+        groups.push(RecipientGroup::Local(local));
+    }
+    groups
+        .extend(domains.into_iter().map(|(domain, states)| RecipientGroup::Domain(domain, states)));
+    groups
+}
+
+async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
+    match group {
+        RecipientGroup::Local(states) => {
+            let context = active.context;
+            let memory = context.reserve_memory(active.entry.size).await;
+            let results = match active.message().await {
+                Ok(message) => {
+                    context.deliver_local(active.store, active.entry, states, &message).await
+                }
+                Err(error) => {
+                    let outcome = DeliveryOutcome::from(error);
+                    states.into_iter().map(|state| (state, outcome.clone())).collect()
+                }
+            };
+            drop(memory);
+            active.record_outcomes(&results).await;
+        }
+        RecipientGroup::Malformed(state) => {
+            let failure = DeliveryFailure::local("5.1.3", "the address is malformed");
+            active.record_outcomes(&vec![(state, DeliveryOutcome::Failed(failure))]).await;
+        }
+        RecipientGroup::Domain(domain, states) => {
+            let permit = Mutex::default();
+            let sender = active.context.envelope_sender(&active.entry.envelope.sender).await;
+            let job = DomainDelivery { active, domain: &domain, states: &states, sender, permit };
+            active.context.deliver_remote(&job).await;
+        }
+    }
+}
+
+const DAY: u64 = 24 * 3_600_000;
+
+impl QueueContext {
+    /// Returns whether a recipient in a local domain is hosted on the other server of a split
+    /// domain.
+    fn is_split_routed(&self, recipient: &RelayRecipient) -> bool {
+        let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
+        let domain = host.and_then(|host| self.directory.domain_by_name(host));
+        recipient.notify & FLAG_MAILBOX == 0
+            && domain.is_some_and(|domain| self.directory.split_domain_host(domain.id).is_some())
+            && {
+                let found = self.directory.resolve(&recipient.address);
+                (found.targets.is_empty() && !found.left && found.limit.is_none())
+                    || self.is_old_server_address(&recipient.address)
+            }
+    }
+
+    /// Returns whether `address` is exactly the one that [`Self::redirect_if_unmigrated`] returns.
+    /// Such an address is not resolved again, because its aliases have already been expanded.
+    fn is_old_server_address(&self, address: &str) -> bool {
+        let old_address = |user: Arc<Account>| self.directory.old_server_address(user.id);
+        self.directory
+            .address_owner(address)
+            .and_then(old_address)
+            .is_some_and(|old_address| old_address == address)
+    }
+
+    /// Replaces the mailbox of a user who has not been cut over yet with the user's address on the
+    /// old server.
+    pub(super) fn redirect_if_unmigrated(&self, target: DeliveryTarget) -> DeliveryTarget {
+        match target {
+            DeliveryTarget::Mailbox(user) => {
+                self.directory.old_server_address(user).map_or(target, DeliveryTarget::Remote)
+            }
+            remote => remote,
+        }
+    }
+
+    /// Returns the envelope sender for the next hop. An external sender is rewritten with SRS,
+    /// because the next hop checks SPF for the sender's domain.
+    async fn envelope_sender(&self, sender: &str) -> String {
+        let host = sender.rsplit_once('@').map_or("", |(_, host)| host);
+        if host.is_empty() || is_local(&self.directory, host) {
+            return sender.to_owned();
+        }
+        let key = self.auth.as_ref().and_then(srs_key);
+        let wrapped = key.and_then(|key| {
+            let day = self.env.clock.now().0 / DAY;
+            srs::encode(&key, day, sender, &self.directory.cluster_name())
+        });
+        wrapped.unwrap_or_else(|| sender.to_owned())
+    }
+}

@@ -1,0 +1,351 @@
+//! Processes iMIP messages at delivery: invitations and replies update the recipient's calendar
+//! automatically, and rooms reply to requests.
+//!
+//! The message stays in the spool until processing is complete, and all stored ids derive from the
+//! delivery. A crash at any point therefore neither loses nor duplicates anything.
+
+mod invitation;
+mod room_booking;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Directory};
+use posthouse_filter::bayes_training::is_known_correspondent;
+use posthouse_groupware::{
+    Calendar, TimeZones, extract_metadata,
+    itip::{self, IgnoreReason, ReceiveResult},
+};
+use posthouse_store::{
+    FolderUse, MailboxId, Message, Object, ObjectChange, ObjectFolder, ObjectMetadata,
+    ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Response,
+};
+
+use super::QueueContext;
+use crate::mailboxes::create_mailboxes;
+
+pub(super) use invitation::{Invitation, ItipContent};
+pub(super) use room_booking::BookingResult;
+
+/// The number of threads that process calendars concurrently.
+pub(super) const CALENDAR_WORKERS: usize = 2;
+/// Maximum number of attempts at an update that conflicts with concurrent changes.
+const MAX_CONFLICT_RETRIES: usize = 8;
+/// Maximum length of a UID that is used as the object name. Longer UIDs are hashed.
+const MAX_UID_NAME_LEN: usize = 200;
+
+/// Returns the object name for a UID, which is also where clients look for the object. A hash is
+/// used if the UID is unsuitable or the name is taken.
+fn object_name(uid: &str, is_taken: bool) -> String {
+    let is_plain =
+        uid.len() <= MAX_UID_NAME_LEN && !uid.contains('/') && !uid.contains(char::is_control);
+    match is_plain && !uid.starts_with('.') && !is_taken {
+        true => format!("{uid}.ics"),
+        false => format!("{}.ics", blake3::hash(uid.as_bytes()).to_hex()),
+    }
+}
+
+/// Returns the tracking note for a message that leaves the calendar unchanged.
+fn unchanged_note(reason: impl std::fmt::Display) -> String {
+    format!("The calendar stays as it is. {reason}")
+}
+
+/// The calendar update that results from a message.
+struct CalendarUpdate {
+    object: Vec<u8>,
+    facts: ObjectMetadata,
+    quiet: bool,
+    mail: Vec<OutgoingMessage>,
+}
+
+/// The state needed to compute calendar updates on a blocking thread.
+struct ItipProcessor {
+    directory: Directory,
+    zones: TimeZones,
+    host: String,
+    now: i64,
+}
+
+impl ItipProcessor {
+    /// Returns the merged object and whether only attendee replies have changed in it.
+    fn merge(
+        &self,
+        account: AccountId,
+        incoming: &Calendar<'_>,
+        stored: Option<&Calendar<'_>>,
+        sender: &str,
+    ) -> Result<(Vec<u8>, bool), IgnoreReason> {
+        let named = stored.into_iter().chain([incoming]).flat_map(itip::participants);
+        let own = self.directory.own_addresses_among(account, named);
+        let owner = itip::CalendarOwner {
+            addresses: &own,
+            zones: &self.zones,
+            now: self.now,
+            previous_stamp: None,
+        };
+        match itip::receive(incoming, stored, sender, owner) {
+            ReceiveResult::Store { object, only_replies } => Ok((object, only_replies)),
+            ReceiveResult::Ignored(reason) => Err(reason),
+        }
+    }
+
+    /// Builds the update for a merged object. The error explains why the object cannot be stored.
+    fn build_update(&self, (object, quiet): (Vec<u8>, bool)) -> Result<CalendarUpdate, String> {
+        let found =
+            Calendar::parse(&object).and_then(|object| extract_metadata(&object, &self.zones));
+        let facts = found.map_err(|error| error.to_string())?;
+        Ok(CalendarUpdate { object, facts, quiet, mail: Vec::new() })
+    }
+
+    /// Returns the update that a message makes to an account's calendar, or the reason why it makes
+    /// none.
+    fn plan(
+        &self,
+        account: AccountId,
+        invitation: &Invitation,
+        stored: Option<&[u8]>,
+    ) -> Result<CalendarUpdate, String> {
+        let incoming = invitation.event()?;
+        let stored = stored.and_then(|text| Calendar::parse(text).ok());
+        let sender =
+            invitation.effective_sender(&self.directory).map_err(|reason| reason.to_string())?;
+        let merged = self.merge(account, &incoming, stored.as_ref(), sender);
+        self.build_update(merged.map_err(|reason| reason.to_string())?)
+    }
+}
+
+impl QueueContext {
+    /// Runs calendar work on a blocking thread, so that it does not delay other mail.
+    async fn run_calendar_task<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&ItipProcessor) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let permit = self
+            .calendar_workers
+            .clone()
+            .acquire_owned()
+            .await
+            .map_err(|error| error.to_string())?;
+        let processor = ItipProcessor {
+            directory: self.directory.clone(),
+            zones: self.zones.clone(),
+            host: self.host.clone(),
+            now: i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0),
+        };
+        let work = move || {
+            let _permit = permit;
+            work(&processor)
+        };
+        self.env.blocking(work).await
+    }
+
+    /// Extracts the iTIP content of a message.
+    pub(super) async fn parse_invitation(&self, message: &Message) -> ItipContent {
+        if !ItipContent::may_be_present(&message.0) {
+            return ItipContent::Absent;
+        }
+        let message = message.0.clone();
+        self.run_calendar_task(move |_| ItipContent::parse(&message))
+            .await
+            .unwrap_or(ItipContent::Absent)
+    }
+
+    /// Returns the delegates who receive a copy of a user's scheduling message. Members of a shared
+    /// mailbox get no copy, because they read it there. An error is temporary.
+    pub(super) async fn delegates(
+        &self,
+        mailbox: MailboxId,
+        invitation: &Invitation,
+    ) -> Result<Vec<MailboxId>, String> {
+        let is_trusted = invitation.is_internal || invitation.is_authenticated;
+        if !is_trusted || !invitation.is_scheduling || invitation.is_private {
+            return Ok(Vec::new());
+        }
+        let delegates = self.expand_delegates(AccountId(mailbox.0));
+        if delegates.is_empty() {
+            return Ok(delegates);
+        }
+        // Replies and cancellations need not state that the meeting is private, so the stored event
+        // is checked.
+        let existing = self.find_event(mailbox, &invitation.uid).await?.and_then(|found| found.1);
+        let is_private =
+            existing.is_some_and(|object| object.row.facts.flags & ObjectMetadata::PRIVATE != 0);
+        Ok(if is_private { Vec::new() } else { delegates })
+    }
+
+    /// Returns a user's delegates, including the members of delegate groups.
+    fn expand_delegates(&self, owner: AccountId) -> Vec<MailboxId> {
+        let mut pending = self.directory.delegates_of(owner);
+        let is_person =
+            || self.directory.account(owner).is_some_and(|one| !one.is_shared_mailbox());
+        if pending.is_empty() || !is_person() {
+            return Vec::new();
+        }
+        let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+        while let Some(id) = pending.pop().filter(|_| found.len() < Delegate::MAX) {
+            let Some(account) = self.directory.account(id).filter(|_| seen.insert(id)) else {
+                continue;
+            };
+            match &account.kind {
+                AccountKind::Group(group) => pending.extend(&group.members),
+                AccountKind::User(_)
+                    if account.state == AccountState::Enabled
+                        && self.directory.acts_for(id, owner) =>
+                {
+                    found.push(MailboxId(id.0));
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    /// Applies a scheduling message to the recipient's calendar and returns a tracking note. An
+    /// error means that delivery must be retried.
+    pub(super) async fn apply_to_calendar(
+        &self,
+        mailbox: MailboxId,
+        invitation: &Arc<Invitation>,
+        is_junk: bool,
+    ) -> Result<Option<String>, String> {
+        if self.stores.level() < Request::OBJECTS_LEVEL {
+            return Ok(None);
+        }
+        let skip = |reason: &str| Ok(Some(unchanged_note(reason)));
+        if is_junk {
+            return skip("The message is in Junk.");
+        }
+        if !invitation.is_internal && !invitation.is_authenticated {
+            return skip("Nothing proves who has sent the message.");
+        }
+        let uid = &invitation.uid;
+        for attempt in 0..MAX_CONFLICT_RETRIES {
+            let Some((folder, existing)) = self.find_event(mailbox, uid).await? else {
+                self.create_mailbox(mailbox).await?;
+                continue;
+            };
+            if !invitation.is_internal
+                && existing.is_none()
+                && !is_known_correspondent(&self.directory, &invitation.address)
+            {
+                return skip("Nobody here has written to its sender.");
+            }
+            let stored = existing.as_ref().and_then(|object| object.content.clone());
+            let (account, message) = (AccountId(mailbox.0), invitation.clone());
+            let plan = move |processor: &ItipProcessor| {
+                processor.plan(account, &message, stored.as_deref())
+            };
+            let change = match self.run_calendar_task(plan).await? {
+                Ok(change) => change,
+                Err(reason) => return skip(&reason),
+            };
+            let precondition = existing
+                .as_ref()
+                .map_or(Precondition::NotExists, |object| Precondition::Body(object.body));
+            let name =
+                existing.map_or_else(|| object_name(uid, attempt > 0), |object| object.row.name);
+            match self.store_update(mailbox, &folder, (name, precondition), change).await? {
+                UpdateResult::Stored => return Ok(Some("The calendar has it.".to_owned())),
+                UpdateResult::Conflict => {}
+                UpdateResult::Rejected(reason) => return skip(&reason),
+            }
+        }
+        // Repeated conflicts do not delay the message itself.
+        skip("Others change the same event all the time.")
+    }
+
+    async fn create_mailbox(&self, mailbox: MailboxId) -> Result<(), String> {
+        let created = create_mailboxes(&self.stores, &self.directory, [mailbox].into_iter());
+        created.await.map_err(|error| error.to_string())
+    }
+
+    /// Returns the event with this UID and its calendar, or the default calendar if there is no
+    /// such event. Returns `None` if the mailbox does not exist.
+    async fn find_event(
+        &self,
+        mailbox: MailboxId,
+        uid: &str,
+    ) -> Result<Option<(ObjectFolder, Option<Object>)>, String> {
+        let found = self.stores.object_folders(mailbox, None).await;
+        let folders = match found.map_err(|error| error.to_string())? {
+            Ok(folders) => folders,
+            Err(Refusal::NoSuchMailbox(_)) => return Ok(None),
+            Err(refusal) => return Err(refusal.to_string()),
+        };
+        let calendars = || folders.iter().filter(|folder| folder.purpose == FolderUse::Calendar);
+        for folder in calendars() {
+            let which = ObjectSelector::Uid(uid.to_owned());
+            if let Some(object) = self.objects(mailbox, folder, which).await?.into_iter().next() {
+                return Ok(Some((folder.clone(), Some(object))));
+            }
+        }
+        let default_calendar = calendars().find(|folder| folder.slug == "calendar");
+        Ok(default_calendar.or_else(|| calendars().next()).map(|folder| (folder.clone(), None)))
+    }
+
+    async fn objects(
+        &self,
+        mailbox: MailboxId,
+        folder: &ObjectFolder,
+        selector: ObjectSelector,
+    ) -> Result<Vec<Object>, String> {
+        let (folder, mut after, mut all) = (folder.id, String::new(), Vec::new());
+        loop {
+            let (selector, from) = (selector.clone(), after.clone());
+            let request =
+                Request::Objects { mailbox, folder, selector, after: from, content: true };
+            match self.stores.request(request).await {
+                Ok(Response::Objects { objects, more }) => {
+                    after = objects.last().map(|last| last.row.name.clone()).unwrap_or_default();
+                    let is_end = !more || objects.is_empty();
+                    all.extend(objects);
+                    if is_end {
+                        return Ok(all);
+                    }
+                }
+                Ok(other) => return Err(format!("the calendar cannot be read: {other:?}")),
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+    }
+
+    async fn store_update(
+        &self,
+        mailbox: MailboxId,
+        folder: &ObjectFolder,
+        (name, precondition): (String, Precondition),
+        CalendarUpdate { object, facts, quiet: keep_schedule_tag, mail }: CalendarUpdate,
+    ) -> Result<UpdateResult, String> {
+        let (folder, object) = (folder.id, Message(object.into()));
+        let change = ObjectChange::Put {
+            folder,
+            name,
+            object,
+            facts,
+            keep_schedule_tag,
+            by: None,
+            precondition,
+            mail,
+        };
+        match self.stores.request(Request::ChangeObjects { mailbox, change }).await {
+            Ok(Response::Stored { .. }) => Ok(UpdateResult::Stored),
+            Ok(Response::Refused(Refusal::PreconditionFailed | Refusal::UidConflict(_))) => {
+                Ok(UpdateResult::Conflict)
+            }
+            Ok(Response::Refused(refusal)) if refusal.is_transient() => Err(refusal.to_string()),
+            Ok(Response::Refused(refusal)) => {
+                Ok(UpdateResult::Rejected(format!("It is refused: {refusal}.")))
+            }
+            Ok(other) => Ok(UpdateResult::Rejected(format!("{other:?}"))),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+/// The result of storing a calendar update.
+enum UpdateResult {
+    Stored,
+    /// A concurrent change came first, so the update must be recomputed.
+    Conflict,
+    /// The update was rejected permanently.
+    Rejected(String),
+}

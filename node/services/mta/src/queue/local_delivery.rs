@@ -1,0 +1,459 @@
+//! Delivers spooled recipients in local domains, without an MX lookup. These are mailboxes in other
+//! stores, mailboxes that were over quota, recipients that need a success DSN, and domains that
+//! became local after the message was queued.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::{StreamExt, future::join_all, stream};
+use posthouse_cluster::GroupId;
+use posthouse_directory::{AccountId, DeliveryTarget, QueuedRecipientFlags, Resolution};
+use posthouse_filter::rules::has_rules;
+use posthouse_smtp_proto::Reply;
+use posthouse_store::{
+    DeliveryFolder, DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
+    Refusal, RelayRecipient, Request, Response, SpoolEntry, SpoolRecipient, StoreError,
+};
+
+use super::{
+    QueueContext,
+    active::RecipientOutcomes,
+    imip::{BookingResult, Invitation, ItipContent},
+    retry::{DeliveryFailure, DeliveryOutcome},
+    sieve::IncomingMessage,
+};
+use crate::{
+    folder_selector::FolderSelector,
+    mailboxes::{create_mailboxes, parse_remote},
+    message::with_delivered_to,
+    spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY},
+};
+
+/// Maximum number of calendars that process an invitation concurrently.
+const MAX_CONCURRENT_CALENDARS: usize = 16;
+/// Maximum number of rounds of creating mailboxes and excluding those that cannot accept the
+/// message at the moment.
+const MAX_ROUNDS: u32 = 6;
+/// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
+/// Above this size the field is omitted.
+const MAX_COPY_BYTES: usize = 256 << 20;
+/// The cluster level from which all nodes derive the id of a forwarded message with the original's
+/// log id.
+const MIN_LEVEL_SHARED_LOG_ID: u32 = 7;
+/// The timeout for a request to another store. It can be short because the entry is retried soon.
+pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The resolved destinations of a recipient.
+struct LocalRoute<'a> {
+    state: &'a SpoolRecipient,
+    mailboxes: Vec<MailboxId>,
+    relay: Vec<RelayRecipient>,
+    /// The delegates who also receive an invitation.
+    delegates: Vec<MailboxId>,
+    /// The result to report if the delegates could not be determined.
+    delegate_error: Option<DeliveryOutcome>,
+    /// The tracking note for a meeting message, if it is known before any calendar is read.
+    note: Option<String>,
+}
+
+/// An invitation and the mailboxes whose calendars it updates. Other mailboxes only receive the
+/// message.
+type InvitationTargets<'a> = Option<(&'a Arc<Invitation>, &'a BTreeSet<MailboxId>)>;
+
+/// Mailboxes grouped by the value of their `Delivered-To` field.
+type MailboxesByAddress = BTreeMap<Option<String>, BTreeMap<MailboxId, String>>;
+
+/// The result for each mailbox. A mailbox that is absent received the message and has no note.
+type MailboxOutcomes = HashMap<MailboxId, DeliveryOutcome>;
+
+impl QueueContext {
+    /// Delivers to local recipients with one request per store. The delivery id is the same for
+    /// every attempt and every route, so a crash before the result is recorded cannot cause a
+    /// duplicate.
+    pub(super) async fn deliver_local<'a>(
+        &self,
+        store: GroupId,
+        entry: &SpoolEntry,
+        states: Vec<&'a SpoolRecipient>,
+        message: &Message,
+    ) -> RecipientOutcomes<'a> {
+        let delivery = delivery(store, entry);
+        let (mut routes, mut results) = (Vec::new(), Vec::new());
+        let mut by_store: BTreeMap<GroupId, MailboxesByAddress> = BTreeMap::new();
+        let (invitation, unusable_note) = match self.parse_invitation(message).await {
+            ItipContent::Invitation(invitation) => (Some(invitation), None),
+            ItipContent::Unusable(reason) => (None, Some(reason)),
+            ItipContent::Absent => (None, None),
+        };
+        let mut attendees = BTreeSet::new();
+        for state in states {
+            if state.recipient.notify & FLAG_SENT_COPY != 0 {
+                results.push((
+                    state,
+                    self.save_sent_copy((delivery, entry), &state.recipient, message).await,
+                ));
+                continue;
+            }
+            let mut note = unusable_note.clone();
+            if let Some(invitation) = &invitation
+                && let Some(room) = self.room_for_address(&state.recipient.address)
+            {
+                match self.book(room, (store, entry), invitation).await {
+                    BookingResult::Done(outcome) => {
+                        results.push((state, outcome));
+                        continue;
+                    }
+                    BookingResult::ForManagers(reason) => note = Some(reason),
+                }
+            }
+            match self.route(state) {
+                Ok(route) => {
+                    attendees.extend(route.mailboxes.iter().filter(|_| note.is_none()));
+                    routes.push(LocalRoute { note, ..route });
+                }
+                Err(failure) => results.push((state, DeliveryOutcome::Failed(failure))),
+            }
+        }
+        let mut reached: BTreeSet<MailboxId> =
+            routes.iter().flat_map(|route| &route.mailboxes).copied().collect();
+        for route in &mut routes {
+            if let Some(invitation) = invitation.as_ref().filter(|_| route.note.is_none()) {
+                let mut all = Vec::new();
+                for own in &route.mailboxes {
+                    match self.delegates(*own, invitation).await {
+                        Ok(delegates) => all.extend(delegates),
+                        Err(error) => {
+                            route.delegate_error = Some(DeliveryOutcome::StoreUnavailable(
+                                DeliveryFailure::local("4.3.0", error),
+                            ));
+                        }
+                    }
+                }
+                route.delegates =
+                    all.into_iter().filter(|delegate| reached.insert(*delegate)).collect();
+            }
+            let recipient = &route.state.recipient;
+            for mailbox in route.mailboxes.iter().chain(&route.delegates) {
+                let of_store = by_store.entry(self.stores.store_of(*mailbox)).or_default();
+                let same = of_store.entry(delivered_to_address(recipient)).or_default();
+                same.insert(*mailbox, recipient.address.clone());
+            }
+        }
+        let copies = by_store.values().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>().len();
+        let own = copies.saturating_mul(message.0.len()) <= MAX_COPY_BYTES;
+        let invitation = invitation.as_ref().map(|invitation| (invitation, &attendees));
+        let deliveries = by_store.into_iter().map(async |(target, by_address)| {
+            let mut outcomes = MailboxOutcomes::new();
+            for (address, mailboxes) in by_address {
+                let address = address.filter(|_| own);
+                let copy = with_delivered_to(&message.0, address.as_deref());
+                let copy = copy.map_or_else(|| message.clone(), |copy| Message(copy.into()));
+                let copy = (&copy, invitation);
+                outcomes.extend(
+                    self.deliver_to_store(target, (delivery, entry), mailboxes, copy).await,
+                );
+            }
+            outcomes
+        });
+        let outcomes: MailboxOutcomes = join_all(deliveries).await.into_iter().flatten().collect();
+        for route in routes {
+            let own = || route.mailboxes.iter().filter_map(|mailbox| outcomes.get(mailbox));
+            let mut copies = route.delegates.iter().filter_map(|mailbox| outcomes.get(mailbox));
+            // A delegate's full mailbox is not reported to the sender.
+            let waiting =
+                copies.find(|outcome| matches!(outcome, DeliveryOutcome::StoreUnavailable(_)));
+            let waiting = waiting.or(route.delegate_error.as_ref()).cloned();
+            let failed = own().find(|one| !matches!(one, DeliveryOutcome::Delivered(_)));
+            let outcome = match failed {
+                Some(outcome) => outcome.clone(),
+                None => match self.forward(store, (delivery, entry), &route, message).await {
+                    DeliveryOutcome::Delivered(_) => {
+                        let note = route.note.or_else(|| calendar_notes(own()));
+                        waiting.unwrap_or(DeliveryOutcome::Delivered(note))
+                    }
+                    other => other,
+                },
+            };
+            results.push((route.state, outcome));
+        }
+        results
+    }
+
+    fn route<'a>(&self, state: &'a SpoolRecipient) -> Result<LocalRoute<'a>, DeliveryFailure> {
+        let recipient = &state.recipient;
+        let resolution = self.resolve(recipient);
+        if resolution.limit.is_some() {
+            return Err(DeliveryFailure::local("5.4.6", "the address leads round in circles"));
+        }
+        let (mailboxes, relay, delegates) = (Vec::new(), Vec::new(), Vec::new());
+        let mut route =
+            LocalRoute { state, mailboxes, relay, delegates, delegate_error: None, note: None };
+        for target in resolution.targets {
+            // The local mailboxes may already have been determined at acceptance.
+            let target = if recipient.notify & FLAG_MAILBOX == 0 {
+                self.redirect_if_unmigrated(target)
+            } else {
+                target
+            };
+            match target {
+                DeliveryTarget::Mailbox(account) => route.mailboxes.push(MailboxId(account.0)),
+                DeliveryTarget::Remote(address) if parse_remote(&address).is_some() => {
+                    let notify =
+                        recipient.notify & !(FLAG_MAILBOX | FLAG_LEAVER_RESOLVED | FLAG_ACCOUNT_ID);
+                    route.relay.push(RelayRecipient { address, notify, ..recipient.clone() });
+                }
+                DeliveryTarget::Remote(_) => {}
+            }
+        }
+        if route.mailboxes.is_empty() && route.relay.is_empty() {
+            if resolution.left {
+                let (_, status, text) = Reply::RecipientHasLeft.parts();
+                return Err(DeliveryFailure::local(status, text));
+            }
+            return Err(DeliveryFailure::local("5.1.1", "there is no such mailbox"));
+        }
+        Ok(route)
+    }
+
+    /// Resolves the recipient against the current directory, but keeps the decisions that were made
+    /// at acceptance.
+    fn resolve(&self, recipient: &RelayRecipient) -> Resolution {
+        if recipient.notify & FLAG_MAILBOX == 0 {
+            return self.directory.resolve(&recipient.address);
+        }
+        let is = |bit| recipient.notify & bit != 0;
+        let waiting = QueuedRecipientFlags {
+            policy_applied: is(FLAG_LEAVER_RESOLVED),
+            by_id: is(FLAG_ACCOUNT_ID),
+        };
+        self.directory.resolve_user(&recipient.address, waiting)
+    }
+
+    /// Delivers to the mailboxes of one store.
+    async fn deliver_to_store(
+        &self,
+        target: GroupId,
+        (delivery, entry): (DeliveryId, &SpoolEntry),
+        mut mailboxes: BTreeMap<MailboxId, String>,
+        (message, invitation): (&Message, InvitationTargets<'_>),
+    ) -> MailboxOutcomes {
+        let mut outcomes = MailboxOutcomes::new();
+        let stores = self.stores.with_timeout(STORE_TIMEOUT).without_archiving();
+        let selector = FolderSelector::new(&message.0);
+        let mut placements: HashMap<MailboxId, Vec<FolderDelivery>> = HashMap::new();
+        if let Some(tracker) = &self.tracker {
+            let delivery_ref = (delivery, &entry.envelope, self.env.clock.now());
+            tracker.record_list_matches(&self.directory, &selector, mailboxes.keys(), delivery_ref);
+        }
+        for (mailbox, address) in mailboxes.clone() {
+            if !has_rules(&self.directory, AccountId(mailbox.0)) {
+                let folder = selector.folder(&self.directory, mailbox);
+                let recipient = LocalRecipient { mailbox, address };
+                placements.insert(mailbox, vec![FolderDelivery::without_flags(recipient, folder)]);
+                continue;
+            }
+            let incoming = IncomingMessage {
+                store: target,
+                delivery,
+                entry,
+                mailbox,
+                address: &address,
+                message,
+            };
+            match self.run_sieve(&incoming).await {
+                Ok(placed) if placed.is_empty() => {
+                    mailboxes.remove(&mailbox);
+                }
+                Ok(placed) => {
+                    placements.insert(mailbox, placed);
+                }
+                Err(error) => {
+                    mailboxes.remove(&mailbox);
+                    outcomes.insert(
+                        mailbox,
+                        DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", error)),
+                    );
+                }
+            }
+        }
+        if let Some((invitation, attendees)) = invitation {
+            let is_junk = |placed: &FolderDelivery| {
+                placed.destination == DeliveryFolder::SpecialUse(FolderUse::Junk)
+            };
+            let wanted = mailboxes.keys().copied().filter(|mailbox| attendees.contains(mailbox));
+            let wanted: Vec<MailboxId> = wanted.collect();
+            let schedule = async |mailbox| {
+                let is_junk = placements.get(&mailbox).is_some_and(|all| all.iter().all(is_junk));
+                (mailbox, self.apply_to_calendar(mailbox, invitation, is_junk).await)
+            };
+            let mut scheduled = stream::iter(wanted.into_iter().map(schedule))
+                .buffer_unordered(MAX_CONCURRENT_CALENDARS);
+            while let Some((mailbox, outcome)) = scheduled.next().await {
+                let outcome = outcome.map(DeliveryOutcome::Delivered).unwrap_or_else(|error| {
+                    mailboxes.remove(&mailbox);
+                    DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", error))
+                });
+                outcomes.insert(mailbox, outcome);
+            }
+        }
+        for _ in 0..MAX_ROUNDS {
+            if mailboxes.is_empty() {
+                return outcomes;
+            }
+            let local = mailboxes.keys().filter_map(|mailbox| placements.get(mailbox));
+            let local = local.flatten().cloned().collect();
+            let request = Request::DeliverTo {
+                delivery,
+                envelope: entry.envelope.clone(),
+                local,
+                relay: Vec::new(),
+                message: message.clone(),
+            };
+            let mut exclude = |mailbox: MailboxId, outcome: DeliveryOutcome| {
+                mailboxes.remove(&mailbox);
+                outcomes.insert(mailbox, outcome);
+            };
+            match stores.request_in(target, request).await {
+                Ok(Response::Accepted { .. }) => return outcomes,
+                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
+                    let all = mailboxes.keys().copied();
+                    if let Err(error) = create_mailboxes(&stores, &self.directory, all).await {
+                        outcomes.extend(
+                            mailboxes.into_keys().map(|m| (m, store_error_outcome(&error))),
+                        );
+                        return outcomes;
+                    }
+                }
+                Ok(Response::Refused(Refusal::OverQuota(full))) => {
+                    let failure = DeliveryFailure::local("4.2.2", "the mailbox is full");
+                    for mailbox in full {
+                        exclude(mailbox, DeliveryOutcome::Deferred(failure.clone()));
+                    }
+                }
+                Ok(Response::Refused(
+                    refusal @ (Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }),
+                )) => {
+                    let failure = DeliveryFailure::local("4.3.0", refusal.to_string());
+                    exclude(mailbox, DeliveryOutcome::StoreUnavailable(failure));
+                }
+                Ok(other) => {
+                    tracing::error!(target: "error", ?other, "the store refused a message");
+                    let failure = DeliveryFailure::local("4.3.0", "the store refused the message");
+                    let outcome = DeliveryOutcome::Deferred(failure);
+                    outcomes.extend(mailboxes.into_keys().map(|m| (m, outcome.clone())));
+                    return outcomes;
+                }
+                Err(error) => {
+                    outcomes
+                        .extend(mailboxes.into_keys().map(|m| (m, store_error_outcome(&error))));
+                    return outcomes;
+                }
+            }
+        }
+        let failure = DeliveryFailure::local("4.3.0", "the mailbox cannot be made");
+        outcomes
+            .extend(mailboxes.into_keys().map(|m| (m, DeliveryOutcome::Deferred(failure.clone()))));
+        outcomes
+    }
+
+    /// Returns the delivery id for a message forwarded by a local address. It differs from the
+    /// original id but has the same log id.
+    fn forward_id(&self, delivery: DeliveryId, address: &str) -> DeliveryId {
+        let whole = derive_id(&format!("{:032x} {address}", delivery.0));
+        if self.stores.level() < MIN_LEVEL_SHARED_LOG_ID {
+            // Another node may attempt the same forward with an older release.
+            return whole;
+        }
+        const LOW: u128 = u64::MAX as u128;
+        DeliveryId((delivery.0 & !LOW) | (whole.0 & LOW))
+    }
+
+    /// Forwards to the remote targets of a local address by adding an entry to the same spool.
+    async fn forward(
+        &self,
+        store: GroupId,
+        (delivery, entry): (DeliveryId, &SpoolEntry),
+        route: &LocalRoute<'_>,
+        message: &Message,
+    ) -> DeliveryOutcome {
+        if route.relay.is_empty() {
+            return DeliveryOutcome::Delivered(None);
+        }
+        let address = &route.state.recipient.address;
+        let request = Request::DeliverOnce {
+            delivery: self.forward_id(delivery, address),
+            envelope: entry.envelope.clone(),
+            local: Vec::new(),
+            relay: route.relay.clone(),
+            message: message.clone(),
+        };
+        match self.stores.without_archiving().request_in(store, request).await {
+            Ok(Response::Accepted { .. }) => DeliveryOutcome::Delivered(None),
+            Ok(other) => {
+                tracing::error!(target: "error", ?other, "the store refused a message");
+                DeliveryOutcome::Deferred(DeliveryFailure::local(
+                    "4.3.0",
+                    "the store refused the message",
+                ))
+            }
+            Err(error) => store_error_outcome(&error),
+        }
+    }
+}
+
+/// Combines the calendar results of one recipient, which may be a group, into a tracking note.
+fn calendar_notes<'a>(outcomes: impl Iterator<Item = &'a DeliveryOutcome>) -> Option<String> {
+    let notes = outcomes.filter_map(|outcome| match outcome {
+        DeliveryOutcome::Delivered(note) => note.as_deref(),
+        _ => None,
+    });
+    let notes: Vec<&str> = notes.collect::<BTreeSet<_>>().into_iter().collect();
+    (!notes.is_empty()).then(|| format!("into the mailbox. {}", notes.join(" For others: ")))
+}
+
+/// Returns the address for the `Delivered-To` field, if the mailbox should get one. If aliases were
+/// expanded at acceptance, the address is stored as the original recipient.
+fn delivered_to_address(recipient: &RelayRecipient) -> Option<String> {
+    match recipient.notify & FLAG_MAILBOX {
+        0 => Some(recipient.address.clone()),
+        _ => recipient.original.as_ref()?.strip_prefix("rfc822;").map(str::to_owned),
+    }
+}
+
+/// Returns the delivery id of an entry.
+pub(super) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
+    entry.delivery.unwrap_or_else(|| derive_id(&format!("{} {}", store.0, entry.id.0)))
+}
+
+pub(super) fn store_error_outcome(error: &StoreError) -> DeliveryOutcome {
+    let failure = DeliveryFailure::local("4.3.0", error.to_string());
+    match error {
+        StoreError::Unavailable(_) | StoreError::Unreachable(_) => {
+            DeliveryOutcome::StoreUnavailable(failure)
+        }
+        StoreError::Storage(_) | StoreError::Damaged(_) => DeliveryOutcome::Deferred(failure),
+    }
+}
+
+/// Derives a delivery id from `text` with 128-bit FNV-1a, which is stable across restarts.
+pub(super) fn derive_id(text: &str) -> DeliveryId {
+    const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;
+    const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
+    DeliveryId(text.bytes().fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn derived_ids_are_deterministic() {
+        assert_eq!(derive_id("1 7"), derive_id("1 7"));
+        for other in ["1 8", "2 7", "17", ""] {
+            assert_ne!(derive_id("1 7"), derive_id(other));
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! MTA-STS (RFC 8461): policies by which a domain requires TLS and restricts its mail hosts.
+//!
+//! Policies are cached in replicated storage. Otherwise a new leader would start without them and
+//! be open to a downgrade attack.
+
+use std::{
+    collections::HashMap,
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use hyper::{StatusCode, Uri};
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Actor, Change};
+use posthouse_filter::addresses::is_public;
+use posthouse_net::tls;
+use serde::{Deserialize, Serialize};
+use tokio::{net::TcpStream, time::timeout};
+
+use super::{QueueContext, http_client};
+
+/// The ephemeral key space in which policies are stored.
+const POLICY_SPACE: &str = "mta-sts";
+/// How long this node caches the result of a policy lookup.
+const LOCAL_CACHE_TTL: Duration = Duration::from_secs(3600);
+/// The timeout and size limit for fetching a policy (RFC 8461 §3.3).
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_POLICY_SIZE: usize = 64 << 10;
+/// Maximum lifetime of a policy in seconds (RFC 8461 §3.2).
+pub(crate) const MAX_AGE: u64 = 31_557_600;
+/// Maximum number of domains cached on this node.
+const MAX_CACHED_DOMAINS: usize = 20_000;
+const MAX_HOSTS: usize = 100;
+
+/// A domain's MTA-STS policy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StsPolicy {
+    /// The policy id from the `_mta-sts` TXT record.
+    id: String,
+    /// The mode is `enforce`, so mail is sent only in compliance with the policy.
+    pub(crate) enforce: bool,
+    /// The permitted MX patterns. `*.` matches one label.
+    pub(crate) mx: Vec<String>,
+    /// The lifetime of the policy in seconds.
+    pub(crate) max_age: u64,
+}
+
+impl StsPolicy {
+    pub(crate) fn parse(id: &str, text: &str) -> Option<Self> {
+        let fields = text.lines().filter_map(|line| line.split_once(':'));
+        let fields: Vec<(&str, &str)> =
+            fields.map(|(name, value)| (name.trim(), value.trim())).collect();
+        let first =
+            |wanted: &str| fields.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
+        if first("version")? != "STSv1" {
+            return None;
+        }
+        let enforce = match first("mode")? {
+            "enforce" => true,
+            "testing" | "none" => false,
+            _ => return None,
+        };
+        let hosts = fields.iter().filter(|(name, _)| *name == "mx").take(MAX_HOSTS);
+        let mx: Vec<String> = hosts.map(|(_, host)| host.to_ascii_lowercase()).collect();
+        let max_age = first("max_age")?.parse::<u64>().ok()?.min(MAX_AGE);
+        (!enforce || !mx.is_empty()).then(|| Self { id: id.to_owned(), enforce, mx, max_age })
+    }
+
+    /// Returns whether the policy permits this MX host.
+    pub(crate) fn allows(&self, host: &str) -> bool {
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        self.mx.iter().any(|pattern| match pattern.strip_prefix("*.") {
+            Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest == domain),
+            None => *pattern == host,
+        })
+    }
+}
+
+/// For each domain, the time of the last lookup and the policy, if any.
+type PoliciesByDomain = HashMap<String, (Duration, Option<Arc<StsPolicy>>)>;
+
+/// This node's MTA-STS cache.
+#[derive(Default)]
+pub(super) struct StsCache {
+    cached: Mutex<PoliciesByDomain>,
+    tls: OnceLock<Result<Arc<rustls::ClientConfig>, String>>,
+}
+
+impl StsCache {
+    /// Returns a TLS configuration that trusts the system's CAs. It is built once, because loading
+    /// them is slow.
+    pub(super) fn tls(&self) -> Result<Arc<rustls::ClientConfig>, String> {
+        self.tls.get_or_init(|| tls::verifying("")).clone()
+    }
+}
+
+impl QueueContext {
+    /// Returns the MTA-STS policy of a domain.
+    pub(super) async fn policy(&self, domain: &str) -> Option<Arc<StsPolicy>> {
+        let now = self.env.clock.monotonic();
+        let cached = self.sts.cached.lock().get(domain).cloned();
+        if let Some((at, policy)) = cached
+            && now.saturating_sub(at) < LOCAL_CACHE_TTL
+        {
+            return policy;
+        }
+        let policy = self.discover_policy(domain).await.map(Arc::new);
+        let mut cached = self.sts.cached.lock();
+        if cached.len() >= MAX_CACHED_DOMAINS {
+            cached.clear();
+        }
+        cached.insert(domain.to_owned(), (now, policy.clone()));
+        policy
+    }
+
+    async fn discover_policy(&self, domain: &str) -> Option<StsPolicy> {
+        let stored = self.directory.ephemeral(POLICY_SPACE, domain.as_bytes());
+        let stored = stored.and_then(|json| serde_json::from_slice::<StsPolicy>(&json).ok());
+        let records = self.resolver.txt_records(&format!("_mta-sts.{domain}")).await;
+        let mut records = records.iter().filter(|text| text.starts_with("v=STSv1"));
+        // Unless there is exactly one record, the cached policy remains in effect (RFC 8461 §3.1).
+        let (Some(record), None) = (records.next(), records.next()) else { return stored };
+        let id = record.split(';').find_map(|field| field.trim().strip_prefix("id="));
+        let Some(id) = id.map(str::trim) else { return stored };
+        if stored.as_ref().is_some_and(|stored| stored.id == id) {
+            return stored;
+        }
+        let text = match timeout(FETCH_TIMEOUT, self.fetch_policy(domain)).await {
+            Ok(Ok(text)) => text,
+            Ok(Err(error)) => {
+                tracing::info!(target: "mail", domain, error, "the domain's policy for encrypted mail (MTA-STS) cannot be read");
+                return stored;
+            }
+            Err(_) => return stored,
+        };
+        let Some(policy) = StsPolicy::parse(id, &text) else { return stored };
+        let change = Change::PutEphemeral {
+            space: POLICY_SPACE.to_owned(),
+            key: domain.as_bytes().to_vec(),
+            value: serde_json::to_vec(&policy).ok(),
+            expires: Timestamp(self.env.clock.now().0 + policy.max_age * 1000),
+            only_new: false,
+        };
+        if let Err(error) =
+            self.directory.change(Actor::System("mail policies".to_owned()), change).await
+        {
+            tracing::debug!(target: "debug", %error, domain, "a policy is not kept");
+        }
+        Some(policy)
+    }
+
+    async fn fetch_policy(&self, domain: &str) -> Result<String, String> {
+        let host = format!("mta-sts.{domain}");
+        // Only public addresses are used, so that the domain's owner cannot direct this node to an
+        // internal server.
+        let addresses: Vec<IpAddr> = self
+            .resolver
+            .addresses(&host)
+            .await?
+            .into_iter()
+            .filter(|one| is_public(*one))
+            .collect();
+        let mut last_error = "its host has no address on the Internet".to_owned();
+        for address in addresses {
+            match get(SocketAddr::new(address, 443), &host, self.sts.tls()?).await {
+                Ok(text) => return Ok(text),
+                Err(error) => last_error = error,
+            }
+        }
+        Err(last_error)
+    }
+}
+
+/// Fetches the policy from a host. Redirects are not followed, because they could lead anywhere.
+async fn get(
+    address: SocketAddr,
+    host: &str,
+    tls: Arc<rustls::ClientConfig>,
+) -> Result<String, String> {
+    let stream = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
+    let uri = format!("https://{host}/.well-known/mta-sts.txt");
+    let uri = uri.parse::<Uri>().map_err(|error| error.to_string())?;
+    let response = http_client::get_over_tls(stream, tls, &uri, MAX_POLICY_SIZE).await?;
+    if response.status() != StatusCode::OK {
+        return Err(format!("{host} answers with {}", response.status()));
+    }
+    Ok(String::from_utf8_lossy(response.body()).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    const TEXT: &str =
+        "version: STSv1\r\nmode: enforce\r\nmx: mail.x.test\r\nmx: *.y.test\r\nmax_age: 604800\r\n";
+
+    #[test]
+    fn policy_is_parsed_and_matches_mx_patterns() {
+        let policy = StsPolicy::parse("1", TEXT).unwrap();
+        for (host, allowed) in [
+            ("mail.x.test", true),
+            ("MAIL.x.test.", true),
+            ("a.y.test", true),
+            ("a.b.y.test", false),
+            ("y.test", false),
+            ("x.test", false),
+        ] {
+            assert_eq!(policy.allows(host), allowed, "{host}");
+        }
+        assert!(!StsPolicy::parse("1", &TEXT.replace("enforce", "testing")).unwrap().enforce);
+        for bad in ["", "version: STSv2", "version: STSv1\nmode: enforce\nmax_age: 1", "<html>"] {
+            assert_eq!(StsPolicy::parse("1", bad), None, "{bad}");
+        }
+    }
+
+    #[tokio::test]
+    async fn policy_fetch_verifies_host_and_follows_no_redirects() {
+        let generated =
+            rcgen::generate_simple_self_signed(vec!["mta-sts.x.test".to_owned()]).unwrap();
+        let (pem, key) = (generated.cert.pem(), generated.signing_key.serialize_pem());
+        let server = posthouse_auth::ServerTls::new(pem.as_bytes(), key.as_bytes()).unwrap();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            let responses = [
+                format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{TEXT}", TEXT.len()),
+                "HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1/\r\nContent-Length: 0\r\n\r\n"
+                    .to_owned(),
+                format!(
+                    "HTTP/1.1 200 OK\r\nContent-Length: 9999999\r\n\r\n{}",
+                    "x".repeat(MAX_POLICY_SIZE * 2)
+                ),
+            ];
+            for response in responses {
+                let (stream, peer) = listener.accept().await.unwrap();
+                let Ok((mut stream, _)) = server.accept(stream, peer.ip()).await else { continue };
+                let mut buffer = [0; 2048];
+                let _ = stream.read(&mut buffer).await;
+                let _ = stream.write_all(response.as_bytes()).await;
+                let _ = stream.flush().await;
+            }
+        });
+        let tls = || tls::verifying(&pem).unwrap();
+        assert_eq!(get(address, "mta-sts.x.test", tls()).await.as_deref(), Ok(TEXT));
+        assert!(get(address, "mta-sts.x.test", tls()).await.unwrap_err().contains("302"));
+        assert!(get(address, "mta-sts.x.test", tls()).await.is_err(), "far too long");
+        assert!(get(address, "mta-sts.other.test", tls()).await.is_err(), "another host");
+    }
+}

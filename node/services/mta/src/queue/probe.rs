@@ -1,0 +1,135 @@
+//! SMTP sessions that send no message: recipient callouts, relay host connection tests and ETRN
+//! requests.
+
+use std::{net::SocketAddr, time::Duration};
+
+use posthouse_auth::Authenticator;
+use posthouse_directory::Relay;
+use posthouse_net::dns::Resolver;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    client::{ClientError, SmtpClient},
+    relay::{RelayTarget, Transcript},
+};
+
+/// The timeout for a whole probe. It is short because an SMTP client or an administrator is
+/// waiting.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The result of a recipient callout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum CalloutResult {
+    /// The server accepts the recipient.
+    Accepted,
+    /// The server rejects the recipient permanently with this reply.
+    Rejected(String),
+    /// The server is unreachable or reports a temporary failure.
+    Unavailable(String),
+}
+
+/// Runs probe sessions against another server.
+#[derive(Clone, Copy)]
+pub(crate) struct Prober<'a> {
+    pub(crate) resolver: &'a Resolver,
+    pub(crate) auth: &'a Authenticator,
+    /// The name that this host sends in EHLO.
+    pub(crate) host: &'a str,
+}
+
+impl Prober<'_> {
+    async fn connect(&self, relay: &RelayTarget) -> Result<SmtpClient, String> {
+        let addresses = match relay.host.parse() {
+            Ok(address) => vec![address],
+            Err(_) => self.resolver.addresses(&relay.host).await?,
+        };
+        let mut last_error = format!("{} has no address", relay.host);
+        for address in addresses {
+            let address = SocketAddr::new(address, relay.port);
+            match SmtpClient::connect_relay(address, self.host, relay, &CancellationToken::new())
+                .await
+            {
+                Ok(client) => return Ok(client),
+                Err(error) => last_error = format!("{address}: {error}"),
+            }
+        }
+        Err(last_error)
+    }
+
+    /// Checks with a callout whether the server accepts `recipient`.
+    pub(crate) async fn verify_recipient(&self, relay: Relay, recipient: &str) -> CalloutResult {
+        let probe = async {
+            let relay = RelayTarget::from_config(relay, Some(self.auth))
+                .map_err(CalloutResult::Unavailable)?;
+            let mut client = self.connect(&relay).await.map_err(CalloutResult::Unavailable)?;
+            let unavailable = |error: ClientError| CalloutResult::Unavailable(error.to_string());
+            let from = client.command("MAIL FROM:<>\r\n").await.map_err(unavailable)?;
+            if !from.is_positive() {
+                return Err(CalloutResult::Unavailable(from.text()));
+            }
+            let response =
+                client.command(&format!("RCPT TO:<{recipient}>\r\n")).await.map_err(unavailable)?;
+            tokio::spawn(client.quit());
+            Ok(match () {
+                () if response.is_positive() => CalloutResult::Accepted,
+                () if response.is_permanent() => CalloutResult::Rejected(response.text()),
+                () => CalloutResult::Unavailable(response.text()),
+            })
+        };
+        match timeout(PROBE_TIMEOUT, probe).await {
+            Ok(result) => result.unwrap_or_else(|result| result),
+            Err(_) => CalloutResult::Unavailable("it takes too long".to_owned()),
+        }
+    }
+
+    /// Authenticates to a relay host and checks whether it accepts mail from `sender` to
+    /// `recipient`. Returns the transcript and the result.
+    pub(crate) async fn test_relay(
+        &self,
+        relay: Relay,
+        (sender, recipient): (&str, &str),
+    ) -> (Vec<String>, Result<(), String>) {
+        let commands = [format!("MAIL FROM:<{sender}>\r\n"), format!("RCPT TO:<{recipient}>\r\n")];
+        self.run_commands(relay, &commands).await
+    }
+
+    /// Asks a server to deliver its queued mail for `domains` (ETRN, RFC 1985). Returns the
+    /// transcript and the result.
+    pub(crate) async fn send_etrn(
+        &self,
+        server: Relay,
+        domains: &[String],
+    ) -> (Vec<String>, Result<(), String>) {
+        let commands: Vec<_> = domains.iter().map(|domain| format!("ETRN {domain}\r\n")).collect();
+        self.run_commands(server, &commands).await
+    }
+
+    /// Sends `commands` in order and stops at the first rejection.
+    async fn run_commands(
+        &self,
+        relay: Relay,
+        commands: &[String],
+    ) -> (Vec<String>, Result<(), String>) {
+        let transcript = Transcript::default();
+        let probe = async {
+            let relay = RelayTarget {
+                transcript: Some(transcript.clone()),
+                ..RelayTarget::from_config(relay, Some(self.auth))?
+            };
+            let mut client = self.connect(&relay).await?;
+            for command in commands {
+                let response = client.command(command).await.map_err(|error| error.to_string())?;
+                if !response.is_positive() {
+                    return Err(response.text());
+                }
+            }
+            client.quit().await;
+            Ok(())
+        };
+        let outcome = timeout(PROBE_TIMEOUT, probe).await;
+        let outcome = outcome.unwrap_or_else(|_| Err("it takes too long".to_owned()));
+        let lines = transcript.lock().clone();
+        (lines, outcome)
+    }
+}

@@ -1,0 +1,340 @@
+//! One delivery attempt to the mail hosts of a domain.
+
+use std::sync::Arc;
+
+use posthouse_directory::{RelayDkim, RelayTls};
+use posthouse_filter::auth_results;
+use posthouse_net::dns::NextHops;
+
+use super::{
+    QueueContext,
+    candidates::{Candidate, Candidates},
+    client::{ClientError, SmtpClient},
+    dane::DaneResult,
+    recipient_status::RecipientStatuses,
+    relay::RelayTarget,
+    retry::{DeliveryFailure, DeliveryOutcome},
+    transaction::{DomainDelivery, run_transactions},
+};
+use crate::message::strip_delivery_fields;
+
+/// Maximum number of addresses tried in one attempt. Addresses without a route do not count.
+pub const MAX_ADDRESSES: usize = 16;
+/// Maximum number of SMTP sessions in one attempt that leave recipients undelivered.
+pub const MAX_SESSIONS: usize = 2;
+/// Maximum number of hosts in one attempt that fail or refuse the session before a transaction
+/// starts.
+const MAX_REFUSED_SESSIONS: usize = 5;
+/// Maximum number of reconnections in one attempt to hosts that disconnect after invalid
+/// recipients.
+pub const MAX_RECONNECTS: usize = 20;
+
+/// How informative a failure is for the sender, from a missing route up to a host's reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum FailureRank {
+    NoRoute,
+    Unreachable,
+    Broken,
+    Reply,
+}
+
+impl FailureRank {
+    const fn from_error(error: &ClientError) -> Self {
+        match error {
+            ClientError::NoRoute(_) => Self::NoRoute,
+            ClientError::Unreachable(_) => Self::Unreachable,
+            ClientError::Refused(_) => Self::Reply,
+            _ => Self::Broken,
+        }
+    }
+}
+
+/// The TLS requirement for a connection.
+enum TlsPolicy {
+    /// TLS is used if it is available.
+    Opportunistic,
+    /// TLS is mandatory, and the certificate must verify with this configuration.
+    Verified(Arc<rustls::ClientConfig>),
+    /// Mail must not be sent to this host, at least for now.
+    Defer(DeliveryFailure),
+}
+
+/// The most informative failure so far. Among failures of equal rank, the last one is kept.
+struct BestFailure(FailureRank, DeliveryFailure);
+
+impl BestFailure {
+    fn add(&mut self, rank: FailureRank, failure: DeliveryFailure) {
+        if rank >= self.0 {
+            *self = Self(rank, failure);
+        }
+    }
+}
+
+impl QueueContext {
+    /// Tries the domain's hosts in order and records the result for each recipient.
+    pub(super) async fn deliver_remote(&self, job: &DomainDelivery<'_>) {
+        let mut statuses = RecipientStatuses::new(job.states.len());
+        let rest = self.try_domain(job, &mut statuses).await;
+        statuses.decide_remaining(&rest);
+        job.record_decided(&mut statuses).await;
+    }
+
+    /// Tries the domain's hosts and returns the result for the recipients that no host has decided.
+    async fn try_domain(
+        &self,
+        job: &DomainDelivery<'_>,
+        statuses: &mut RecipientStatuses,
+    ) -> DeliveryOutcome {
+        let relay = match self.relay(job.domain, &job.active.entry.envelope.sender) {
+            Ok(relay) => relay,
+            Err(text) => {
+                let text = format!("the relay host cannot be used: {text}");
+                return DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.5", text));
+            }
+        };
+        let hosts = match &relay {
+            Some(relay) => Ok(vec![relay.host.clone()]),
+            None => self.hosts(job.domain).await,
+        };
+        let hosts = match hosts {
+            Ok(hosts) => hosts,
+            Err(outcome) => return outcome,
+        };
+        let clock = || self.env.clock.monotonic();
+        let permit = tokio::select! {
+            permit = self.destinations.acquire(job.domain, clock) => permit,
+            () = self.stop.cancelled() => return DeliveryOutcome::NotAttempted,
+        };
+        match permit {
+            Ok(permit) => *job.permit.lock() = Some(permit),
+            Err(failure) => return DeliveryOutcome::Deferred(failure),
+        }
+        if !job.active.acquire_lease(job.states).await {
+            return DeliveryOutcome::NotAttempted;
+        }
+        // The message is loaded only now, because many deliveries may have been waiting for a
+        // permit.
+        match job.active.message().await {
+            Ok(message) => {
+                let message = strip_delivery_fields(&message.0);
+                let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
+                let signatures = self.dkim_signatures(message, dkim).await;
+                // Internal header fields must not leave this server.
+                let own = auth_results::strip_internal(message);
+                let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
+                self.try_hosts((&hosts, relay.as_ref()), job, &message, statuses).await
+            }
+            Err(error) => error.into(),
+        }
+    }
+
+    async fn try_hosts(
+        &self,
+        (hosts, relay): (&[String], Option<&RelayTarget>),
+        job: &DomainDelivery<'_>,
+        message: &[u8],
+        statuses: &mut RecipientStatuses,
+    ) -> DeliveryOutcome {
+        let mut candidates = Candidates::new(self, hosts, relay.map(|relay| relay.port));
+        let mut cause = BestFailure(
+            FailureRank::NoRoute,
+            DeliveryFailure::local("4.4.1", "no host could be tried"),
+        );
+        let (mut tried, mut sessions, mut refused) = (0, 0, 0);
+        let (mut reconnects, mut reached) = (0, false);
+        while tried < MAX_ADDRESSES && sessions < MAX_SESSIONS && refused < MAX_REFUSED_SESSIONS {
+            let Some(candidate) = candidates.next().await else { break };
+            let host = candidate.host.clone();
+            let connected = match relay {
+                Some(relay) => {
+                    SmtpClient::connect_relay(candidate.address, &self.host, relay, &self.stop)
+                        .await
+                }
+                None => match self.tls_policy(job.domain, &candidate.host).await {
+                    TlsPolicy::Opportunistic => self.connect(&candidate, job).await,
+                    TlsPolicy::Verified(tls) => self.connect_verified(&candidate, tls).await,
+                    TlsPolicy::Defer(failure) => {
+                        tried += 1;
+                        cause.add(FailureRank::Reply, failure);
+                        continue;
+                    }
+                },
+            };
+            match connected {
+                Ok(client) => {
+                    reached = true;
+                    let progress = statuses.progress();
+                    let result = run_transactions(client, &host, job, message, statuses).await;
+                    let progressed = statuses.progress() > progress;
+                    let reconnect =
+                        progressed && statuses.any_awaiting_reply() && reconnects < MAX_RECONNECTS;
+                    if result.is_err() && reconnect {
+                        // The host disconnects clients that name too many unknown recipients, so
+                        // the session is resumed on a new connection.
+                        candidates.push_front(candidate);
+                        reconnects += 1;
+                    } else {
+                        candidates.mark_responded();
+                        (tried, sessions) = (tried + 1, sessions + 1);
+                    }
+                    if let Err(failure) = result {
+                        cause.add(FailureRank::Broken, failure);
+                    }
+                }
+                // This host is a backup MX, and the preferred hosts do not accept the message at
+                // the moment.
+                Err(ClientError::Loop) if hosts.first().is_none_or(|best| **best != *host) => {
+                    break;
+                }
+                Err(ClientError::Loop) => {
+                    let text = "mail for this domain comes back to this host";
+                    return DeliveryOutcome::Failed(DeliveryFailure::local("5.4.6", text));
+                }
+                Err(error) => {
+                    // The host is reachable, and messages that have been tried before may still get
+                    // through in plaintext.
+                    reached |= matches!(error, ClientError::Handshake(_));
+                    let rank = FailureRank::from_error(&error);
+                    tried += usize::from(rank > FailureRank::NoRoute);
+                    refused += usize::from(rank > FailureRank::Unreachable);
+                    cause.add(rank, connect_failure(&candidate, &error));
+                }
+            }
+            if statuses.all_decided() || !job.active.may_continue() {
+                break;
+            }
+        }
+        if reached {
+            self.destinations.mark_alive(job.domain);
+        }
+        if statuses.all_decided() || !job.active.may_continue() {
+            return DeliveryOutcome::NotAttempted;
+        }
+        if candidates.without_address.len() == hosts.len() {
+            let hosts = hosts.join(", ");
+            // This is a local configuration error, which an administrator can fix while the mail is
+            // queued.
+            if relay.is_some() {
+                let text = format!("the relay host {hosts} has no address that can be used");
+                return DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.4", text));
+            }
+            let text =
+                format!("no mail host of the domain has an address that can be used: {hosts}");
+            return DeliveryOutcome::Failed(DeliveryFailure::local("5.4.4", text));
+        }
+        if let Some(text) = candidates.dns_error {
+            let text = format!("DNS has no answer for a mail host at the moment: {text}");
+            cause.add(FailureRank::NoRoute, DeliveryFailure::local("4.4.3", text));
+        }
+        if !reached {
+            self.destinations.mark_dead(job.domain, self.env.clock.monotonic(), &cause.1);
+        }
+        DeliveryOutcome::Deferred(cause.1)
+    }
+
+    /// Returns the TLS policy for a host of `domain`. DANE takes precedence over MTA-STS
+    /// (RFC 8461 §2).
+    async fn tls_policy(&self, domain: &str, host: &str) -> TlsPolicy {
+        let now = self.env.clock.monotonic();
+        let server = self.resolver.first_address();
+        match self.dane.lookup(server, (domain, host), now).await {
+            DaneResult::Required(tls) => return TlsPolicy::Verified(tls),
+            DaneResult::TempError(text) => {
+                let text = format!("{host}: DNS does not say now by which key it is known: {text}");
+                return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
+            }
+            DaneResult::NotApplicable => {}
+        }
+        let Some(policy) = self.policy(domain).await.filter(|policy| policy.enforce) else {
+            return TlsPolicy::Opportunistic;
+        };
+        if !policy.allows(host) {
+            let text =
+                format!("the policy of {domain} (MTA-STS) does not name its mail host {host}");
+            return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
+        }
+        match self.sts.tls() {
+            Ok(tls) => TlsPolicy::Verified(tls),
+            Err(text) => TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text)),
+        }
+    }
+
+    /// Connects with mandatory TLS and certificate verification.
+    async fn connect_verified(
+        &self,
+        to: &Candidate,
+        tls: Arc<rustls::ClientConfig>,
+    ) -> Result<SmtpClient, ClientError> {
+        let relay = RelayTarget {
+            host: to.host.to_string(),
+            port: to.address.port(),
+            tls_mode: RelayTls::StartTls,
+            tls,
+            credentials: None,
+            dkim: RelayDkim::Both,
+            transcript: None,
+        };
+        SmtpClient::connect_relay(to.address, &self.host, &relay, &self.stop).await
+    }
+
+    async fn hosts(&self, domain: &str) -> Result<Vec<String>, DeliveryOutcome> {
+        if domain.starts_with('[') {
+            return Ok(vec![domain.to_owned()]);
+        }
+        let failed = |status: &str, text: &str| {
+            Err(DeliveryOutcome::Failed(DeliveryFailure::local(status, text)))
+        };
+        match self.resolver.next_hops(domain, &self.host).await {
+            NextHops::Hosts(hosts) => Ok(hosts),
+            NextHops::NullMx => failed("5.1.10", "the domain takes no mail (null MX)"),
+            NextHops::NoDomain => {
+                failed("5.1.2", "there is no such domain, or it has no mail host")
+            }
+            NextHops::Loop => failed("5.4.6", "mail for this domain comes back to this host"),
+            NextHops::Unavailable(text) => {
+                let text = format!("DNS has no answer for the domain at the moment: {text}");
+                Err(DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.3", text)))
+            }
+        }
+    }
+
+    /// Connects with opportunistic TLS. Falls back to plaintext if the host refuses STARTTLS, or if
+    /// handshakes with it have been failing since an earlier attempt.
+    async fn connect(
+        &self,
+        to: &Candidate,
+        job: &DomainDelivery<'_>,
+    ) -> Result<SmtpClient, ClientError> {
+        let connect = |tls| SmtpClient::connect(to.address, &to.host, &self.host, tls, &self.stop);
+        let reason = match connect(Some(self.tls.clone())).await {
+            Err(ClientError::StartTlsRefused(reason)) => reason,
+            Err(ClientError::Handshake(reason)) => {
+                let is_persistent =
+                    self.handshakes.record_failure(&to.host, self.env.clock.monotonic());
+                if !is_persistent || job.states.iter().any(|state| state.attempts == 0) {
+                    return Err(ClientError::Handshake(reason));
+                }
+                reason
+            }
+            Ok(client) => {
+                if client.tls.is_some() {
+                    self.handshakes.record_success(&to.host);
+                }
+                return Ok(client);
+            }
+            error => return error,
+        };
+        let Candidate { host, address } = to;
+        tracing::warn!(target: "warning", %host, %address, ?reason, "STARTTLS failed, sending in clear");
+        connect(None).await
+    }
+}
+
+fn connect_failure(candidate: &Candidate, error: &ClientError) -> DeliveryFailure {
+    let Candidate { host, address } = candidate;
+    let text = format!("{host} ({address}): {error}");
+    let text = text.chars().map(|c| if c.is_control() { ' ' } else { c }).take(400).collect();
+    let remote = matches!(error, ClientError::Refused(_)).then(|| host.to_string());
+    let status = if matches!(error, ClientError::Handshake(_)) { "4.7.5" } else { "4.4.1" };
+    DeliveryFailure { status: status.to_owned(), text, remote }
+}

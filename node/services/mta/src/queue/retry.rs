@@ -1,0 +1,164 @@
+//! Delivery results and the retry schedule.
+
+use std::time::Duration;
+
+use posthouse_cluster::env::Random;
+
+/// The reason why delivery to a recipient failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct DeliveryFailure {
+    /// The enhanced status code.
+    pub(crate) status: String,
+    /// A printable description for administrators and DSNs.
+    pub(crate) text: String,
+    /// The host that reported the failure, or `None` if it was detected locally.
+    pub(crate) remote: Option<String>,
+}
+
+impl DeliveryFailure {
+    /// Creates a failure that was detected locally.
+    pub(crate) fn local(status: &str, text: impl Into<String>) -> Self {
+        Self { status: status.to_owned(), text: text.into(), remote: None }
+    }
+
+    /// Converts a permanent failure into a temporary one. This applies after a fallback to
+    /// plaintext, because the host may accept the message over TLS.
+    pub(crate) fn into_temporary(mut self) -> Self {
+        if let Some(rest) = self.status.strip_prefix('5') {
+            self.status = format!("4{rest}");
+            self.text.push_str(" (asked in clear, because TLS with this host does not work)");
+        }
+        self
+    }
+}
+
+/// The result of one delivery attempt for a recipient.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum DeliveryOutcome {
+    /// The message is in a local mailbox. For a meeting message, the note describes the effect on
+    /// calendars.
+    Delivered(Option<String>),
+    /// The next hop accepted the message.
+    Sent {
+        /// The name of the next hop.
+        host: String,
+        /// The next hop supports the DSN extension and sends the notifications itself.
+        supports_dsn: bool,
+    },
+    /// Delivery failed permanently.
+    Failed(DeliveryFailure),
+    /// Delivery failed temporarily.
+    Deferred(DeliveryFailure),
+    /// A part of the cluster is unreachable. Delivery is retried on the short schedule.
+    StoreUnavailable(DeliveryFailure),
+    /// Delivery was not attempted, because another node now leads the spool.
+    NotAttempted,
+}
+
+/// The delays between attempts. The last delay repeats. A jitter of ±20% keeps entries from being
+/// retried in lockstep.
+pub const RETRY_SCHEDULE: [Duration; 7] = [
+    Duration::from_secs(60),
+    Duration::from_secs(5 * 60),
+    Duration::from_secs(15 * 60),
+    Duration::from_secs(30 * 60),
+    Duration::from_secs(3600),
+    Duration::from_secs(2 * 3600),
+    Duration::from_secs(4 * 3600),
+];
+
+/// The delays between attempts while a part of the cluster is unreachable. The last delay repeats.
+const SHORT_RETRY_SCHEDULE: [Duration; 4] = [
+    Duration::from_secs(3),
+    Duration::from_secs(10),
+    Duration::from_secs(20),
+    Duration::from_secs(45),
+];
+
+/// Returns the delay after `attempts` attempts that ended in [`DeliveryOutcome::StoreUnavailable`].
+pub(crate) fn short_retry_delay(attempts: u32) -> Duration {
+    scheduled_delay(&SHORT_RETRY_SCHEDULE, attempts)
+}
+
+/// Returns the delay that `schedule` specifies after `attempts` attempts (at least 1).
+fn scheduled_delay(schedule: &[Duration], attempts: u32) -> Duration {
+    let index = usize::try_from(attempts.saturating_sub(1)).unwrap_or(usize::MAX);
+    schedule.get(index).or(schedule.last()).copied().unwrap_or_default()
+}
+
+impl DeliveryOutcome {
+    /// Returns the sum of the delays of `attempts` attempts with this result. It measures how long
+    /// delivery has been retried without relying on a clock.
+    pub(super) fn total_retry_time(&self, attempts: u32) -> Duration {
+        let schedule = match self {
+            Self::StoreUnavailable(_) => &SHORT_RETRY_SCHEDULE[..],
+            _ => &RETRY_SCHEDULE[..],
+        };
+        let begin: Duration = schedule.iter().take(attempts as usize).sum();
+        let more = attempts.saturating_sub(schedule.len() as u32);
+        begin.saturating_add(scheduled_delay(schedule, u32::MAX).saturating_mul(more))
+    }
+}
+
+/// Returns the delay before the next attempt, with jitter, after `attempts` failed attempts (at
+/// least 1).
+pub(crate) fn retry_delay(attempts: u32, random: &dyn Random) -> Duration {
+    let base = scheduled_delay(&RETRY_SCHEDULE, attempts);
+    // The jitter ranges from 80% to 120%.
+    let percent = 80 + (random.u64() % 41) as u32;
+    base * percent / 100
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Fixed(u64);
+
+    impl Random for Fixed {
+        fn fill(&self, bytes: &mut [u8]) {
+            bytes.iter_mut().zip(self.0.to_le_bytes()).for_each(|(to, from)| *to = from);
+        }
+    }
+
+    #[test]
+    fn retry_delay_follows_schedule_with_jitter() {
+        for (attempts, random, seconds) in [
+            (1, 0, 48),
+            (1, 20, 60),
+            (1, 40, 72),
+            (2, 20, 300),
+            (7, 20, 14_400),
+            (100, 20, 14_400),
+            (0, 20, 60),
+        ] {
+            assert_eq!(
+                retry_delay(attempts, &Fixed(random)),
+                Duration::from_secs(seconds),
+                "{attempts}"
+            );
+        }
+        assert!(retry_delay(100, &Fixed(40)) < posthouse_store::SpoolEntry::MAX_RETRY_DELAY);
+    }
+
+    #[test]
+    fn total_retry_time_is_derived_from_attempt_count() {
+        let failure = || DeliveryFailure::local("4.2.0", "later");
+        for (outcome, attempts, seconds) in [
+            (DeliveryOutcome::Deferred(failure()), 0, 0),
+            (DeliveryOutcome::Deferred(failure()), 3, 21 * 60),
+            (DeliveryOutcome::Deferred(failure()), 9, 951 * 60),
+            (DeliveryOutcome::StoreUnavailable(failure()), 5, 3 + 10 + 20 + 45 + 45),
+        ] {
+            assert_eq!(
+                outcome.total_retry_time(attempts),
+                Duration::from_secs(seconds),
+                "{attempts}"
+            );
+        }
+        assert!(
+            DeliveryOutcome::Deferred(failure()).total_retry_time(u32::MAX)
+                > Duration::from_secs(1 << 40)
+        );
+    }
+}

@@ -1,0 +1,183 @@
+//! Records delivery results in the spool together with their DSNs.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_directory::{DeliveryTarget, key};
+use posthouse_store::{
+    Call, DsnMessage, LocalRecipient, MailboxId, Message, Refusal, RelayRecipient, Request,
+    RequestId, Response,
+};
+
+use super::{
+    QueueContext,
+    active::{ActiveEntry, LoadError},
+    bounce::{EntryUpdate, QueueLifetime},
+};
+use crate::{
+    mailboxes::{create_mailboxes, parse_remote},
+    message::{DsnRecipient, DsnSpec, build_dsn},
+};
+
+/// The delay before a request to the store is retried.
+const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
+
+/// The route by which a DSN reaches the sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DsnRoute {
+    /// The DSN is delivered directly, if the sender's mailbox is in the same store.
+    Mailbox,
+    /// The DSN is queued in the spool, which can reach any recipient.
+    Spool,
+    /// No DSN is sent.
+    Nowhere,
+}
+
+impl ActiveEntry<'_> {
+    /// Records the results and queues the DSN atomically. A next hop's acceptance must not be lost
+    /// while this process runs, so the update is retried until the store has it, without the DSN if
+    /// necessary.
+    pub(super) async fn write_update(&self, update: EntryUpdate, due: Timestamp) {
+        let original =
+            if update.dsn_recipients.is_empty() { Bytes::new() } else { self.original().await };
+        for route in [DsnRoute::Mailbox, DsnRoute::Spool, DsnRoute::Nowhere] {
+            let report = self.build_report(route, &update.dsn_recipients, &original);
+            self.context.create_dsn_mailboxes(report.as_ref()).await;
+            let request = Request::SpoolUpdate {
+                id: self.entry.id,
+                outcomes: update.outcomes.clone(),
+                due,
+                dsn: report.map(Box::new),
+            };
+            match self.context.request_until_answered(self.store, request).await {
+                // `NotFound` means that an administrator has removed the entry.
+                Some(Response::Done | Response::Refused(Refusal::NotFound)) | None => return,
+                // The sender's mailbox is being moved to another store.
+                Some(Response::Refused(refusal)) if refusal.is_transient() => {}
+                Some(other) => {
+                    tracing::error!(target: "error", id = self.entry.id.0, ?other, way = ?route, "the outcome of a delivery is refused");
+                }
+            }
+        }
+    }
+
+    /// Returns the original message for the DSN, or an empty message if it cannot be read.
+    async fn original(&self) -> Bytes {
+        loop {
+            match self.message().await {
+                Ok(message) => return message.0.clone(),
+                Err(LoadError::Unavailable) if self.context.wait_before_retry().await => {}
+                Err(_) => return Bytes::new(),
+            }
+        }
+    }
+
+    fn build_report(
+        &self,
+        route: DsnRoute,
+        dsn_recipients: &[DsnRecipient],
+        original: &[u8],
+    ) -> Option<DsnMessage> {
+        let (context, entry) = (self.context, self.entry);
+        let sender = &entry.envelope.sender;
+        if dsn_recipients.is_empty() || sender.is_empty() || route == DsnRoute::Nowhere {
+            return None;
+        }
+        let (local, relay) = self.dsn_targets(route);
+        if local.is_empty() && relay.is_empty() {
+            tracing::warn!(target: "mail", id = entry.id.0, ?sender, "nobody to report to");
+            return None;
+        }
+        let id = format!("{:016x}.{}", context.env.random.u64(), entry.id.0);
+        let bytes = build_dsn(&DsnSpec {
+            host: &context.host,
+            to: sender,
+            envelope_id: entry.envelope.envelope_id.as_deref(),
+            arrival: entry.accepted,
+            expires: entry.accepted.after(context.queue_lifetime().max_age),
+            at: context.env.clock.now(),
+            id: &id,
+            return_full: entry.envelope.return_full,
+            original,
+            recipients: dsn_recipients,
+        });
+        metrics::counter!("posthouse_smtp_reports_total").increment(1);
+        Some(DsnMessage { local, relay, message: Message(Bytes::from(bytes)) })
+    }
+
+    /// Returns the recipients of a DSN: mailboxes in the same store, and addresses that go through
+    /// the spool.
+    fn dsn_targets(&self, route: DsnRoute) -> (Vec<LocalRecipient>, Vec<RelayRecipient>) {
+        let sender = &self.entry.envelope.sender;
+        let to = |address: &str| {
+            let address = parse_remote(address).map(|_| address.to_owned());
+            address.map(|address| RelayRecipient { address, original: None, notify: 0 })
+        };
+        let resolution = self.context.directory.resolve(sender);
+        let (mut local, mut relay) = (Vec::new(), Vec::new());
+        for target in resolution.targets {
+            match self.context.redirect_if_unmigrated(target) {
+                DeliveryTarget::Mailbox(account) => local.push(LocalRecipient {
+                    mailbox: MailboxId(account.0),
+                    address: sender.clone(),
+                }),
+                DeliveryTarget::Remote(address) => relay.extend(to(&address)),
+            }
+        }
+        let is_same_store =
+            |to: &LocalRecipient| self.context.stores.store_of(to.mailbox) == self.store;
+        let by_spool = route == DsnRoute::Spool && !local.is_empty();
+        if !resolution.local_domain || by_spool || !local.iter().all(is_same_store) {
+            return (Vec::new(), to(sender).into_iter().collect());
+        }
+        (local, relay)
+    }
+}
+
+impl QueueContext {
+    pub(super) fn queue_lifetime(&self) -> QueueLifetime {
+        let hours = |key| Duration::from_secs(self.directory.integer(key).saturating_mul(3600));
+        QueueLifetime {
+            delay_warning: hours(key::QUEUE_DELAY_HOURS),
+            max_age: hours(key::QUEUE_LIFETIME_HOURS),
+        }
+    }
+
+    /// Waits for the retry delay. Returns `false` if the service shuts down in the meantime.
+    pub(super) async fn wait_before_retry(&self) -> bool {
+        tokio::select! {
+            () = self.env.clock.sleep(STORE_RETRY_DELAY) => true,
+            () = self.abort.cancelled() => false,
+        }
+    }
+
+    /// Creates the mailboxes that receive a DSN. A sender who has never received mail has no
+    /// mailbox, and the store would drop the DSN.
+    async fn create_dsn_mailboxes(&self, report: Option<&DsnMessage>) {
+        let local = report.iter().flat_map(|report| &report.local);
+        let mailboxes = local.map(|recipient| recipient.mailbox);
+        let stores = self.stores.with_timeout(STORE_RETRY_DELAY);
+        if let Err(error) = create_mailboxes(&stores, &self.directory, mailboxes).await {
+            tracing::error!(target: "error", %error, "a mailbox cannot be made");
+        }
+    }
+
+    /// Retries a request with the same request id until the store responds. Returns `None` if the
+    /// service shuts down.
+    async fn request_until_answered(&self, store: GroupId, request: Request) -> Option<Response> {
+        let id = RequestId(self.env.random.u128());
+        let call = Call { id, at: self.env.clock.now(), request };
+        loop {
+            match self.stores.call_in(store, call.clone()).await {
+                Ok(response) => return Some(response),
+                Err(error) => {
+                    tracing::error!(target: "error", %error, "the outcome of a delivery cannot be recorded, trying again");
+                }
+            }
+            if !self.wait_before_retry().await {
+                return None;
+            }
+        }
+    }
+}

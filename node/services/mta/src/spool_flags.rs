@@ -1,0 +1,17 @@
+//! The bits of a spooled recipient's `notify` field: NOTIFY of RFC 3461, and internal flags.
+
+/// The SUCCESS bit of NOTIFY (RFC 3461 §4.1).
+pub(crate) const NOTIFY_SUCCESS: u8 = 1;
+/// An internal flag stored with the NOTIFY bits in the spool: the recipient is the mailbox of the
+/// user with this address, and aliases were expanded at acceptance. Releases that do not know the
+/// flag expand them again.
+pub(crate) const FLAG_MAILBOX: u8 = 0x80;
+/// Used with [`FLAG_MAILBOX`]: the user had left at acceptance, and the leaver policy selected this
+/// mailbox.
+pub(crate) const FLAG_LEAVER_RESOLVED: u8 = 0x40;
+/// Used with [`FLAG_MAILBOX`]: the user has no address, and the local part is the account id.
+/// Requires level 8.
+pub(crate) const FLAG_ACCOUNT_ID: u8 = 0x20;
+/// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
+/// stored as the original recipient. Requires level 10.
+pub(crate) const FLAG_SENT_COPY: u8 = 0x10;

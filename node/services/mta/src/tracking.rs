@@ -1,0 +1,360 @@
+//! Message tracking: records the events of each message, from the connection to the last recipient,
+//! including rejections.
+//!
+//! Each node keeps its own log outside the replicated data, for 30 days and up to a million
+//! entries. Recording never blocks and never fails a message. Events that have not been written yet
+//! are lost if the machine crashes.
+
+mod database;
+mod reclassify;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        mpsc::{Receiver, SyncSender, sync_channel},
+    },
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, Directory, TrainingSample};
+use posthouse_filter::{
+    reports::{ReceivedReport, ReportRow},
+    verdict::{FilterAction, Verdict},
+};
+use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, Submission};
+use serde::{Deserialize, Serialize};
+
+use crate::{folder_selector::FolderSelector, message::log_id};
+use database::TrackingDb;
+
+pub use reclassify::ReclassifyResult;
+
+/// Maximum number of records waiting to be written.
+const CHANNEL_CAPACITY: usize = 10_000;
+/// Maximum number of records written in one batch.
+const MAX_BATCH: usize = 1_000;
+/// How long records are collected before a batch is written.
+const BATCH_WINDOW: Duration = Duration::from_millis(500);
+/// Maximum number of recipients stored in one event.
+const MAX_EVENT_RECIPIENTS: usize = 100;
+/// Maximum length of a text field of an event, in characters.
+const MAX_TEXT: usize = 300;
+
+/// The type of a tracking event.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EventKind {
+    /// The message was accepted.
+    #[default]
+    Accepted,
+    /// The message, or one of its recipients, was rejected permanently.
+    Refused,
+    /// The message was rejected temporarily, and the sending server will retry.
+    Postponed,
+    /// A mailbox's allow or block list or its Sieve script chose the folder.
+    Sorted,
+    /// A Sieve script discarded the message, or a held message was cancelled.
+    Discarded,
+    /// An administrator corrected the spam classification.
+    Corrected,
+    /// The message was delivered to a mailbox.
+    Delivered,
+    /// A next hop accepted the message.
+    Sent,
+    /// Delivery failed temporarily and will be retried.
+    Deferred,
+    /// Delivery failed permanently.
+    Failed,
+}
+
+impl EventKind {
+    /// Returns whether this event can occur only after the message was accepted.
+    const fn follows_acceptance(self) -> bool {
+        !matches!(self, Self::Accepted | Self::Refused | Self::Postponed)
+    }
+
+    /// Returns the serialised name.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Accepted => "accepted",
+            Self::Refused => "refused",
+            Self::Postponed => "postponed",
+            Self::Sorted => "sorted",
+            Self::Discarded => "discarded",
+            Self::Corrected => "corrected",
+            Self::Delivered => "delivered",
+            Self::Sent => "sent",
+            Self::Deferred => "deferred",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+/// A filter rule that matched the message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MatchedRule {
+    pub name: String,
+    /// The rule's contribution to the spam score, in tenths of a point.
+    pub points: i32,
+    /// A human-readable description.
+    pub text: String,
+}
+
+/// An entry in the message tracking log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrackingEvent {
+    /// The message's log id, which stays the same from acceptance to delivery.
+    pub id: String,
+    /// The time of the event, in milliseconds since the Unix epoch.
+    pub at: u64,
+    pub what: EventKind,
+    /// The envelope sender, or empty for the null sender.
+    pub from: String,
+    /// The recipients that the event applies to.
+    pub to: Vec<String>,
+    /// The client that sent the message, or the host that received it.
+    pub host: String,
+    /// The authenticated user, if any.
+    pub user: String,
+    pub subject: String,
+    /// The message size in bytes.
+    pub size: u64,
+    /// The SMTP reply or the reason for the failure.
+    pub text: String,
+    /// The message was filed into the Junk folder.
+    pub junk: bool,
+    /// The spam score, in tenths of a point.
+    pub points: i32,
+    /// A sentence that names the source of the verdict, or empty if there was no verdict.
+    pub by: String,
+    /// A one-word category for statistics that gives the reason for a rejection, a deferral or
+    /// filing as junk.
+    pub cause: String,
+    /// The `From` address, if it is authenticated.
+    pub author: String,
+    /// The filter rules that matched.
+    pub because: Vec<MatchedRule>,
+}
+
+/// The id and envelope of a delivery, and the time of an event.
+type DeliveryRef<'a> = (DeliveryId, &'a Envelope, Timestamp);
+
+impl TrackingEvent {
+    /// Creates an event for a delivery to `mailbox`.
+    pub(crate) fn for_mailbox(
+        directory: &Directory,
+        mailbox: MailboxId,
+        delivery_ref: DeliveryRef<'_>,
+    ) -> Self {
+        let (delivery, envelope, at) = delivery_ref;
+        let owner = directory.account(AccountId(mailbox.0));
+        let to = owner.map(|one| directory.address_of(&one).unwrap_or_else(|| one.name.clone()));
+        let (id, from, to) = (log_id(delivery), envelope.sender.clone(), Vec::from_iter(to));
+        Self { id, at: at.0, from, to, ..Self::default() }
+    }
+
+    /// Logs the cancellation of a held message and returns the event for it.
+    pub(crate) fn cancelled(held: &Submission, at: Timestamp, reason: &str) -> Self {
+        let (id, from, text) = (log_id(held.id), held.sender.clone(), reason.to_owned());
+        tracing::info!(target: "mail", id, ?from, text, "cancelled");
+        Self { id, at: at.0, what: EventKind::Discarded, from, text, ..Self::default() }
+    }
+
+    /// Adds the filter's verdict to the event.
+    pub(crate) fn with_verdict(self, verdict: Option<&Verdict>) -> Self {
+        let Some(verdict) = verdict else { return self };
+        let because = |reason: &posthouse_filter::spam_score::RuleHit| MatchedRule {
+            name: reason.name.clone().into_owned(),
+            points: reason.points,
+            text: reason.text.clone().into_owned(),
+        };
+        Self {
+            junk: verdict.action == FilterAction::Junk,
+            points: verdict.points,
+            by: verdict.decided_by.explanation(),
+            cause: match verdict.action {
+                FilterAction::Accept => self.cause.clone(),
+                FilterAction::Junk | FilterAction::Reject => verdict.decided_by.cause().to_owned(),
+            },
+            because: verdict.reasons.iter().map(because).collect(),
+            ..self
+        }
+    }
+
+    /// Applies the size limits and removes control characters.
+    fn truncated(mut self) -> Self {
+        self.to.truncate(MAX_EVENT_RECIPIENTS);
+        for text in
+            [&mut self.subject, &mut self.text, &mut self.from, &mut self.host, &mut self.author]
+        {
+            *text = text.chars().filter(|c| !c.is_control()).take(MAX_TEXT).collect();
+        }
+        self
+    }
+}
+
+/// The criteria of a message tracking search.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrackingQuery {
+    /// An address, a domain with a leading `@`, or a message's log id. An empty string matches all
+    /// messages.
+    pub text: String,
+    /// Restricts the search to messages with an event of this type.
+    pub what: Option<EventKind>,
+    /// Restricts the search to messages that were filed into the Junk folder.
+    pub junk: bool,
+    /// The inclusive start time, in milliseconds since the Unix epoch.
+    pub since: u64,
+    /// The exclusive end time. The value 0 means now.
+    pub before: u64,
+    /// Maximum number of messages to return.
+    pub limit: usize,
+}
+
+impl TrackingQuery {
+    /// Maximum number of messages in one result.
+    pub const MAX_RESULTS: usize = 500;
+}
+
+/// The daily total for one type of event.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DailyCount {
+    /// Days since the Unix epoch.
+    pub day: u64,
+    /// The event type or `junk`. Events with a cause are also counted with the cause after a colon,
+    /// such as `refused:virus`.
+    pub what: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// The total size of the messages in bytes.
+    pub bytes: u64,
+}
+
+/// A record for the writer thread.
+enum TrackingRecord {
+    TrackingEvent(Box<TrackingEvent>),
+    Report(ReceivedReport),
+    /// The Bayes tokens of a rejected message, with its log id.
+    Tokens(String, Vec<TrainingSample>),
+}
+
+/// Records and searches tracking events. Cloning is cheap.
+#[derive(Clone)]
+pub struct MessageTracker {
+    sender: SyncSender<TrackingRecord>,
+    reader: Arc<Mutex<TrackingDb>>,
+}
+
+impl MessageTracker {
+    /// Opens or creates the database in `folder`. An unreadable database is replaced with an empty
+    /// one.
+    pub fn open(folder: &Path) -> Result<Self, String> {
+        std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
+        let path = folder.join("history.sqlite");
+        let table = match TrackingDb::open(&path) {
+            Ok(table) => table,
+            Err(error) => {
+                tracing::warn!(target: "warning", %error, "the history of messages begins anew");
+                let _ = std::fs::remove_file(&path);
+                TrackingDb::open(&path).map_err(|error| error.to_string())?
+            }
+        };
+        let reader = TrackingDb::open(&path).map_err(|error| error.to_string())?;
+        let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
+        std::thread::Builder::new()
+            .name("history".to_owned())
+            .spawn(move || run_writer(table, &receiver))
+            .map_err(|error| error.to_string())?;
+        Ok(Self { sender, reader: Arc::new(Mutex::new(reader)) })
+    }
+
+    /// Records an event. The event is dropped if the writer's channel is full.
+    pub fn record(&self, event: TrackingEvent) {
+        self.send(TrackingRecord::TrackingEvent(Box::new(event)));
+    }
+
+    /// Records an event for each mailbox whose allow or block list changes the folder of the
+    /// message.
+    pub(crate) fn record_list_matches<'a>(
+        &self,
+        directory: &Directory,
+        placing: &FolderSelector<'_>,
+        mailboxes: impl Iterator<Item = &'a MailboxId>,
+        delivery_ref: DeliveryRef<'_>,
+    ) {
+        for mailbox in mailboxes {
+            let Some(folder) = placing.list_override(directory, *mailbox) else { continue };
+            let junk = folder == FolderUse::Junk;
+            let adverb = if junk { "never" } else { "always" };
+            let text = format!("The owner of the mailbox {adverb} wants mail of this sender.");
+            let event = TrackingEvent::for_mailbox(directory, *mailbox, delivery_ref);
+            self.record(TrackingEvent { what: EventKind::Sorted, junk, text, ..event });
+        }
+    }
+
+    /// Stores the Bayes tokens of a rejected message, so that it can be used for training although
+    /// no mailbox has it.
+    pub(crate) fn store_tokens(&self, id: &str, samples: Vec<TrainingSample>) {
+        self.send(TrackingRecord::Tokens(id.to_owned(), samples));
+    }
+
+    /// Records a DMARC or TLS report from another server.
+    pub fn record_report(&self, report: ReceivedReport) {
+        self.send(TrackingRecord::Report(report));
+    }
+
+    fn send(&self, record: TrackingRecord) {
+        if self.sender.try_send(record).is_err() {
+            metrics::counter!("posthouse_smtp_history_lost_total").increment(1);
+        }
+    }
+
+    /// Returns the events of the newest matching messages, grouped by message, newest message
+    /// first. This call blocks.
+    pub fn find(&self, search: &TrackingQuery) -> Vec<TrackingEvent> {
+        self.reader.lock().find(search).unwrap_or_else(|error| {
+            tracing::warn!(target: "warning", %error, "the history of messages cannot be read");
+            Vec::new()
+        })
+    }
+
+    /// Returns the aggregated rows of the DMARC and TLS reports since `since`, in seconds since the
+    /// Unix epoch. This call blocks.
+    pub fn reports(&self, since: u64) -> Vec<ReportRow> {
+        self.reader.lock().reports(since).unwrap_or_default()
+    }
+
+    /// Returns the daily totals from day `since` onwards. This call blocks.
+    pub fn counts(&self, since: u64) -> Vec<DailyCount> {
+        self.reader.lock().counts(since).unwrap_or_default()
+    }
+}
+
+fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
+    while let Ok(first) = receiver.recv() {
+        let (mut events, mut reports, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
+        let until = Instant::now() + BATCH_WINDOW;
+        let more = || receiver.recv_timeout(until.saturating_duration_since(Instant::now())).ok();
+        for record in std::iter::once(first).chain(std::iter::from_fn(more)).take(MAX_BATCH) {
+            match record {
+                TrackingRecord::TrackingEvent(event) => events.push(event.truncated()),
+                TrackingRecord::Report(report) => reports.push(report),
+                TrackingRecord::Tokens(id, samples) => tokens.push((id, samples)),
+            }
+        }
+        // The tokens are written first, so that they are available as soon as the event is visible.
+        let written = table.write_tokens(&tokens).and_then(|()| table.write(&events));
+        if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
+            tracing::warn!(target: "warning", %error, "the history of messages cannot be written");
+        }
+    }
+}
