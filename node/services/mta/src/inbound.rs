@@ -1,6 +1,6 @@
 //! Inbound mail: checks senders and recipients, and takes responsibility for messages.
 
-mod accept;
+mod commit;
 mod diagnostics;
 mod dns_records;
 mod etrn;
@@ -9,6 +9,8 @@ pub(crate) mod filter;
 mod harvest;
 mod invitation_limits;
 mod networks;
+mod pipeline;
+mod plan;
 mod postmaster;
 mod provenance;
 mod recipient;
@@ -16,6 +18,7 @@ mod restrictions;
 mod send_as;
 mod split_domain;
 mod submit;
+mod transform;
 
 use std::{sync::Arc, time::Duration};
 
@@ -30,10 +33,11 @@ use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
 use filter::FilterState;
 use harvest::HarvestGuard;
 
-pub use accept::{Accepted, MAX_TARGETS};
 pub use diagnostics::ConnectionTest;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
 pub use harvest::MAX_UNKNOWN_RECIPIENTS;
+pub use pipeline::Accepted;
+pub use plan::MAX_TARGETS;
 pub use restrictions::SenderKind;
 
 /// The default timeout for all filtering of a message. Real senders give up long before the RFC

@@ -3,10 +3,13 @@
 use std::{collections::HashSet, net::IpAddr};
 
 use parking_lot::Mutex;
-use posthouse_smtp_proto::Reply;
+use posthouse_mime::{Header, decode_words};
+use posthouse_smtp_proto::{Rejection, Reply};
 
-use super::Mta;
+use super::{Mta, pipeline::InboundMail};
 use crate::{
+    folder_selector::FolderSelector,
+    message::log_id,
     tracking::{EventKind, TrackingEvent},
     transaction::{AuthenticatedUser, EarlyRejection},
 };
@@ -20,7 +23,7 @@ const MAX_REFUSED_PER_MINUTE: usize = 20;
 pub(super) struct RefusedClients(Mutex<(u64, HashSet<IpAddr>)>);
 
 /// Returns the tracking event type for a reply.
-pub(super) fn event_kind(reply: Reply) -> EventKind {
+fn event_kind(reply: Reply) -> EventKind {
     match reply.code() {
         ..400 => EventKind::Accepted,
         400..500 => EventKind::Postponed,
@@ -29,7 +32,7 @@ pub(super) fn event_kind(reply: Reply) -> EventKind {
 }
 
 /// Returns the statistics category for a rejection that has no filter verdict.
-pub(super) fn cause(reply: Reply) -> String {
+fn cause(reply: Reply) -> String {
     use Reply::*;
     let cause = match reply {
         _ if !reply.is_error() => "",
@@ -53,6 +56,47 @@ pub(super) fn cause(reply: Reply) -> String {
 }
 
 impl Mta {
+    /// Records the result of a transaction in the log, in message tracking and in the metrics.
+    pub(super) fn log_transaction(&self, mail: &InboundMail<'_>, outcome: &Rejection) {
+        let InboundMail { peer, user, size, ref transaction, .. } = *mail;
+        let (id, verdict, reply) = (&*log_id(mail.delivery), mail.verdict.as_ref(), outcome.reply);
+        let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
+        let all = transaction.recipients.iter().map(|to| to.address.to_string());
+        let recipients: Vec<_> = all.clone().take(10).collect();
+        let count = transaction.recipients.len();
+        let name = user.map(|user| &user.name);
+        let label = event_kind(reply).as_str();
+        tracing::info!(target: "mail", id, ?sender, ?recipients, count, size, from = %peer.address, user = ?name,
+            helo = ?peer.helo, code = reply.code(), "message {label}");
+        metrics::counter!("posthouse_smtp_messages_total", "outcome" => label).increment(1);
+        let selector = verdict.map(|_| FolderSelector::new(&transaction.message));
+        let header = Header::parse(&transaction.message);
+        let subject = header.all("Subject").next().map(|field| header.text(&field));
+        let (code, _, text) = reply.parts();
+        let detail =
+            outcome.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
+        let event = TrackingEvent {
+            id: id.to_owned(),
+            at: self.env.clock.now().0,
+            what: event_kind(reply),
+            cause: cause(reply),
+            author: selector
+                .as_ref()
+                .and_then(FolderSelector::authenticated_author)
+                .unwrap_or_default()
+                .to_owned(),
+            from: sender,
+            to: all.collect(),
+            host: if user.is_some() { String::new() } else { peer.address.to_string() },
+            user: name.cloned().unwrap_or_default(),
+            subject: decode_words(subject.as_deref().unwrap_or_default()).trim().to_owned(),
+            size: size as u64,
+            text: format!("{code} {text}{detail}"),
+            ..TrackingEvent::default()
+        };
+        self.record(event.with_verdict(verdict));
+    }
+
     pub(super) fn record(&self, event: TrackingEvent) {
         if !event.cause.is_empty() {
             let outcome = if event.junk && event.what == EventKind::Accepted {

@@ -14,6 +14,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use bytes::Bytes;
 use posthouse_directory::{DeliveryTarget, DomainId, key, name, parse_hosts};
 use posthouse_filter::{
+    auth_results,
     bayes_training::{BayesTableCache, TrainingQueue, training_sample},
     dnsbl::DnsblClient,
     rules::{ActiveMailRules, resolved_sender_list},
@@ -29,9 +30,10 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{Mta, networks::is_internal, recipient::is_report_address};
+use super::{Mta, networks::is_internal, pipeline::InboundMail, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
+    message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
 };
 use inbound::{DomainPolicy, InboundCheck};
@@ -44,6 +46,8 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_INLINE_BYTES: usize = 256 << 10;
 /// Maximum number of trusted relays that are skipped in the Received fields.
 const MAX_TRUSTED_HOPS: usize = 10;
+/// One in this many outbound messages is used to train the Bayes filter as ham.
+const HAM_SAMPLE_RATE: u64 = 10;
 
 /// The filter state that persists between messages.
 #[derive(Default)]
@@ -91,36 +95,62 @@ struct FilterResult {
 }
 
 impl Mta {
-    /// Filters a message and prepends the result fields to it. The error contains the rejection for
-    /// the client.
-    pub(super) async fn filter_message(
-        &self,
-        peer: &Peer,
-        (user, id): (Option<&AuthenticatedUser>, &str),
-        transaction: &mut Transaction,
-    ) -> Result<Option<Verdict>, (Rejection, Option<Verdict>)> {
+    /// Filters a message and prepends the result fields to it.
+    pub(super) async fn filter(&self, mail: &mut InboundMail<'_>) -> Result<(), Rejection> {
+        let transaction = &mut mail.transaction;
+        self.strip_forged_results(&mut transaction.message);
         let message = Arc::new(std::mem::take(&mut transaction.message));
-        let result = self.evaluate(peer, user, transaction, &message);
+        let result = self.evaluate(mail.peer, mail.user, transaction, &message);
         let result =
             timeout(self.filter_timeout, result).await.unwrap_or(Err(Reply::FilterTimeout));
-        if let Ok(Some(result)) = &result {
-            self.auto_train(id, result, transaction, &message).await;
-        }
-        let result = match result {
-            Ok(Some(result)) => result,
-            other => {
-                transaction.message = Arc::unwrap_or_clone(message);
-                return other.map(|_| None).map_err(|reply| (reply.into(), None));
-            }
+        let Ok(Some(result)) = result else {
+            transaction.message = Arc::unwrap_or_clone(message);
+            return result.map(drop).map_err(Rejection::from);
         };
+        self.auto_train(&log_id(mail.delivery), &result, transaction, &message).await;
         transaction.message = [result.fields.as_bytes(), &message].concat();
-        match rejection(&result) {
-            // If the scanner was unavailable, there is no verdict yet.
-            Some(refused) => Err((
-                refused,
-                Some(result.verdict).filter(|one| one.action == FilterAction::Reject),
-            )),
-            None => Ok(Some(result.verdict)),
+        let rejection = rejection(&result);
+        // If the scanner was unavailable, there is no verdict yet.
+        let is_decided = rejection.is_none() || result.verdict.action == FilterAction::Reject;
+        mail.verdict = is_decided.then_some(result.verdict);
+        rejection.map_or(Ok(()), Err)
+    }
+
+    /// Removes the fields that claim to be filter results of this cluster.
+    fn strip_forged_results(&self, message: &mut Vec<u8>) {
+        terminate_header(message);
+        if let Some(stripped) =
+            auth_results::strip_forged(message, |host| self.is_cluster_host(host))
+        {
+            *message = stripped;
+            terminate_header(message);
+        }
+    }
+
+    /// Returns whether `host` is a node of this cluster.
+    fn is_cluster_host(&self, host: &str) -> bool {
+        let same = |name: &str| name.eq_ignore_ascii_case(host);
+        same(&self.host) || self.directory.nodes().iter().any(|node| same(&node.host))
+    }
+
+    /// Records the external recipients as known correspondents and uses a sample of outbound mail
+    /// as ham.
+    pub(super) fn train_on_outbound(
+        &self,
+        user: &AuthenticatedUser,
+        external: Vec<String>,
+        transaction: &Transaction,
+    ) {
+        let Some(trainer) = &self.filter.trainer else { return };
+        if external.is_empty() {
+            return;
+        }
+        trainer.add_correspondents(external);
+        let domain = self.directory.account(user.account).map(|account| account.domain);
+        if let Some(domain) =
+            domain.filter(|_| self.env.random.u64().is_multiple_of(HAM_SAMPLE_RATE))
+        {
+            trainer.submit_message(domain, Bytes::copy_from_slice(&transaction.message), false);
         }
     }
 
@@ -304,5 +334,16 @@ impl Mta {
         let named = self.directory.accounts_by_address(address);
         let groups = self.directory.memberships(*account);
         named.iter().any(|one| one.id == *account || groups.contains(&one.id))
+    }
+}
+
+/// Inserts the empty line after the header if it is missing. Otherwise adding or removing a field
+/// could turn lines that the filter took for body text into header fields that it never checked,
+/// including those by which this server marks mail of its own users.
+fn terminate_header(message: &mut Vec<u8>) {
+    let header = Header::parse(message);
+    let end = header.bytes().len();
+    if !header.has_blank_line() && end < message.len() {
+        message.splice(end..end, *b"\r\n");
     }
 }

@@ -14,12 +14,11 @@ use posthouse_smtp_proto::{
     Reply, encode_xtext,
 };
 use posthouse_store::{
-    DeliveryId, Envelope, EnvelopeAddress, MailboxId, Message, Refusal, RelayRecipient, Request,
-    Response, SharedMailboxAuditEntry, Stores, Submission, SubmissionChange, SubmissionError,
-    SubmissionOptions, SubmissionRequest, SubmissionService,
+    DeliveryId, EnvelopeAddress, MailboxId, Refusal, Request, Response, Stores, Submission,
+    SubmissionChange, SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService,
 };
 
-use super::{Mta, recipient::store_error_reply, restrictions::SenderKind};
+use super::{Mta, pipeline::InboundMail, recipient::store_error_reply, restrictions::SenderKind};
 use crate::{
     message::date_time,
     tracking::TrackingEvent,
@@ -31,7 +30,7 @@ const REDATE_THRESHOLD_MS: u64 = 60_000;
 
 /// The extra input and the result of a submission that does not use SMTP.
 pub(super) struct SubmissionState {
-    holding: SubmissionOptions,
+    pub(super) options: SubmissionOptions,
     /// The mailbox that already has the message in its Sent folder and needs no copy.
     pub(super) filed_in: Option<MailboxId>,
     /// The time to write into the message, if it is not the current time.
@@ -43,13 +42,13 @@ impl SubmissionState {
     /// Returns whether this delivery was released immediately, as opposed to being held or being a
     /// duplicate of an earlier submission.
     pub(super) fn was_sent_now(&self, delivery: DeliveryId) -> bool {
-        self.holding.hold_until.is_none()
+        self.options.hold_until.is_none()
             && self.stored.as_ref().is_some_and(|one| one.id == delivery)
     }
 
     /// Returns the tracking detail for a held message.
     pub(super) fn hold_detail(&self) -> Option<String> {
-        self.holding
+        self.options
             .hold_until
             .map(|until| format!("its sender has it held until {}", date_time(until)))
     }
@@ -128,19 +127,11 @@ impl Mta {
         let mut addresses = recipients.iter().map(|one| &one.address);
         mail.parameters.utf8 |= addresses.any(Address::needs_utf8);
         let transaction = Transaction { mail, recipients, message };
-        let mut submission = SubmissionState {
-            holding: options,
-            filed_in: sent_copy_mailbox,
-            date_override,
-            stored: None,
-        };
-        match (
-            self.process(&peer, Some(&user), transaction, Some(&mut submission)).await,
-            submission.stored,
-        ) {
-            (Err(refused), _) => Err(to_submit_error(&refused)),
-            (_, stored) => stored.ok_or_else(|| to_submit_error(&Reply::StoreUnavailable.into())),
-        }
+        let mut submission =
+            SubmissionState { options, filed_in: sent_copy_mailbox, date_override, stored: None };
+        let mail = InboundMail::new(&peer, Some(&user), transaction, Some(&mut submission));
+        self.process(mail).await.map_err(|rejection| to_submit_error(&rejection))?;
+        submission.stored.ok_or_else(|| to_submit_error(&Reply::StoreUnavailable.into()))
     }
 
     fn mail_from(
@@ -204,18 +195,11 @@ impl Mta {
     /// Stores the submission in its owner's store, with all destinations as spool recipients.
     pub(super) async fn store_submission(
         &self,
-        (stores, submission): (&Stores, &mut SubmissionState),
-        (id, audit_entry): (DeliveryId, Option<(MailboxId, SharedMailboxAuditEntry)>),
-        (envelope, recipients): (Envelope, Vec<RelayRecipient>),
-        message: Vec<u8>,
+        stores: &Stores,
+        submission: &mut SubmissionState,
+        change: SubmissionChange,
     ) -> Reply {
-        let (options, message) = (Box::new(submission.holding.clone()), Message(message.into()));
-        let audit_entry = audit_entry
-            .and_then(|audit_entry| serde_json::to_string(&audit_entry).ok())
-            .unwrap_or_default();
-        let store = self.stores.store_of(options.owner);
-        let change =
-            SubmissionChange::Add { id, options, audit_entry, envelope, recipients, message };
+        let store = self.stores.store_of(submission.options.owner);
         match stores.request_in(store, Request::ChangeSubmission(change)).await {
             Ok(Response::Submissions(mut stored)) => {
                 submission.stored = stored.pop();

@@ -1,0 +1,334 @@
+//! The last step of the pipeline: stores a message with a single request for all recipients.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use posthouse_cluster::GroupId;
+use posthouse_directory::AccountId;
+use posthouse_filter::{reports, rules::has_rules};
+use posthouse_smtp_proto::{Address, BodyType, Reply};
+use posthouse_store::{
+    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Refusal,
+    RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
+};
+
+use super::{
+    Mta,
+    pipeline::InboundMail,
+    plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
+    provenance::provenance,
+    recipient::store_error_reply,
+};
+use crate::{
+    folder_selector::FolderSelector,
+    mailboxes::{create_mailboxes, parse_remote},
+    spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
+    transaction::Transaction,
+};
+
+/// Maximum number of rounds of creating mailboxes, spooling full ones and choosing another store
+/// before the client gets a temporary failure.
+const MAX_ROUNDS: usize = 8;
+/// Below this cluster level, nodes accept local parts of at most `LEGACY_MAX_LOCAL_PART` bytes.
+const MIN_LEVEL_LONG_LOCAL_PARTS: u32 = 5;
+const LEGACY_MAX_LOCAL_PART: usize = 64;
+/// Below this level, nodes parse local parts such as `ken..sato` only if they are quoted.
+const MIN_LEVEL_LOOSE_DOTS: u32 = 7;
+/// The timeout for one store, which is longer than a leader election.
+const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+
+impl Mta {
+    /// Stores the message for all its recipients, and returns when a quorum has it on disk.
+    pub(super) async fn commit(&self, mail: &mut InboundMail<'_>, message: Vec<u8>) -> Reply {
+        let InboundMail { peer, user, delivery, ref transaction, .. } = *mail;
+        let mut plan = std::mem::take(&mut mail.plan);
+        if let Some(user) = user {
+            let author = self.author(user, &message);
+            let filed_in = mail.submission.as_ref().and_then(|submission| submission.filed_in);
+            let unfiled =
+                author.as_deref().filter(|author| Some(MailboxId(author.id.0)) != filed_in);
+            plan.relay.extend(unfiled.and_then(|author| self.sent_copy(author)));
+            mail.audit_entry = self.audit_entry(user, author.as_deref(), &transaction.message);
+        }
+        let stores = self.stores.with_provenance(|| provenance(Some(peer), user, transaction));
+        match mail.submission.as_deref_mut() {
+            Some(submission) => {
+                let recipients = match self.spool_all(plan) {
+                    Ok(recipients) => recipients,
+                    Err(reply) => return reply,
+                };
+                let envelope = envelope(transaction, &message);
+                let audit_entry =
+                    mail.audit_entry.as_ref().and_then(|entry| serde_json::to_string(entry).ok());
+                let change = SubmissionChange::Add {
+                    id: delivery,
+                    options: Box::new(submission.options.clone()),
+                    audit_entry: audit_entry.unwrap_or_default(),
+                    envelope,
+                    recipients,
+                    message: Message(message.into()),
+                };
+                self.store_submission(&stores, submission, change).await
+            }
+            None if plan.len() == 0 => self.ingest_report(message).await,
+            None => self.deliver(&stores, transaction, plan, delivery, message).await,
+        }
+    }
+
+    /// Parses a DMARC or TLS report and records it for administrators. No mailbox receives the
+    /// message.
+    async fn ingest_report(&self, message: Vec<u8>) -> Reply {
+        let found = self.env.blocking(move || reports::parse(&message)).await.ok().flatten();
+        let Some(mut found) = found else { return Reply::NotAReport };
+        // A report dated in the future would cause all others to expire.
+        found.until = found.until.min(self.env.clock.now().seconds());
+        if let Some(tracker) = &self.tracker {
+            tracker.record_report(found);
+        }
+        Reply::Accepted
+    }
+
+    /// Delivers a message that the server generated, without modifying it.
+    pub(super) async fn deliver_system_message(&self, transaction: &Transaction) -> Reply {
+        let delivery = DeliveryId(self.env.random.u128());
+        let message = transaction.message.clone();
+        let stores = self.stores.with_provenance(|| provenance(None, None, transaction));
+        self.deliver(&stores, transaction, self.plan(transaction), delivery, message).await
+    }
+
+    async fn deliver(
+        &self,
+        stores: &Stores,
+        transaction: &Transaction,
+        mut plan: DeliveryPlan,
+        delivery: DeliveryId,
+        message: Vec<u8>,
+    ) -> Reply {
+        if plan.len() > MAX_TARGETS {
+            return Reply::TooManyRecipients;
+        }
+        let mut envelope = envelope(transaction, &message);
+        if let Err(reply) = self.adapt_to_level(&mut envelope, &mut plan) {
+            return reply;
+        }
+        plan.is_meeting = posthouse_mime::may_have_calendar(&message)
+            || posthouse_mime::may_have_winmail(&message);
+        let message = Message(Bytes::from(message));
+        let selector = FolderSelector::new(&message.0);
+        let stores = stores.with_timeout(STORE_TIMEOUT);
+        let mut excluded = BTreeSet::new();
+        let mut reply = Reply::StoreUnavailable;
+        for _ in 0..MAX_ROUNDS {
+            let Some(store) = self.choose_store(&plan, &excluded) else { return reply };
+            let Some(store_plan) = self.plan_for_store(&plan, store) else { return reply };
+            let nothing_relayed = store_plan.relay.is_empty();
+            let place = |recipient: LocalRecipient| {
+                let folder = selector.folder(&self.directory, recipient.mailbox);
+                FolderDelivery::without_flags(recipient, folder)
+            };
+            let request = Request::DeliverTo {
+                delivery,
+                envelope: envelope.clone(),
+                local: store_plan.local().into_iter().map(place).collect(),
+                relay: store_plan.relay,
+                message: message.clone(),
+            };
+            match stores.request_in(store, request).await {
+                Ok(Response::Accepted { .. }) => {
+                    if let Some(tracker) = &self.tracker {
+                        let of = (delivery, &envelope, self.env.clock.now());
+                        tracker.record_list_matches(
+                            &self.directory,
+                            &selector,
+                            store_plan.local.keys(),
+                            of,
+                        );
+                    }
+                    return self.acceptance_reply(&plan, store);
+                }
+                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
+                    let mailboxes = store_plan.local.into_keys();
+                    if let Err(error) = create_mailboxes(&stores, &self.directory, mailboxes).await
+                    {
+                        return store_error_reply(&error);
+                    }
+                }
+                Ok(Response::Refused(Refusal::OverQuota(full))) => {
+                    if !self.spool_full_mailboxes(&mut plan, &full) {
+                        return Reply::MailboxFull;
+                    }
+                }
+                Ok(Response::Refused(
+                    Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. },
+                )) => {
+                    if !self.spool_mailbox(&mut plan, mailbox) {
+                        return Reply::StoreUnavailable;
+                    }
+                }
+                Ok(other) => {
+                    tracing::error!(target: "error", ?other, "the store refused a message");
+                    return Reply::StoreUnavailable;
+                }
+                // Another store can be tried if the request certainly had no effect, or if it
+                // covered only mailboxes, which deduplicate deliveries from any route.
+                Err(error @ (StoreError::Unreachable(_) | StoreError::Unavailable(_)))
+                    if nothing_relayed || matches!(error, StoreError::Unreachable(_)) =>
+                {
+                    reply = store_error_reply(&error);
+                    excluded.insert(store);
+                }
+                Err(error) => return store_error_reply(&error),
+            }
+        }
+        reply
+    }
+
+    /// Rewrites or rejects the addresses that older nodes in the cluster cannot handle.
+    fn adapt_to_level(
+        &self,
+        envelope: &mut Envelope,
+        plan: &mut DeliveryPlan,
+    ) -> Result<(), Reply> {
+        // The leader of a spool may run a release that rejects long local parts.
+        let long = |r: &RelayRecipient| {
+            r.address.rsplit_once('@').is_some_and(|(local, _)| local.len() > LEGACY_MAX_LOCAL_PART)
+        };
+        if self.stores.level() < MIN_LEVEL_LONG_LOCAL_PARTS && plan.relay.iter().any(long) {
+            return Err(Reply::StoreUnavailable);
+        }
+        if self.stores.level() < MIN_LEVEL_LOOSE_DOTS {
+            envelope.sender = quoted(&envelope.sender);
+            plan.relay.iter_mut().for_each(|r| r.address = quoted(&r.address));
+        }
+        Ok(())
+    }
+
+    /// Returns the reply for a message that `store` has accepted, which depends on whether the
+    /// other stores involved are reachable.
+    fn acceptance_reply(&self, plan: &DeliveryPlan, store: GroupId) -> Reply {
+        let mut others = plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox));
+        match others.any(|other| other != store && !self.stores.is_reachable(other)) {
+            true => Reply::AcceptedQueued,
+            false => Reply::Accepted,
+        }
+    }
+
+    /// Chooses the store that accepts the message: the recipients' store if they share one, and
+    /// otherwise a store that this node leads or can reach.
+    fn choose_store(&self, plan: &DeliveryPlan, excluded: &BTreeSet<GroupId>) -> Option<GroupId> {
+        let targets: BTreeSet<GroupId> =
+            plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
+        let one = targets.first().copied().filter(|_| targets.len() == 1);
+        let (mut led, mut all) = (self.stores.led_stores(), self.stores.all());
+        // A retired store may be removed at any time, together with its archive.
+        for retired in self.directory.stores().into_iter().filter(|store| store.retired) {
+            let stays = |store: &GroupId| store.0 != retired.id.0 || targets.contains(store);
+            led.retain(stays);
+            all.retain(stays);
+        }
+        let is_reachable = |store: &GroupId| self.stores.is_reachable(*store);
+        let in_order = one
+            .filter(is_reachable)
+            .into_iter()
+            .chain(led.iter().copied().filter(|store| targets.contains(store)))
+            .chain(led.iter().copied())
+            .chain(targets.iter().copied().filter(is_reachable))
+            .chain(all.iter().copied().filter(is_reachable))
+            .chain(all.iter().copied());
+        in_order.into_iter().find(|store| !excluded.contains(store))
+    }
+
+    /// Returns the plan for `store`: its own mailboxes are delivered directly, and all other
+    /// recipients are spooled. Returns `None` if a mailbox has no address under which it can be
+    /// spooled.
+    fn plan_for_store(&self, plan: &DeliveryPlan, store: GroupId) -> Option<DeliveryPlan> {
+        let mut store_plan = DeliveryPlan { local: BTreeMap::new(), ..plan.clone() };
+        for (mailbox, rcpt) in &plan.local {
+            // Sieve scripts run when the queue delivers the message.
+            let at_once = !plan.is_meeting && !has_rules(&self.directory, AccountId(mailbox.0));
+            if at_once
+                && self.stores.store_of(*mailbox) == store
+                && rcpt.delivered_to == plan.delivered_to
+            {
+                store_plan.local.insert(*mailbox, rcpt.clone());
+            } else {
+                store_plan.relay(self.spool_recipient(*mailbox, rcpt)?);
+            }
+        }
+        Some(store_plan)
+    }
+
+    /// Converts all destinations into spool recipients.
+    fn spool_all(&self, mut plan: DeliveryPlan) -> Result<Vec<RelayRecipient>, Reply> {
+        if plan.len() > MAX_TARGETS {
+            return Err(Reply::TooManyRecipients);
+        }
+        for (mailbox, rcpt) in std::mem::take(&mut plan.local) {
+            plan.relay(self.spool_recipient(mailbox, &rcpt).ok_or(Reply::StoreUnavailable)?);
+        }
+        if plan.relay.is_empty() { Err(Reply::NotAReport) } else { Ok(plan.relay) }
+    }
+
+    /// Converts a mailbox into a spool recipient.
+    fn spool_recipient(
+        &self,
+        mailbox: MailboxId,
+        rcpt: &MailboxRecipient,
+    ) -> Option<RelayRecipient> {
+        let account = self.directory.account(AccountId(mailbox.0))?;
+        let own = self.directory.address_of(&account);
+        let named = if own.is_none() { FLAG_ACCOUNT_ID } else { 0 };
+        let address = own.or_else(|| {
+            let domain = self.directory.domains().into_iter().find(|d| d.id == account.domain)?;
+            Some(format!("{}@{}", account.id.0.simple(), domain.name))
+        });
+        let address = address.filter(|address| parse_remote(address).is_some())?;
+        let settled =
+            if self.directory.is_delivery_final(account.id) { FLAG_LEAVER_RESOLVED } else { 0 };
+        let notify = (rcpt.notify & !NOTIFY_SUCCESS) | FLAG_MAILBOX | settled | named;
+        let original =
+            rcpt.delivered_to.as_ref().map(|delivered_to| format!("rfc822;{delivered_to}"));
+        Some(RelayRecipient { address, original, notify })
+    }
+
+    /// Moves full mailboxes to the spool, so that one member's quota does not block mail to a
+    /// group. They are retried until they have room or the message bounces. Returns `false` if no
+    /// other recipient remains.
+    fn spool_full_mailboxes(&self, plan: &mut DeliveryPlan, full: &[MailboxId]) -> bool {
+        let full: BTreeSet<&MailboxId> = full.iter().collect();
+        if plan.relay.is_empty() && plan.local.keys().all(|mailbox| full.contains(mailbox)) {
+            return false;
+        }
+        full.into_iter().all(|mailbox| self.spool_mailbox(plan, *mailbox))
+    }
+
+    /// Moves a mailbox to the spool. Returns `false` if it has no address under which it can be
+    /// spooled.
+    fn spool_mailbox(&self, plan: &mut DeliveryPlan, mailbox: MailboxId) -> bool {
+        let Some(rcpt) = plan.local.get(&mailbox) else { return true };
+        let Some(recipient) = self.spool_recipient(mailbox, rcpt) else { return false };
+        plan.local.remove(&mailbox);
+        plan.relay(recipient);
+        true
+    }
+}
+
+fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
+    let parameters = &transaction.mail.parameters;
+    Envelope {
+        sender: transaction.sender().map(ToString::to_string).unwrap_or_default(),
+        envelope_id: parameters.envelope_id.clone(),
+        return_full: parameters.return_full,
+        eight_bit: parameters.body == BodyType::EightBitMime || !message.is_ascii(),
+        utf8: parameters.utf8,
+    }
+}
+
+/// Returns an address in the strict syntax that every release can parse.
+fn quoted(address: &str) -> String {
+    Address::parse(address)
+        .map_or_else(|| address.to_owned(), |path| path.address.to_strict_string())
+}

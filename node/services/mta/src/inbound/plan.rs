@@ -1,0 +1,261 @@
+//! The first step of the pipeline: decides which mailboxes and remote addresses get a message.
+
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet, HashSet},
+};
+
+use posthouse_directory::{AccountId, DeliveryTarget};
+use posthouse_mime::{Field, Header};
+use posthouse_smtp_proto::{Address, Rejection};
+use posthouse_store::{DeliveryId, LocalRecipient, MailboxId, RelayRecipient, Request};
+
+use super::{Mta, pipeline::InboundMail, recipient::is_room};
+use crate::{
+    message::dedup_key,
+    rate_limit::fingerprint,
+    spool_flags::NOTIFY_SUCCESS,
+    transaction::{Recipient, Transaction},
+};
+
+/// Maximum number of mailboxes and remote addresses of one message after groups and aliases are
+/// expanded.
+pub const MAX_TARGETS: usize = 20_000;
+/// Below this level, nodes do not know that `Delivered-To` applies to only some of the mailboxes.
+const MIN_LEVEL_DELIVERED_TO: u32 = 7;
+/// How often a message may have passed through this cluster and still be sent out again by an alias
+/// or a forward. One return occurs when a remote recipient sends it back. More indicate a loop.
+const MAX_RETURNS: usize = 2;
+
+/// The envelope recipient through which a mailbox was reached.
+#[derive(Clone, Debug)]
+pub(super) struct MailboxRecipient {
+    pub(super) address: String,
+    pub(super) notify: u8,
+    /// The `Delivered-To` value for this mailbox.
+    pub(super) delivered_to: Option<String>,
+}
+
+/// The destinations of a message.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DeliveryPlan {
+    pub(super) local: BTreeMap<MailboxId, MailboxRecipient>,
+    pub(super) relay: Vec<RelayRecipient>,
+    pub(super) relayed: HashSet<String>,
+    /// The message has calendar content, which the queue applies to calendars at delivery.
+    pub(super) is_meeting: bool,
+    /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
+    /// own copy through the spool.
+    pub(super) delivered_to: Option<String>,
+}
+
+impl DeliveryPlan {
+    pub(super) fn relay(&mut self, recipient: RelayRecipient) {
+        if self.relayed.insert(recipient.address.clone()) {
+            self.relay.push(recipient);
+        }
+    }
+
+    /// Builds the plan. `old_address` returns the address of a user whose copy goes to the old
+    /// server.
+    fn from_transaction(
+        transaction: &Transaction,
+        old_address: impl Fn(AccountId, &Address) -> Option<String>,
+    ) -> Self {
+        let mut plan = Self::default();
+        for recipient in &transaction.recipients {
+            if plan.len() > MAX_TARGETS {
+                return plan;
+            }
+            let relay = |address: String| RelayRecipient {
+                original: recipient.original.clone().or_else(|| {
+                    let given = recipient.address.to_string();
+                    (given != address && given.is_ascii()).then(|| format!("rfc822;{given}"))
+                }),
+                address,
+                notify: recipient.notify,
+            };
+            let alone = recipient.targets.len() == 1;
+            for target in &recipient.targets {
+                if let DeliveryTarget::Mailbox(account) = target
+                    && let Some(address) = old_address(*account, &recipient.address)
+                {
+                    plan.relay(relay(address));
+                    continue;
+                }
+                match target {
+                    // A success DSN is required, and the queue delivers the message and issues the
+                    // DSN atomically.
+                    DeliveryTarget::Mailbox(_)
+                        if alone && recipient.notify & NOTIFY_SUCCESS != 0 =>
+                    {
+                        plan.relay(relay(recipient.address.to_string()));
+                    }
+                    DeliveryTarget::Mailbox(account) => {
+                        let (address, notify) = (recipient.address.to_string(), recipient.notify);
+                        let rcpt = MailboxRecipient { address, notify, delivered_to: None };
+                        plan.local.entry(MailboxId(account.0)).or_insert(rcpt);
+                    }
+                    DeliveryTarget::Remote(address) => plan.relay(relay(address.clone())),
+                }
+            }
+        }
+        plan
+    }
+
+    pub(super) fn local(&self) -> Vec<LocalRecipient> {
+        let recipient = |(mailbox, rcpt): (&MailboxId, &MailboxRecipient)| LocalRecipient {
+            mailbox: *mailbox,
+            address: rcpt.address.clone(),
+        };
+        self.local.iter().map(recipient).collect()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.local.len() + self.relay.len()
+    }
+}
+
+impl Mta {
+    /// Applies the recipients' restrictions to the transaction and plans its delivery.
+    pub(super) fn resolve_recipients(&self, mail: &mut InboundMail<'_>) -> Result<(), Rejection> {
+        let transaction = &mut mail.transaction;
+        // A rejected message is planned too, because the log needs its id.
+        let allowed = self.restrict_unless_report(mail.user, transaction);
+        if mail.user.is_some() {
+            self.route_to_rooms(transaction);
+        }
+        self.drop_success_dsn_if_returned(transaction);
+        mail.plan = self.plan(transaction);
+        self.assign_delivered_to(&mut mail.plan);
+        mail.delivery = match mail.submission {
+            // The store deduplicates submissions itself.
+            Some(_) => DeliveryId(self.env.random.u128()),
+            None => self.delivery_id(&mail.plan, transaction),
+        };
+        mail.external = self.external_recipients(&mail.plan);
+        mail.fingerprint = (mail.user.is_some() && !mail.external.is_empty())
+            .then(|| fingerprint(&mail.external, &transaction.message));
+        Ok(allowed?)
+    }
+
+    /// Builds the delivery plan. Mail for a user who has not been cut over goes to the old server,
+    /// unless that server has sent it back. Such mail is delivered locally, so a forward that was
+    /// set up there too early causes no loop.
+    pub(super) fn plan(&self, transaction: &Transaction) -> DeliveryPlan {
+        let returns = LazyCell::new(|| self.count_own_hops(transaction));
+        DeliveryPlan::from_transaction(transaction, |account, given| {
+            let address = self.directory.old_server_address(account)?;
+            let is_own = self.directory.is_address_of(account, &given.to_string());
+            // Mail for a group may return once, when a user on the old server forwards it to a
+            // local group.
+            (*returns < if is_own { 1 } else { MAX_RETURNS }).then_some(address)
+        })
+    }
+
+    /// Routes internal invitations for rooms through the spool, where the rooms reply
+    /// automatically. All other mail goes to the rooms' managers.
+    fn route_to_rooms(&self, transaction: &mut Transaction) {
+        if self.stores.level() < Request::OBJECTS_LEVEL
+            || !posthouse_mime::may_have_calendar(&transaction.message)
+        {
+            return;
+        }
+        for recipient in &mut transaction.recipients {
+            let address = recipient.address.to_string();
+            if is_room(&self.directory, &address) {
+                recipient.targets = vec![DeliveryTarget::Remote(address)];
+            }
+        }
+    }
+
+    /// Drops the success DSN for mail that the old server has returned. To issue that DSN, the
+    /// queue would resolve the address again and send the mail back there.
+    fn drop_success_dsn_if_returned(&self, transaction: &mut Transaction) {
+        let is_owed = |recipient: &Recipient| match recipient.targets[..] {
+            [DeliveryTarget::Mailbox(only)] if recipient.notify & NOTIFY_SUCCESS != 0 => {
+                self.directory.old_server_address(only).is_some()
+            }
+            _ => false,
+        };
+        if transaction.recipients.iter().any(is_owed) && self.count_own_hops(transaction) > 0 {
+            let owed = transaction.recipients.iter_mut().filter(|recipient| is_owed(recipient));
+            owed.for_each(|recipient| recipient.notify &= !NOTIFY_SUCCESS);
+        }
+    }
+
+    /// Chooses the `Delivered-To` value for each mailbox. No user may see another recipient's
+    /// address there, because it could be a Bcc. If there are several addresses, the field is
+    /// omitted for a user's primary address, so that most mailboxes share one copy.
+    fn assign_delivered_to(&self, plan: &mut DeliveryPlan) {
+        if self.stores.level() < MIN_LEVEL_DELIVERED_TO {
+            return;
+        }
+        let addresses: BTreeSet<&str> =
+            plan.local.values().map(|rcpt| rcpt.address.as_str()).collect();
+        let one = addresses.len() == 1;
+        let mut counts: BTreeMap<Option<String>, usize> = BTreeMap::new();
+        for (mailbox, rcpt) in &mut plan.local {
+            let own = !one && self.is_primary_address(*mailbox, &rcpt.address);
+            rcpt.delivered_to = (!own).then(|| rcpt.address.clone());
+            *counts.entry(rcpt.delivered_to.clone()).or_default() += 1;
+        }
+        let most_common =
+            counts.into_iter().max_by_key(|(delivered_to, count)| (*count, delivered_to.is_none()));
+        plan.delivered_to = most_common.and_then(|(delivered_to, _)| delivered_to);
+    }
+
+    fn is_primary_address(&self, mailbox: MailboxId, address: &str) -> bool {
+        let account = self.directory.account(AccountId(mailbox.0));
+        let main = account.and_then(|account| self.directory.address_of(&account));
+        main.is_some_and(|main| main.to_lowercase() == address.to_lowercase())
+    }
+
+    /// Returns the delivery id. For purely local mail it derives from the content, so any node
+    /// recognises a client's retry after a lost reply. Relayed mail gets a random id, because a
+    /// message that failed remotely may be resent on purpose and must not count as a duplicate.
+    fn delivery_id(&self, plan: &DeliveryPlan, transaction: &Transaction) -> DeliveryId {
+        let same = plan.relay.is_empty().then(|| {
+            let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
+            let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
+            dedup_key(&sender, recipients, &transaction.message, self.env.clock.now())
+        });
+        DeliveryId(same.flatten().unwrap_or_else(|| self.env.random.u128()))
+    }
+
+    /// Returns the recipients of the plan that are outside the local domains.
+    fn external_recipients(&self, plan: &DeliveryPlan) -> Vec<String> {
+        let addresses = plan.relay.iter().map(|recipient| &recipient.address);
+        let is_external = |address: &&String| {
+            let host = address.rsplit_once('@').map(|(_, host)| host);
+            host.is_some_and(|host| self.directory.domain_by_name(host).is_none())
+        };
+        addresses.filter(is_external).cloned().collect()
+    }
+
+    /// Returns whether a message that would leave the local domains again has returned too often.
+    pub(super) fn is_forwarding_loop(&self, transaction: &Transaction) -> bool {
+        let mut targets = transaction.recipients.iter().flat_map(|recipient| &recipient.targets);
+        targets.any(|target| matches!(target, DeliveryTarget::Remote(_)))
+            && self.count_own_hops(transaction) > MAX_RETURNS
+    }
+
+    /// Returns how often the message has passed through this cluster before.
+    fn count_own_hops(&self, transaction: &Transaction) -> usize {
+        let header = Header::parse(&transaction.message);
+        let mut hosts: BTreeSet<String> =
+            self.directory.nodes().into_iter().map(|node| node.host.to_lowercase()).collect();
+        hosts.insert(self.host.to_lowercase());
+        let ours = |field: &Field<'_>| {
+            received_by(&header.text(field)).is_some_and(|by| hosts.contains(&by))
+        };
+        header.all("Received").filter(ours).count()
+    }
+}
+
+/// Returns the host in the `by` clause of a Received field, in lower case.
+fn received_by(received: &str) -> Option<String> {
+    let mut words = received.split([' ', '\t']).filter(|detail| !detail.is_empty());
+    words.find(|detail| detail.eq_ignore_ascii_case("by"))?;
+    words.next().map(str::to_lowercase)
+}
