@@ -3,9 +3,12 @@
 #![forbid(unsafe_code)]
 
 pub mod dns;
+mod listener;
 pub mod tls;
 
 use tokio::io::{AsyncRead, AsyncWrite};
+
+pub use listener::Listener;
 
 /// A bidirectional byte stream, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}

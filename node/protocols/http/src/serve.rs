@@ -18,12 +18,13 @@ use hyper_util::{
 };
 use parking_lot::Mutex;
 use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls};
+use posthouse_net::Listener;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
     time::timeout,
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use crate::{Peer, idle_timeout::TimeoutStream};
@@ -47,8 +48,6 @@ const PING_INTERVAL: Duration = Duration::from_secs(15 * 60);
 const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests in progress may continue after shutdown starts.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
-/// The delay after `accept` fails, for example because file descriptors are exhausted.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The maximum numbers of concurrent connections.
 #[derive(Clone, Copy, Debug)]
@@ -81,34 +80,23 @@ pub async fn serve(
 ) -> io::Result<()> {
     let local = listener.local_addr()?;
     let router = router.layer(from_fn(limit_header_size));
-    let tasks = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            () = stop.cancelled() => break,
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok((stream, remote)) => {
-                let Some(permit) = admit(&options, remote) else { continue };
-                let local = stream.local_addr().unwrap_or(local);
-                let connection = Connection {
-                    remote,
-                    local,
-                    tls: options.tls.clone(),
-                    router: router.clone(),
-                    stop: stop.clone(),
-                    permit: Arc::new(Mutex::new(permit)),
-                };
-                tasks.spawn(connection.run(stream));
-            }
-            Err(error) => {
-                tracing::warn!(target: "warning", %error, "no new web connection can be taken");
-                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+    let listener = Listener { socket: listener, protocol: "HTTP", shutdown_timeout: DRAIN_TIMEOUT };
+    let handler = |stream: TcpStream, remote| {
+        let connection = admit(&options, remote).map(|permit| Connection {
+            remote,
+            local: stream.local_addr().unwrap_or(local),
+            tls: options.tls.clone(),
+            router: router.clone(),
+            stop: stop.clone(),
+            permit: Arc::new(Mutex::new(permit)),
+        });
+        async move {
+            if let Some(connection) = connection {
+                connection.run(stream).await;
             }
         }
-    }
-    tasks.close();
-    let _ = timeout(DRAIN_TIMEOUT, tasks.wait()).await;
+    };
+    listener.run(&stop, handler).await;
     Ok(())
 }
 
@@ -135,7 +123,6 @@ struct Connection {
 
 impl Connection {
     async fn run(self, stream: TcpStream) {
-        let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else {
             let peer = Peer::new(self.remote, self.local, None);
             return self.serve_http(stream, peer).await;

@@ -8,11 +8,12 @@ mod stream;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
+use posthouse_auth::{Authenticator, ConnectionLimiter, ConnectionPermit, ServerTls};
 use posthouse_directory::{Directory, key};
+use posthouse_net::Listener;
 use posthouse_store::Stores;
-use tokio::net::{TcpListener, TcpStream};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     contacts::ContactCache,
@@ -31,8 +32,6 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_POOLED_ENTRIES: usize = SHARES * search_task::MAX_RESULTS;
 /// How often idle lists are evicted from the VLV cache.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
-/// The delay after `accept` fails, for example because file descriptors are exhausted.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// How a listener establishes TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,37 +138,29 @@ pub async fn serve(
     context: Arc<LdapContext>,
     stop: CancellationToken,
 ) {
-    let connections = TaskTracker::new();
-    let mut prune = tokio::time::interval(PRUNE_INTERVAL);
-    loop {
-        let accepted = tokio::select! {
-            () = stop.cancelled() => break,
-            _ = prune.tick() => {
-                context.vlv_cache.prune(std::time::Instant::now());
-                continue;
-            }
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok((socket, peer)) => accept(socket, peer, mode, &context, &stop, &connections),
-            Err(error) => {
-                tracing::warn!(target: "warning", %error, "address book: no connection accepted");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
+    let listener =
+        Listener { socket: listener, protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+    let handler = |socket, peer| {
+        let permit = admit(&context, peer);
+        let (context, stop) = (context.clone(), stop.child_token());
+        async move {
+            let Some(permit) = permit else { return };
+            let reason = Connection::new(context, peer, stop, permit).run(socket, mode).await;
+            tracing::debug!(target: "debug", address = %peer.ip(), "address book connection ended: {reason}");
         }
-    }
-    connections.close();
-    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, connections.wait()).await;
+    };
+    tokio::join!(listener.run(&stop, handler), stop.run_until_cancelled(prune_vlv_cache(&context)));
 }
 
-fn accept(
-    socket: TcpStream,
-    peer: SocketAddr,
-    mode: ListenerMode,
-    context: &Arc<LdapContext>,
-    stop: &CancellationToken,
-    connections: &TaskTracker,
-) {
+async fn prune_vlv_cache(context: &LdapContext) {
+    let mut interval = tokio::time::interval(PRUNE_INTERVAL);
+    loop {
+        interval.tick().await;
+        context.vlv_cache.prune(std::time::Instant::now());
+    }
+}
+
+fn admit(context: &LdapContext, peer: SocketAddr) -> Option<ConnectionPermit> {
     let total = context.directory.integer(key::SESSIONS_TOTAL);
     let per_address = context.directory.integer(key::SESSIONS_PER_ADDRESS);
     let permit = match context.connection_limiter.try_acquire(peer.ip(), total, per_address) {
@@ -177,14 +168,9 @@ fn accept(
         Err(refused) => {
             metrics::counter!("posthouse_ldap_refused_total").increment(1);
             tracing::warn!(target: "security", address = %peer.ip(), "address book: {refused}");
-            return;
+            return None;
         }
     };
     metrics::counter!("posthouse_ldap_connections_total").increment(1);
-    let context = context.clone();
-    let stop = stop.child_token();
-    connections.spawn(async move {
-        let reason = Connection::new(context, peer, stop, permit).run(socket, mode).await;
-        tracing::debug!(target: "debug", address = %peer.ip(), "address book connection ended: {reason}");
-    });
+    Some(permit)
 }

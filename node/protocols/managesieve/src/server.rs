@@ -1,6 +1,10 @@
 //! The I/O layer: sockets, TLS and login. It also applies the changes that the session returns.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use posthouse_auth::{
@@ -9,12 +13,13 @@ use posthouse_auth::{
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
+use posthouse_net::{Listener, Stream};
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     time::timeout,
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     codec::{FramingError, MAX_COMMAND, MAX_COMMAND_PRE_LOGIN, Token, encode_string, parse},
@@ -42,9 +47,6 @@ pub struct ManageSieveContext {
     pub limiter: ConnectionLimiter,
 }
 
-trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
-
 /// The connection is closed or must be closed.
 struct ClosedError;
 
@@ -52,7 +54,7 @@ type ConnectionResult<T> = Result<T, ClosedError>;
 
 struct ManageSieveConnection {
     context: Arc<ManageSieveContext>,
-    io: Option<Box<dyn Io>>,
+    io: Option<Box<dyn Stream>>,
     buffer: Vec<u8>,
     origin: LoginOrigin,
     authenticated: Option<(Identity, SessionWatch)>,
@@ -66,30 +68,14 @@ pub async fn serve(
     context: Arc<ManageSieveContext>,
     stop: CancellationToken,
 ) {
-    let tasks = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            () = stop.cancelled() => break,
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok((stream, peer)) => {
-                let (context, stop) = (context.clone(), stop.clone());
-                tasks.spawn(async move {
-                    tokio::select! {
-                        () = stop.cancelled() => {}
-                        () = handle_connection(stream, peer.ip(), context) => {}
-                    }
-                });
-            }
-            Err(error) => {
-                tracing::warn!(target: "warning", %error, "ManageSieve connection not accepted");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-    tasks.close();
-    let _ = timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;
+    let listener =
+        Listener { socket: listener, protocol: "ManageSieve", shutdown_timeout: SHUTDOWN_TIMEOUT };
+    let handler = |stream, peer: SocketAddr| {
+        let connection = handle_connection(stream, peer.ip(), context.clone());
+        let stop = stop.clone();
+        async move { stop.run_until_cancelled(connection).await.unwrap_or_default() }
+    };
+    listener.run(&stop, handler).await;
 }
 
 async fn handle_connection(stream: TcpStream, address: IpAddr, context: Arc<ManageSieveContext>) {
@@ -103,7 +89,6 @@ async fn handle_connection(stream: TcpStream, address: IpAddr, context: Arc<Mana
         }
     };
     metrics::counter!("posthouse_managesieve_connections_total").increment(1);
-    let _ = stream.set_nodelay(true);
     let local = stream.local_addr().ok().map(|local| local.ip());
     let mut connection = ManageSieveConnection {
         context,

@@ -7,22 +7,24 @@ mod lock;
 mod login;
 mod transport;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
+use posthouse_net::Listener;
 use posthouse_store::Stores;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::Semaphore,
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
 
 use crate::codec::limits;
 use connection::Pop3Connection;
-pub use lock::LockConfig;
 use lock::MaildropLocks;
+
+pub use lock::LockConfig;
 
 /// How a listener negotiates TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,34 +88,20 @@ pub async fn serve(
     context: Arc<Pop3Context>,
     stop: CancellationToken,
 ) {
-    let tasks = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            () = stop.cancelled() => break,
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok((stream, _)) => {
-                tasks.spawn(handle_connection(stream, mode, context.clone(), stop.clone()));
-            }
-            Err(error) => {
-                // The error may be transient, for example a shortage of file descriptors.
-                tracing::warn!(target: "warning", %error, "POP3 connection not accepted");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-    tasks.close();
-    let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;
+    let listener =
+        Listener { socket: listener, protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
+    let handler =
+        |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
+    listener.run(&stop, handler).await;
 }
 
 async fn handle_connection(
     stream: TcpStream,
+    peer: SocketAddr,
     mode: TlsMode,
     context: Arc<Pop3Context>,
     stop: CancellationToken,
 ) {
-    let Ok(peer) = stream.peer_addr() else { return };
     let directory = &context.services.directory;
     let total = directory.integer(key::SESSIONS_TOTAL);
     let per_address = directory.integer(key::SESSIONS_PER_ADDRESS);
@@ -128,8 +116,6 @@ async fn handle_connection(
         }
     };
     metrics::counter!("posthouse_pop3_connections_total").increment(1);
-    // Responses are small and the client waits for them, so Nagle's algorithm is disabled.
-    let _ = stream.set_nodelay(true);
     let (address, context) = (peer.ip(), context.clone());
     if let Some(mut connection) = Pop3Connection::open(stream, address, mode, context, permit).await
     {

@@ -5,14 +5,15 @@ mod auth;
 mod connection;
 mod memory_budget;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use posthouse_auth::{ConnectionLimitError, ConnectionLimiter, ConnectionPermit};
+use posthouse_auth::{ConnectionLimitError, ConnectionLimiter};
 use posthouse_directory::key;
 use posthouse_mta::Mta;
+use posthouse_net::Listener;
 use posthouse_smtp_proto::Reply;
 use tokio::net::{TcpListener, TcpStream};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
 
 use crate::session::ListenerMode;
 use memory_budget::MemoryBudget;
@@ -70,8 +71,6 @@ impl SmtpContext {
 
 /// How long shutdown waits for messages that are being received.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);
-/// The delay after `accept` fails, for example because the process is out of file descriptors.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves connections until `stop` is cancelled, and returns when the last connection has ended.
 pub async fn serve(
@@ -81,52 +80,28 @@ pub async fn serve(
     stop: CancellationToken,
 ) {
     let limiter = ConnectionLimiter::new();
-    let connections = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            () = stop.cancelled() => break,
-        };
-        let (stream, peer) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::warn!(target: "warning", ?error, ?mode, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-                continue;
-            }
-        };
+    let listener =
+        Listener { socket: listener, protocol: "SMTP", shutdown_timeout: SHUTDOWN_GRACE };
+    let handler = |stream, peer: SocketAddr| {
         let address = peer.ip().to_canonical();
         let limit = |name| context.mta.directory().integer(name);
         let (total, per_address) = (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
-        match limiter.try_acquire(address, total, per_address) {
-            Ok(permit) => {
-                let (context, stop) = (context.clone(), stop.clone());
-                connections.spawn(run(stream, mode, context, stop, permit));
-            }
-            Err(refused) => {
-                context.mta.track_refused_connection(address);
-                let (context, limiter) = (context.clone(), limiter.clone());
-                connections.spawn(async move {
-                    context.reject_connection(stream, mode, &limiter, refused).await
-                });
+        let permit = limiter.try_acquire(address, total, per_address);
+        let (context, limiter, stop) = (context.clone(), limiter.clone(), stop.clone());
+        async move {
+            match permit {
+                Ok(permit) => {
+                    metrics::counter!("posthouse_smtp_connections_total").increment(1);
+                    connection::run(stream, mode, context, stop, permit).await;
+                }
+                Err(refused) => {
+                    context.mta.track_refused_connection(address);
+                    context.reject_connection(stream, mode, &limiter, refused).await;
+                }
             }
         }
-    }
-    connections.close();
-    if tokio::time::timeout(SHUTDOWN_GRACE, connections.wait()).await.is_err() {
-        tracing::warn!(target: "warning", ?mode, "connections were cut off at the stop");
-    }
-}
-
-async fn run(
-    stream: TcpStream,
-    mode: ListenerMode,
-    context: Arc<SmtpContext>,
-    stop: CancellationToken,
-    permit: ConnectionPermit,
-) {
-    metrics::counter!("posthouse_smtp_connections_total").increment(1);
-    connection::run(stream, mode, context, stop, permit).await;
+    };
+    listener.run(&stop, handler).await;
 }
 
 impl SmtpContext {

@@ -6,8 +6,9 @@ use bytes::{Bytes, BytesMut};
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 use futures_util::FutureExt as _;
 use posthouse_auth::{ServerTls, TlsSessionInfo};
+use posthouse_net::Stream;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
     time::timeout,
 };
 
@@ -24,9 +25,6 @@ const READ_CHUNK: usize = 8 * 1024;
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_LINGER_BYTES: usize = 1 << 20;
 
-pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
-
 struct Deflate {
     compress: Compress,
     decompress: Decompress,
@@ -37,7 +35,7 @@ struct Deflate {
 }
 
 pub(crate) struct Transport {
-    io: Option<Box<dyn Io>>,
+    io: Option<Box<dyn Stream>>,
     deflate: Option<Box<Deflate>>,
     /// Input that was read while checking whether the client is still connected.
     read_ahead: BytesMut,
@@ -45,11 +43,11 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    pub(crate) fn new(io: impl Io + 'static, timeouts: limits::Timeouts) -> Self {
+    pub(crate) fn new(io: impl Stream + 'static, timeouts: limits::Timeouts) -> Self {
         Self { io: Some(Box::new(io)), deflate: None, read_ahead: BytesMut::new(), timeouts }
     }
 
-    fn io(&mut self) -> Result<&mut Box<dyn Io>, ClosedError> {
+    fn io(&mut self) -> Result<&mut Box<dyn Stream>, ClosedError> {
         self.io.as_mut().ok_or(ClosedError)
     }
 

@@ -127,7 +127,6 @@ impl Connection {
     }
 
     pub(super) async fn run(mut self, socket: TcpStream, mode: ListenerMode) -> CloseReason {
-        let _ = socket.set_nodelay(true);
         self.local = socket.local_addr().ok().map(|local| local.ip());
         let mut stream = ClientStream::Plain(socket);
         if mode == ListenerMode::ImplicitTls {

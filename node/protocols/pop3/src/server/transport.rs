@@ -4,8 +4,9 @@ use std::{net::IpAddr, time::Duration};
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use posthouse_auth::{ServerTls, TlsSessionInfo};
+use posthouse_net::Stream;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
     time::{Instant, timeout, timeout_at},
 };
 
@@ -21,18 +22,15 @@ const READ_CHUNK: usize = 8 * 1024;
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_LINGER_BYTES: usize = 1 << 20;
 
-pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
-
 pub(crate) struct Transport {
-    io: Option<Box<dyn Io>>,
+    io: Option<Box<dyn Stream>>,
     timeouts: Timeouts,
     /// The time by which the client must have accepted the message that is being sent.
     message_deadline: Option<Instant>,
 }
 
 impl Transport {
-    pub(crate) fn new(io: impl Io + 'static, timeouts: Timeouts) -> Self {
+    pub(crate) fn new(io: impl Stream + 'static, timeouts: Timeouts) -> Self {
         Self { io: Some(Box::new(io)), timeouts, message_deadline: None }
     }
 

@@ -49,7 +49,6 @@ pub(super) async fn run(
 ) {
     let Ok(address) = socket.peer_addr().map(|peer| peer.ip().to_canonical()) else { return };
     let local = socket.local_addr().ok().map(|local| local.ip().to_canonical());
-    let _ = socket.set_nodelay(true);
     let mut stream: Box<dyn Stream> = Box::new(socket);
     let (mut tls, mut facts) = (None, None);
     if mode == ListenerMode::SubmissionTls {
