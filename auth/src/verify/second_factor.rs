@@ -9,6 +9,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
 };
+use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
 use rand::RngCore;
 use ring::{
     digest::{SHA256, digest},
@@ -118,17 +119,8 @@ fn base32(bytes: &[u8]) -> String {
 }
 
 fn uri(issuer: &str, name: &str, secret: &str) -> String {
-    let escape = |text: &str| {
-        let mut out = String::new();
-        for byte in text.bytes() {
-            if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~' | b'@') {
-                out.push(char::from(byte));
-            } else {
-                out += &format!("%{byte:02X}");
-            }
-        }
-        out
-    };
+    const LABEL: &AsciiSet = &COMPONENT.remove(b'@');
+    let escape = |text| utf8_percent_encode(text, LABEL);
     let (issuer, name) = (escape(issuer), escape(name));
     format!(
         "otpauth://totp/{issuer}:{name}?secret={secret}&issuer={issuer}&digits={DIGITS}&period={STEP_SECS}"

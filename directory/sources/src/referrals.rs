@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use posthouse_net::percent;
+
 use crate::error::sanitize_message;
 
 /// The Active Directory partitions that contain no accounts (MS-ADTS §6.1.1.1). Every search from
@@ -65,20 +67,8 @@ impl LdapUrl {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
         let dn = path.split('?').next().unwrap_or_default();
-        Self { host: sanitize_message(host), dn: sanitize_message(&percent_decode(dn)) }
+        Self { host: sanitize_message(host), dn: sanitize_message(&percent::decode(dn)) }
     }
-}
-
-fn percent_decode(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&first, after)) = rest.split_first() {
-        let digits = after.first_chunk::<2>().and_then(|two| std::str::from_utf8(two).ok());
-        let byte = digits.filter(|_| first == b'%').and_then(|d| u8::from_str_radix(d, 16).ok());
-        bytes.push(byte.unwrap_or(first));
-        rest = after.get(if byte.is_some() { 2 } else { 0 }..).unwrap_or_default();
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Converts `DC=ad,DC=example,DC=test` to `ad.example.test`. Returns `None` if the DN does not name

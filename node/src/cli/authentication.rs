@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, accounts::percent_encode, output::Column, system::format_timestamp};
+use super::{CliSession, output::Column, system::format_timestamp};
 
 const PROXIES: &[Column] = &[
     ("NAME", "name"),
@@ -171,7 +172,7 @@ pub(super) async fn certificate(
             let fingerprint = find_fingerprint_by_prefix(&all, &fingerprint)?;
             let path = format!(
                 "client-certificates/authorities?fingerprint={}",
-                percent_encode(&fingerprint)
+                percent::encode(&fingerprint)
             );
             session.delete(&path).await?;
             session.print_success("Its certificates are believed no longer.", &Value::Null)

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
 use posthouse_http::{ClusterOrder, InviteView, NewInvite, WaitingNode};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
@@ -164,9 +165,7 @@ pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Re
         }
         ClusterCommand::Admit { host, yes } => admit(session, host.as_deref(), yes).await,
         ClusterCommand::Revoke { id } => {
-            session
-                .delete(&format!("cluster/invites/{}", super::accounts::percent_encode(&id)))
-                .await?;
+            session.delete(&format!("cluster/invites/{}", percent::encode(&id))).await?;
             session.print_success("The code of this invite is worthless now.", &Value::Null)
         }
         command => run_operation(session, command).await,

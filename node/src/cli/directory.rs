@@ -7,14 +7,13 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{
     CliSession,
-    accounts::percent_encode,
-    output::Column,
-    output::sanitize_char,
+    output::{Column, sanitize_char},
     system::{format_timestamp, source_id},
 };
 
@@ -249,9 +248,9 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
         DirectoryCommand::Commands { domain, computer, names } => {
             let path = format!(
                 "directories/commands?domain={}&computer={}&names={}",
-                percent_encode(&domain),
-                percent_encode(&computer),
-                percent_encode(&names.join(","))
+                percent::encode(&domain),
+                percent::encode(&computer),
+                percent::encode(&names.join(","))
             );
             print_commands(session, &session.get(&path).await?)
         }

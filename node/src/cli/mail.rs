@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
@@ -134,7 +135,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
 }
 
 fn percent_encode_all(text: &str) -> String {
-    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
+    percent::utf8_percent_encode(text, percent::NON_ALPHANUMERIC).to_string()
 }
 
 async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: bool) -> Result<()> {

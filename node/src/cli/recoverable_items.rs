@@ -4,11 +4,10 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use jiff::{Span, Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{
-    CliSession, accounts::percent_encode, output::Column, sharing::text, system::format_timestamp,
-};
+use super::{CliSession, output::Column, sharing::text, system::format_timestamp};
 
 const ITEMS: &[Column] = &[
     ("ID", "id"),
@@ -147,7 +146,7 @@ async fn fetch_all_pages(
     what: &str,
     more: &str,
 ) -> Result<Value> {
-    let search = percent_encode(filter.search.as_deref().unwrap_or_default());
+    let search = percent::encode(filter.search.as_deref().unwrap_or_default());
     let mut path =
         format!("{}/{what}?search={search}{more}", user_path(session, &filter.user).await?);
     path.extend(filter.since.map(|since| format!("&since={since}")));
@@ -253,7 +252,7 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
     match command {
         RecoverableItemsCommand::List { looking, folder, replaced } => {
             let mut more = format!("&replaced={replaced}");
-            more.extend(folder.map(|folder| format!("&folder={}", percent_encode(&folder))));
+            more.extend(folder.map(|folder| format!("&folder={}", percent::encode(&folder))));
             print(
                 session,
                 fetch_all_pages(session, &looking, "bin", &more).await?,

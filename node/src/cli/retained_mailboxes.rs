@@ -2,11 +2,12 @@
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
     CliSession,
-    accounts::{PasswordSource, percent_encode, read_password, report_password},
+    accounts::{PasswordSource, read_password, report_password},
     cluster_status::format_size,
     format_utc,
     output::{Column, sanitize_char},
@@ -91,7 +92,7 @@ fn text(value: &Value, key: &str) -> String {
 }
 
 async fn find(session: &CliSession, name: &str) -> Result<Value> {
-    let found = session.get(&format!("kept-mailboxes?search={}", percent_encode(name))).await?;
+    let found = session.get(&format!("kept-mailboxes?search={}", percent::encode(name))).await?;
     let is_match = |one: &&Value| {
         ["id", "mail", "name"].iter().any(|key| text(one, key).eq_ignore_ascii_case(name))
     };
@@ -151,7 +152,7 @@ async fn open(
 
 pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -> Result<()> {
     let query =
-        |search: &str, offset: usize| format!("search={}&offset={offset}", percent_encode(search));
+        |search: &str, offset: usize| format!("search={}&offset={offset}", percent::encode(search));
     match command {
         RetainedMailboxCommand::List { search, offset } => {
             let list = session.get(&format!("kept-mailboxes?{}", query(&search, offset))).await?;

@@ -7,11 +7,12 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_datadir::client::ApiError;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
     CliSession,
-    accounts::{percent_encode, set_fields, verify_fields_changed},
+    accounts::{set_fields, verify_fields_changed},
     directory::PasswordArguments,
     output::{Column, sanitize_char},
 };
@@ -231,7 +232,7 @@ pub(super) async fn status(session: &CliSession) -> Result<()> {
 }
 
 pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
-    let response = session.get(&format!("resolve?address={}", percent_encode(address))).await?;
+    let response = session.get(&format!("resolve?address={}", percent::encode(address))).await?;
     if session.json {
         return session.print_object(&response);
     }
@@ -391,7 +392,7 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
         AuthCommand::Explain { name, limit } => {
             let mut path = format!("failures?limit={limit}");
             if name != "last" {
-                path += &format!("&name={}", percent_encode(&name));
+                path += &format!("&name={}", percent::encode(&name));
             }
             let failures = session.get(&path).await?;
             explain(session, &failures)
@@ -545,13 +546,13 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
         SettingCommand::Set { name, value } => {
             let value = serde_json::from_str(&value).unwrap_or_else(|_| json!(value));
             session
-                .put(&format!("settings/{}", percent_encode(&name)), &json!({ "value": value }))
+                .put(&format!("settings/{}", percent::encode(&name)), &json!({ "value": value }))
                 .await?;
             session.print_success(&format!("{name} is {value}."), &Value::Null)
         }
         SettingCommand::Reset { name } => {
             session
-                .put(&format!("settings/{}", percent_encode(&name)), &json!({ "value": null }))
+                .put(&format!("settings/{}", percent::encode(&name)), &json!({ "value": null }))
                 .await?;
             session.print_success(&format!("{name} has its default again."), &Value::Null)
         }
@@ -560,7 +561,7 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
 
 pub(super) async fn audit(session: &CliSession, search: &str, limit: usize) -> Result<()> {
     let mut lines =
-        session.get(&format!("audit?limit={limit}&search={}", percent_encode(search))).await?;
+        session.get(&format!("audit?limit={limit}&search={}", percent::encode(search))).await?;
     if !session.json {
         let entries = match lines.get_mut("items") {
             Some(items) => items.as_array_mut(),

@@ -11,11 +11,11 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_import::spreadsheet::escape_formulas;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
     CliSession,
-    accounts::percent_encode,
     output::Column,
     system::{read_json_file, read_toml_file},
 };
@@ -314,7 +314,7 @@ async fn decode_table(
     let mut query = Vec::new();
     for (field, value) in [("charset", arguments.charset.as_deref()), ("domain", domain)] {
         if let Some(value) = value {
-            query.push(format!("{field}={}", percent_encode(value)));
+            query.push(format!("{field}={}", percent::encode(value)));
         }
     }
     let path = format!("users/import/text?{}", query.join("&"));

@@ -1,6 +1,6 @@
 //! Reads calendar user addresses from ORGANIZER and ATTENDEE properties.
 
-use std::borrow::Cow;
+use percent_encoding::percent_decode_str;
 
 use crate::content_line::{Component, Property};
 
@@ -22,28 +22,13 @@ pub fn email_address(line: Property<'_>) -> Option<String> {
 /// that would break an email header.
 fn parse_address(text: &str) -> Option<String> {
     let text = text.split('?').next().unwrap_or_default();
-    let text = percent_decode(text);
+    let text = percent_decode_str(text).decode_utf8_lossy();
     let text = text.trim().trim_start_matches('<').trim_end_matches('>').trim().to_lowercase();
     let (user, domain) = text.rsplit_once('@')?;
     let is_forbidden =
         |ch: char| ch.is_whitespace() || ch.is_control() || "<>,;:\"()[]\\/".contains(ch);
     let is_address = !user.is_empty() && !domain.is_empty() && !text.contains(is_forbidden);
     (is_address && text.len() <= 320).then_some(text)
-}
-
-fn percent_decode(text: &str) -> Cow<'_, str> {
-    if !text.contains('%') {
-        return Cow::Borrowed(text);
-    }
-    let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
-    while let Some((first, more)) = rest.split_first() {
-        let code = more.get(..2).filter(|_| *first == b'%');
-        let code = code.and_then(|code| std::str::from_utf8(code).ok());
-        let code = code.and_then(|code| u8::from_str_radix(code, 16).ok());
-        bytes.push(code.unwrap_or(*first));
-        rest = if code.is_some() { more.get(2..).unwrap_or_default() } else { more };
-    }
-    Cow::Owned(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Returns whether a property has one of `addresses`, which must be in lower case.

@@ -10,17 +10,21 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
 use quick_xml::escape::escape;
 use zeroize::Zeroizing;
 
 use self::{
     client::DavClient,
-    multistatus::{DavResource, last_segment, percent_encode},
+    multistatus::{DavResource, last_segment},
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
     SourceItem, text::to_crlf,
 };
+
+/// The characters to encode in a user name or address that becomes part of a path.
+const PLACEHOLDER_VALUE: &AsciiSet = &COMPONENT.remove(b'@');
 
 /// The size that is assumed for an object if the server reports none.
 const DEFAULT_OBJECT_SIZE: u64 = 16 << 10;
@@ -86,7 +90,8 @@ impl DavAccount {
         for (placeholder, value) in
             [("{name}", &*self.owner), ("{local}", local), ("{domain}", domain)]
         {
-            path = path.replace(placeholder, &percent_encode(value, b"-._~@"));
+            path = path
+                .replace(placeholder, &utf8_percent_encode(value, PLACEHOLDER_VALUE).to_string());
         }
         Ok((DavClient::new(origin, self)?, path))
     }

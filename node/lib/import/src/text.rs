@@ -30,20 +30,3 @@ pub(crate) fn lines(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
         (length > 0).then_some(line)
     })
 }
-
-/// Decodes `%XX` escapes.
-pub(crate) fn percent_decode(text: &str) -> String {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|n| u8::try_from(n).ok());
-    while let [first, after @ ..] = rest {
-        rest = after;
-        match (first, after.first().and_then(digit), after.get(1).and_then(digit)) {
-            (b'%', Some(high), Some(low)) => {
-                bytes.push(high << 4 | low);
-                rest = &after[2..];
-            }
-            _ => bytes.push(*first),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}

@@ -1,6 +1,8 @@
 //! Parses values with parameters: Content-Type and Content-Disposition (RFC 2045 §5.1, RFC 2183,
 //! RFC 2231).
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
 use crate::{address::token, charset};
 
 /// Maximum number of parameters in one field.
@@ -281,14 +283,7 @@ fn decode(sections: &[(bool, impl AsRef<str>)]) -> Option<String> {
                 (charset, value) = (Some(name), text);
             }
         }
-        let mut rest = value.as_bytes();
-        while let Some((&byte, tail)) = rest.split_first() {
-            let code = tail.get(..2).filter(|_| byte == b'%');
-            let code = code.and_then(|code| std::str::from_utf8(code).ok());
-            let code = code.and_then(|code| u8::from_str_radix(code, 16).ok());
-            bytes.push(code.unwrap_or(byte));
-            rest = if code.is_some() { tail.get(2..)? } else { tail };
-        }
+        bytes.extend(percent_decode_str(value));
     }
     let text = match String::from_utf8(bytes) {
         Ok(text) if text.is_ascii() => text,
@@ -305,15 +300,22 @@ fn decode(sections: &[(bool, impl AsRef<str>)]) -> Option<String> {
 
 /// Encodes text as an RFC 2231 extended value, such as `utf-8''Gr%C3%BC%C3%9Fe`.
 fn encode(text: &str) -> String {
-    let mut out = String::from("utf-8''");
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~!#$&+^`{}|".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~')
+        .remove(b'!')
+        .remove(b'#')
+        .remove(b'$')
+        .remove(b'&')
+        .remove(b'+')
+        .remove(b'^')
+        .remove(b'`')
+        .remove(b'{')
+        .remove(b'}')
+        .remove(b'|');
+    format!("utf-8''{}", utf8_percent_encode(text, ENCODED))
 }
 
 #[cfg(test)]

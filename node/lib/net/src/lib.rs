@@ -4,6 +4,7 @@
 
 pub mod dns;
 mod listener;
+pub mod percent;
 pub mod tls;
 
 use tokio::io::{AsyncRead, AsyncWrite};

@@ -9,10 +9,10 @@ use std::{
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
+use posthouse_net::percent;
 use serde_json::json;
 
 use super::{CliSession, Column, DIRECTIONS, DateRange, format_for_display, verify};
-use crate::cli::accounts::percent_encode;
 
 const RESULT_COLUMNS: &[Column] = &[
     ("ID", "id"),
@@ -99,7 +99,7 @@ impl SearchCriteria {
         ];
         let parts = parts
             .into_iter()
-            .filter_map(|(name, value)| Some(format!("{name}={}", percent_encode(&value?))));
+            .filter_map(|(name, value)| Some(format!("{name}={}", percent::encode(&value?))));
         parts.collect::<Vec<_>>().join("&")
     }
 }
@@ -108,7 +108,7 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
     match command {
         SearchCommand::Search { question, limit, from } => {
             let from =
-                from.map(|from| format!("&from={}", percent_encode(&from))).unwrap_or_default();
+                from.map(|from| format!("&from={}", percent::encode(&from))).unwrap_or_default();
             let path =
                 format!("archive/messages?{}&limit={limit}{from}", question.into_query_string());
             let found = session.get(&path).await?;
@@ -134,8 +134,8 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
                 session,
                 &format!(
                     "archive/messages/{}/file?by={}",
-                    percent_encode(&id),
-                    percent_encode(&by)
+                    percent::encode(&id),
+                    percent::encode(&by)
                 ),
                 &file,
             )

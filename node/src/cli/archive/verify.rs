@@ -5,10 +5,11 @@ use std::{fs, io::BufReader, path::Path};
 use anyhow::{Context, Result, ensure};
 use posthouse_archive::{EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
 use posthouse_datadir::client::AdminClient;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::CliSession;
-use crate::cli::{accounts::percent_encode, output::sanitize_char};
+use crate::cli::output::sanitize_char;
 
 pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
     let opened =
@@ -54,7 +55,7 @@ pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
     let Ok(client) = AdminClient::new(data) else { return print_result(&checked, None, json) };
     let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
     let lines =
-        CliSession { client, json }.get(&format!("audit?search={}", percent_encode(&line))).await;
+        CliSession { client, json }.get(&format!("audit?search={}", percent::encode(&line))).await;
     // A search for this text is itself logged, so only an entry that starts with the text counts.
     let is_match = |one: &Value| one["text"].as_str().is_some_and(|text| text.starts_with(&line));
     print_result(
@@ -84,13 +85,13 @@ pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Res
         let id = volume["id"].as_str().context("a volume has no id")?;
         let seal = saved.iter().find(|one| one["id"] == id).map(|one| &one["seal"]);
         let seal = seal.and_then(|seal| {
-            Some(format!("&seal={}:{}", seal["number"], percent_encode(seal["hash"].as_str()?)))
+            Some(format!("&seal={}:{}", seal["number"], percent::encode(seal["hash"].as_str()?)))
         });
         let (mut next, mut messages, mut erased, mut problems) = (Some(0), 0, 0, Vec::new());
         while let Some(after) = next {
             let seal = seal.as_deref().unwrap_or_default();
             let part = session
-                .get(&format!("archive/volumes/{}/check?after={after}{seal}", percent_encode(id)))
+                .get(&format!("archive/volumes/{}/check?after={after}{seal}", percent::encode(id)))
                 .await?;
             messages += part["messages"].as_u64().unwrap_or(0);
             erased += part["erased"].as_u64().unwrap_or(0);

@@ -3,13 +3,14 @@
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::restore_jobs::{
     self, RestoreJobCommand, array_items, format_timestamps, print_report, print_result,
     sanitized_text, start, wait_until_idle,
 };
-use crate::cli::{CliSession, accounts::percent_encode, directory::confirm, output::Column};
+use crate::cli::{CliSession, directory::confirm, output::Column};
 
 const MAILBOXES: &[Column] = &[
     ("MAILBOX", "address"),
@@ -169,7 +170,7 @@ impl<'a> RestorePoint<'a> {
         if uuid::Uuid::parse_str(name).is_ok() {
             return Ok(name.to_owned());
         }
-        let found = self.get(&format!("?limit=1000&search={}", percent_encode(name))).await?;
+        let found = self.get(&format!("?limit=1000&search={}", percent::encode(name))).await?;
         let is_match = |one: &Value| {
             let address = sanitized_text(&one["address"]);
             let local = address.split('@').next().unwrap_or_default();
@@ -206,7 +207,7 @@ pub(super) async fn command(session: &CliSession, command: GranularRestoreComman
     match command {
         GranularRestoreCommand::Browse { mailbox, folder, search, limit, offset, from } => {
             let point = RestorePoint::resolve(session, &from).await?;
-            let words = percent_encode(search.as_deref().unwrap_or_default());
+            let words = percent::encode(search.as_deref().unwrap_or_default());
             let mut query = format!("?limit={limit}&offset={offset}&search={words}");
             let Some(mailbox) = mailbox else {
                 return session.print_list(&point.get(&query).await?, MAILBOXES);
@@ -214,7 +215,7 @@ pub(super) async fn command(session: &CliSession, command: GranularRestoreComman
             let mailbox = point.mailbox(&mailbox).await?;
             if let Some(folder) = &folder {
                 query +=
-                    &format!("&folder={}", percent_encode(&point.folder(&mailbox, folder).await?));
+                    &format!("&folder={}", percent::encode(&point.folder(&mailbox, folder).await?));
             } else if search.is_none() {
                 return session
                     .print_list(&point.get(&format!("/{mailbox}/folders")).await?, FOLDERS);

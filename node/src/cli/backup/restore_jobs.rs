@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use crate::cli::{
-    CliSession,
-    accounts::percent_encode,
-    format_utc,
+    CliSession, format_utc,
     output::{Column, sanitize_char},
 };
 
@@ -170,7 +169,7 @@ async fn print_changes(session: &CliSession, id: &str) -> Result<()> {
         eprintln!("More folders change than are listed: ask for the preview of a smaller part.");
     }
     for line in array_items(&restore["preview"]["lines"]) {
-        let path = percent_encode(line["path"].as_str().unwrap_or_default());
+        let path = percent::encode(line["path"].as_str().unwrap_or_default());
         let path = format!(
             "restores/{id}/changes?limit=1000&mailbox={}&path={path}",
             sanitized_text(&line["mailbox"])

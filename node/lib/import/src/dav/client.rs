@@ -3,6 +3,7 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
 use posthouse_remote_storage::{
     StorageError, StorageErrorKind,
     http::{HttpClient, Request, Response, header},
@@ -11,9 +12,28 @@ use zeroize::Zeroizing;
 
 use super::{
     DavAccount,
-    multistatus::{self, DavResource, percent_encode},
+    multistatus::{self, DavResource},
 };
 use crate::{FetchResult, SourceError, text::to_crlf};
+
+/// The characters to encode in a path with its query. Existing escapes stay as they are.
+const PATH_AND_QUERY: &AsciiSet = &COMPONENT
+    .remove(b'%')
+    .remove(b'/')
+    .remove(b'!')
+    .remove(b'$')
+    .remove(b'&')
+    .remove(b'\'')
+    .remove(b'(')
+    .remove(b')')
+    .remove(b'*')
+    .remove(b'+')
+    .remove(b',')
+    .remove(b';')
+    .remove(b'=')
+    .remove(b':')
+    .remove(b'@')
+    .remove(b'?');
 
 const MAX_REDIRECTS: usize = 5;
 /// Maximum size of a response, in bytes.
@@ -68,7 +88,7 @@ impl DavClient {
             None => format!("{}/{href}", base.rsplit_once('/').map_or("", |(folder, _)| folder)),
         };
         // Some servers leave spaces and non-ASCII characters unencoded.
-        Ok(percent_encode(&path, b"%/-._~!$&'()*+,;=:@?"))
+        Ok(utf8_percent_encode(&path, PATH_AND_QUERY).to_string())
     }
 
     async fn send(

@@ -1,5 +1,7 @@
 //! Parses WebDAV multistatus responses (RFC 4918 §13) and the URLs in them.
 
+use posthouse_net::percent;
+
 use crate::{FolderRole, xml::Element};
 
 /// One resource in a multistatus response.
@@ -91,17 +93,8 @@ pub(super) fn split_url(url: &str) -> Option<(String, &str)> {
     Some((format!("{scheme}://{}", host.to_lowercase()), if path.is_empty() { "/" } else { path }))
 }
 
-/// Percent-encodes all bytes except letters, digits and those in `unreserved`.
-pub(super) fn percent_encode(text: &str, unreserved: &[u8]) -> String {
-    let byte = |byte: u8| match byte.is_ascii_alphanumeric() || unreserved.contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    text.bytes().map(byte).collect()
-}
-
 /// Returns the last path segment, percent-decoded. A server may spell the same name with `%40` in
 /// one response and `@` in another.
 pub(super) fn last_segment(path: &str) -> String {
-    crate::text::percent_decode(path.trim_end_matches('/').rsplit('/').next().unwrap_or_default())
+    percent::decode(path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()).into_owned()
 }

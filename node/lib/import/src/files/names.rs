@@ -1,8 +1,7 @@
 //! Converts between folder names and file names.
 
 use posthouse_mime::utf7;
-
-use crate::text::percent_decode;
+use posthouse_net::percent;
 
 /// Windows device names, and the directory names that identify a Maildir.
 const RESERVED_NAMES: [&str; 6] = ["con", "prn", "aux", "nul", "cur", "new"];
@@ -40,7 +39,7 @@ pub fn escape(name: &str, escape_dots: bool) -> String {
 pub(super) fn unescape(file: &str) -> String {
     let name = posthouse_remote_storage::display_path(file);
     let name = utf7::decode(&name).unwrap_or(name);
-    let plain = percent_decode(&name);
+    let plain = percent::decode(&name).into_owned();
     // A name is percent-decoded only if [`escape`] could have produced it, because another program
     // may mean it literally.
     if [false, true].iter().any(|escape_dots| escape(&plain, *escape_dots) == name) {

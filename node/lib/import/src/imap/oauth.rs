@@ -2,6 +2,7 @@
 //! requests its own token, because a token lasts an hour and a run may last longer.
 
 use bytes::Bytes;
+use posthouse_net::percent::{NON_ALPHANUMERIC, utf8_percent_encode};
 use posthouse_remote_storage::http::{HttpClient, Request, header};
 use serde::Deserialize;
 use zeroize::Zeroizing;
@@ -16,19 +17,12 @@ struct TokenResponse {
     error: String,
 }
 
-fn form_encode(text: &str) -> String {
-    let one = |byte: u8| match byte.is_ascii_alphanumeric() {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    text.bytes().map(one).collect()
-}
-
 pub(super) async fn request_token(
     url: &str,
     [client, scope, secret]: [&str; 3],
 ) -> Result<Zeroizing<String>, SourceError> {
-    let [client, scope, secret] = [client, scope, secret].map(form_encode);
+    let [client, scope, secret] =
+        [client, scope, secret].map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
     let form = format!(
         "grant_type=client_credentials&client_id={client}&scope={scope}&client_secret={secret}"
     );

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use posthouse_net::percent;
 use uuid::Uuid;
 
 /// The maximum length of a path segment, in bytes of UTF-8.
@@ -139,12 +140,12 @@ impl fmt::Display for DavPath {
             Self::Home(home) => home.fmt(f),
             Self::Inbox(owner) => write!(f, "{}{INBOX}/", home(owner)),
             Self::InboxItem(owner, name) => {
-                write!(f, "{}{INBOX}/{}", home(owner), EncodedSegment(name))
+                write!(f, "{}{INBOX}/{}", home(owner), percent::encode(name))
             }
             Self::Outbox(owner) => write!(f, "{}{OUTBOX}/", home(owner)),
-            Self::Collection(home, slug) => write!(f, "{home}{}/", EncodedSegment(slug)),
+            Self::Collection(home, slug) => write!(f, "{home}{}/", percent::encode(slug)),
             Self::Object(home, slug, name) => {
-                write!(f, "{home}{}/{}", EncodedSegment(slug), EncodedSegment(name))
+                write!(f, "{home}{}/{}", percent::encode(slug), percent::encode(name))
             }
         }
     }
@@ -173,22 +174,10 @@ fn split_url(href: &str) -> Option<(&str, &str)> {
 /// Percent-decodes a path segment once. As in browsers, a `%` that starts no escape is taken
 /// literally.
 fn decode_segment(part: &str) -> Result<String, PathError> {
-    let digit = |byte: Option<&u8>| byte.and_then(|byte| (*byte as char).to_digit(16));
-    let (bytes, mut at) = (part.as_bytes(), 0);
-    let mut decoded = Vec::with_capacity(bytes.len());
-    while let Some(byte) = bytes.get(at) {
-        match (byte, digit(bytes.get(at + 1)), digit(bytes.get(at + 2))) {
-            (b'%', Some(high), Some(low)) => {
-                decoded.push((high * 16 + low) as u8);
-                at += 3;
-            }
-            _ => {
-                decoded.push(*byte);
-                at += 1;
-            }
-        }
-    }
-    let name = String::from_utf8(decoded).map_err(|_| PathError::InvalidName)?;
+    let name = percent::percent_decode_str(part)
+        .decode_utf8()
+        .map_err(|_| PathError::InvalidName)?
+        .into_owned();
     match name.as_str() {
         "" => Err(PathError::NotFound),
         "." | ".." => Err(PathError::InvalidName),
@@ -196,24 +185,6 @@ fn decode_segment(part: &str) -> Result<String, PathError> {
             Err(PathError::InvalidName)
         }
         _ => Ok(name),
-    }
-}
-
-/// Formats a path segment, percent-encoding all but the unreserved characters, which no client
-/// alters.
-struct EncodedSegment<'a>(&'a str);
-
-impl fmt::Display for EncodedSegment<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for byte in self.0.bytes() {
-            match byte {
-                b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                    fmt::Write::write_char(f, byte as char)?;
-                }
-                _ => write!(f, "%{byte:02X}")?,
-            }
-        }
-        Ok(())
     }
 }
 

@@ -10,6 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::StreamExt;
+use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
@@ -177,13 +178,7 @@ fn filename_parameters(name: &str) -> String {
     };
     let name =
         name[name.ceil_char_boundary(name.len().saturating_sub(240))..].replace(is_forbidden, "_");
-    let encoded = |byte: u8| match byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
+    const ENCODED: &AsciiSet = &COMPONENT.add(b'~');
     let plain = name.replace(|c: char| !c.is_ascii() || c == '%', "_");
-    format!(
-        "filename=\"{plain}\"; filename*=UTF-8''{}",
-        name.bytes().map(encoded).collect::<String>()
-    )
+    format!("filename=\"{plain}\"; filename*=UTF-8''{}", utf8_percent_encode(&name, ENCODED))
 }

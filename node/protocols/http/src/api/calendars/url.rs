@@ -1,28 +1,18 @@
 //! The CalDAV and CardDAV URLs of calendars and address books.
 
 use posthouse_directory::AccountId;
+use posthouse_net::percent;
 use posthouse_store::{FolderId, FolderUse};
 
 /// Returns the URL of a folder in the home collection of `viewer`.
 pub(super) fn dav_url(host: &str, purpose: FolderUse, viewer: AccountId, slug: &str) -> String {
     let service = if purpose == FolderUse::Contacts { "card" } else { "cal" };
-    format!("https://{host}/dav/{service}/{}/{}/", viewer.0, percent_encode(slug))
+    format!("https://{host}/dav/{service}/{}/{}/", viewer.0, percent::encode(slug))
 }
 
 /// Returns the last path segment of a folder that another account has shared.
 pub(super) fn shared_slug(folder: FolderId) -> String {
     format!("shared-{}", folder.0)
-}
-
-/// Percent-encodes every byte except the unreserved characters, which no client rewrites.
-fn percent_encode(part: &str) -> String {
-    let encode = |byte: u8| match byte {
-        b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-            char::from(byte).to_string()
-        }
-        _ => format!("%{byte:02X}"),
-    };
-    part.bytes().map(encode).collect()
 }
 
 #[cfg(test)]

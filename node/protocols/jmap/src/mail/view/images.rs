@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use ammonia::Url;
+use posthouse_net::percent;
 
 use crate::mail::message::{LeafPart, ParsedMessage, content_id};
 
@@ -70,7 +71,7 @@ impl<'a> ImageResolver<'a> {
             "cid" => {
                 let leaf = self.parts.get(&rest.to_lowercase());
                 let leaf =
-                    *leaf.or_else(|| self.parts.get(&percent_decode(rest).to_lowercase()))?;
+                    *leaf.or_else(|| self.parts.get(&percent::decode(rest).to_lowercase()))?;
                 let url = self.part_url(leaf)?;
                 self.references.parts.insert(leaf.number);
                 Some(ImageSource::Part(content_id(leaf.part)?.to_owned(), url))
@@ -125,11 +126,4 @@ pub(super) fn message_key(message: &ParsedMessage) -> [u8; 32] {
 /// message, so a message cannot contain the tokens of its own images.
 pub(super) fn image_token(key: &[u8; 32], url: &Url) -> String {
     blake3::keyed_hash(key, url.as_str().as_bytes()).to_hex()[..32].to_owned()
-}
-
-/// Decodes the percent-encoding of a `cid:` URL (RFC 2392).
-fn percent_decode(text: &str) -> String {
-    let encoded = text.replace('=', "=3D").replace('%', "=");
-    String::from_utf8_lossy(&posthouse_mime::decode_quoted_printable(encoded.as_bytes()))
-        .into_owned()
 }

@@ -1,5 +1,7 @@
 //! SPF macro expansion (RFC 7208 §7).
 
+use posthouse_net::percent;
+
 /// A string that may contain macros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MacroString(Vec<Segment>);
@@ -112,17 +114,6 @@ impl Macro {
             parts.reverse();
         }
         let kept = parts.split_off(parts.len().saturating_sub(self.max_parts)).join(".");
-        if !self.escaped {
-            return kept;
-        }
-        let mut out = String::new();
-        for byte in kept.bytes() {
-            match byte {
-                b'-' | b'.' | b'_' | b'~' => out.push(char::from(byte)),
-                _ if byte.is_ascii_alphanumeric() => out.push(char::from(byte)),
-                _ => out.push_str(&format!("%{byte:02X}")),
-            }
-        }
-        out
+        if self.escaped { percent::encode(&kept) } else { kept }
     }
 }
