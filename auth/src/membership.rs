@@ -60,7 +60,7 @@ fn service_list() -> Vec<String> {
 pub struct Membership {
     auth: Authenticator,
     directory: Directory,
-    backoffs: Arc<Mutex<HashMap<SourceId, maintenance::Backoff>>>,
+    backoffs: Arc<Mutex<HashMap<SourceId, maintenance::RetryState>>>,
 }
 
 impl Membership {

@@ -36,6 +36,7 @@ extern crate self as posthouse_cluster;
 #[path = "../tests/it/common.rs"]
 mod common;
 
+mod backoff;
 pub mod ca;
 mod copy_rate;
 pub mod env;
@@ -61,6 +62,7 @@ pub mod sqlite;
 mod tls;
 pub mod watch;
 
+pub use backoff::Backoff;
 pub use copy_rate::CopyRateLimiter;
 pub use env::{Environment, Timestamp};
 pub use error::OpenError;

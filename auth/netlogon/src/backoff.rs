@@ -1,21 +1,20 @@
 //! Exponential backoff for failed controllers, so that not every login has to wait for them.
 
-use std::{collections::HashMap, time::Duration};
+use std::collections::HashMap;
 
 use parking_lot::Mutex;
+use posthouse_cluster::Backoff;
 use tokio::time::Instant;
 
 use crate::DomainController;
 
-/// The delay after the first failure. Each further failure doubles it.
-const INITIAL_DELAY: Duration = Duration::from_secs(1);
-const MAX_DELAY: Duration = Duration::from_secs(8);
+const BACKOFF: Backoff = Backoff::from_secs(1, 8);
 /// The maximum number of controllers that are tracked.
 const MAX_CONTROLLERS: usize = 256;
 
 struct BackoffEntry {
     until: Instant,
-    delay: Duration,
+    retries: u32,
     reason: String,
 }
 
@@ -50,9 +49,11 @@ impl ControllerBackoff {
         if entries.len() >= MAX_CONTROLLERS {
             entries.clear();
         }
-        let before = entries.get(&controller).map(|entry| entry.delay);
-        let delay = before.map_or(INITIAL_DELAY, |before| (before * 2).min(MAX_DELAY));
-        entries.insert(controller, BackoffEntry { until: now + delay, delay, reason });
+        let retries = entries.get(&controller).map_or(0, |entry| entry.retries.saturating_add(1));
+        entries.insert(
+            controller,
+            BackoffEntry { until: now + BACKOFF.delay(retries), retries, reason },
+        );
     }
 
     pub(crate) fn reset(&self, controller: &DomainController) {
@@ -66,6 +67,8 @@ impl ControllerBackoff {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]
@@ -91,6 +94,10 @@ mod tests {
         assert!(!backoff.has_failed(&controller));
         assert_eq!(backoff.active_reason(&controller, now), None);
         fail(now);
-        assert_eq!(backoff.active_reason(&controller, now + INITIAL_DELAY), None, "it begins anew");
+        assert_eq!(
+            backoff.active_reason(&controller, now + BACKOFF.delay(0)),
+            None,
+            "it begins anew"
+        );
     }
 }

@@ -1,7 +1,6 @@
 //! Periodic maintenance of machine accounts, which runs on the leader of the directory group.
 
-use std::time::Duration;
-
+use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, SourceId, key};
 use posthouse_sources::join::{self, AccountSpec, DirectoryCredentials, JoinTarget};
 
@@ -9,16 +8,14 @@ use super::{
     MachineAccount, Membership, MembershipError, run_to_completion, service_list, services,
 };
 
-/// The base delay after a failure. It is doubled for each consecutive failure.
-const BASE_BACKOFF: Duration = Duration::from_secs(15);
-/// The maximum delay after failures.
-const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
+/// The backoff after failed maintenance of a machine account.
+const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
 const DAY_MILLIS: u64 = 86_400_000;
 
 /// The backoff state of an account whose maintenance has failed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Backoff {
+pub(super) struct RetryState {
     failures: u32,
     /// The end of the backoff, in milliseconds since the Unix epoch.
     until: u64,
@@ -43,9 +40,8 @@ impl Membership {
             let failures = {
                 let mut backoffs = self.backoffs.lock();
                 let backoff = backoffs.entry(source).or_default();
+                let wait = BACKOFF.delay(backoff.failures);
                 backoff.failures = backoff.failures.saturating_add(1);
-                let wait =
-                    BASE_BACKOFF.saturating_mul(1 << backoff.failures.min(16)).min(MAX_BACKOFF);
                 backoff.until = self.now().after(wait).0;
                 backoff.failures
             };

@@ -31,6 +31,7 @@ use super::{
     verifier::{self, PeerCertVerifier},
 };
 use crate::{
+    Backoff,
     network::{PeerEvent, TrafficClass},
     tls::{self, PeerVerifyError},
 };
@@ -108,24 +109,29 @@ impl Dialer {
     }
 
     async fn reconnect_loop(&self) {
-        let mut backoff = INITIAL_BACKOFF;
+        let backoff =
+            Backoff::Exponential { initial: INITIAL_BACKOFF, max: self.inner.timing.max_backoff };
+        let mut retries = 0;
         let mut was_up = false;
         loop {
             match self.dial().await {
                 Ok(outbound) => {
-                    (backoff, was_up) = (INITIAL_BACKOFF, true);
+                    (retries, was_up) = (0, true);
                     let close_reason = self.run_connections(outbound).await;
                     self.on_closed(&close_reason);
                 }
                 Err(failure) => {
                     self.on_dial_error(&failure, std::mem::take(&mut was_up));
-                    let wait =
-                        if failure.removed { REMOVED_RETRY_DELAY } else { self.jittered(backoff) };
-                    backoff = (backoff * 2).min(self.inner.timing.max_backoff);
+                    let wait = if failure.removed {
+                        REMOVED_RETRY_DELAY
+                    } else {
+                        self.jittered(backoff.delay(retries))
+                    };
+                    retries = retries.saturating_add(1);
                     tokio::select! {
                         () = self.inner.env.clock.sleep(wait) => {}
                         () = self.peer.redial[self.class as usize].notified() => {
-                            backoff = INITIAL_BACKOFF;
+                            retries = 0;
                         }
                     }
                 }

@@ -14,7 +14,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_cluster::{NodeId, Timestamp};
+use posthouse_cluster::{Backoff, NodeId, Timestamp};
 use posthouse_directory::{
     Actor, Change, Directory, DocumentSpace, SourceId, SourceSpec, SyncBatch, key,
 };
@@ -123,7 +123,8 @@ impl SyncState {
             // Accounts may have been removed, so the listing must not wait for the full interval.
             0 if self.needs_listing => interval.min(self.time_until_listing().max(POLL_INTERVAL)),
             0 => interval,
-            failures => (interval * (1 << failures.min(10))).min(MAX_BACKOFF).max(interval),
+            failures => Backoff::Exponential { initial: interval, max: MAX_BACKOFF.max(interval) }
+                .delay(failures),
         }
     }
 

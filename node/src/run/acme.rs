@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use posthouse_auth::{CertificateInfo, ServerTls};
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{Actor, key};
 use posthouse_http::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_provisioning::NodeState;
@@ -26,7 +26,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const CHALLENGE_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
 /// The delays after consecutive failures. The last delay repeats. CAs limit failures per hour and
 /// per week.
-const RETRY_DELAYS: [Duration; 4] = [minutes(15), minutes(60), minutes(6 * 60), minutes(24 * 60)];
+const BACKOFF: Backoff =
+    Backoff::Schedule(&[minutes(15), minutes(60), minutes(6 * 60), minutes(24 * 60)]);
 
 const fn minutes(count: u64) -> Duration {
     Duration::from_secs(count * 60)
@@ -77,7 +78,7 @@ impl AcmeManager {
             (state.last_request, state.failures) = (config.fingerprint(), 0);
         }
         // If this node crashes during the order, the next leader must not retry immediately.
-        state.next = now.after(RETRY_DELAYS[0]).0;
+        state.next = now.after(BACKOFF.delay(0)).0;
         if self.save_state(&state).await.is_err() {
             return;
         }
@@ -158,8 +159,7 @@ impl AcmeManager {
     }
 
     fn record_failure(&self, failure: &AcmeError, state: &mut AcmeState) {
-        let delay = RETRY_DELAYS.get(state.failures as usize).or(RETRY_DELAYS.last()).copied();
-        let delay = delay.unwrap_or_default().max(failure.retry_after);
+        let delay = BACKOFF.delay(state.failures).max(failure.retry_after);
         state.failures = state.failures.saturating_add(1);
         state.next = self.parts.env.clock.now().after(delay).0;
         tracing::warn!(target: "warning", minutes = delay.as_secs() / 60, "no certificate could be ordered: {}", failure.problem);
@@ -239,7 +239,7 @@ fn certificate_problem(pair: &KeyPair, config: &AcmeConfig, now: Timestamp) -> O
 
 /// Returns whether an order may be attempted now. A configuration change cancels the retry delay.
 fn is_attempt_due(state: &AcmeState, config: &AcmeConfig, now: Timestamp) -> bool {
-    let longest = RETRY_DELAYS.last().copied().unwrap_or_default();
+    let longest = BACKOFF.max_delay();
     // A retry time this far in the future can only result from a wrong clock.
     let is_plausible = state.next <= now.after(longest * 7).0;
     let terms_accepted = !(state.asks_consent && state.directory == config.directory);

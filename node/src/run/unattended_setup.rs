@@ -12,7 +12,7 @@ use std::{
 };
 
 use anyhow::Result;
-use posthouse_cluster::{Environment, env::BoxFuture};
+use posthouse_cluster::{Backoff, Environment, env::BoxFuture};
 use posthouse_datadir::{
     DataDirectory, addresses, erase,
     notice::{ANSWERS_ERROR_FILE, ANSWERS_FILE},
@@ -27,9 +27,8 @@ use crate::{
     start::LazyNode,
 };
 
-/// The initial and the maximum delay between join attempts. The delay doubles after each attempt.
-const JOIN_RETRY_DELAY_RANGE: (Duration, Duration) =
-    (Duration::from_secs(2), Duration::from_secs(60));
+/// The delays between join attempts.
+const JOIN_BACKOFF: Backoff = Backoff::from_secs(2, 60);
 /// How long a freshly booted machine waits for an IP address before it joins an external directory.
 /// A failed attempt is not repeated, because it may have used an administrator's password.
 const NETWORK_TIMEOUT: Duration = Duration::from_secs(60);
@@ -60,7 +59,7 @@ pub(super) async fn apply_answers_file(
     }
     let clock = Environment::real().clock;
     let retrying_joiner = RetryAwareJoiner { inner: joiner.clone(), may_retry: Arc::default() };
-    let mut delay = JOIN_RETRY_DELAY_RANGE.0;
+    let mut retries = 0;
     // systemd must not mistake the waits below for a hung start.
     signals::notify_ready("setting up as the answers say");
     loop {
@@ -86,7 +85,7 @@ pub(super) async fn apply_answers_file(
         signals::notify_ready("waiting for the cluster to answer");
         tokio::select! {
             () = stop.cancelled() => return Ok(UnattendedOutcome::Stopped),
-            () = clock.sleep(delay) => delay = (delay * 2).min(JOIN_RETRY_DELAY_RANGE.1),
+            () = clock.sleep(JOIN_BACKOFF.delay(retries)) => retries += 1,
         }
     }
 }

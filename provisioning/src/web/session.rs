@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use posthouse_cluster::Backoff;
 use rand::Rng;
 use subtle::ConstantTimeEq;
 
@@ -10,9 +11,8 @@ use subtle::ConstantTimeEq;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// The number of wrong codes that triggers a lockout.
 const ATTEMPTS_BEFORE_LOCKOUT: u32 = 5;
-/// The duration of the first lockout. Each further wrong code doubles it.
-const INITIAL_LOCKOUT: Duration = Duration::from_secs(30);
-const MAX_LOCKOUT: Duration = Duration::from_secs(3600);
+/// The duration of a lockout, which each further wrong code doubles.
+const LOCKOUT: Backoff = Backoff::from_secs(30, 3600);
 
 /// The result of submitting a code.
 #[derive(Debug, PartialEq, Eq)]
@@ -57,9 +57,8 @@ impl SetupSession {
         if !constant_time_eq(&given, &self.code) {
             inner.failures += 1;
             if inner.failures >= ATTEMPTS_BEFORE_LOCKOUT {
-                let doublings = (inner.failures - ATTEMPTS_BEFORE_LOCKOUT).min(10);
                 inner.blocked_until =
-                    Some(now + (INITIAL_LOCKOUT * 2u32.pow(doublings)).min(MAX_LOCKOUT));
+                    Some(now + LOCKOUT.delay(inner.failures - ATTEMPTS_BEFORE_LOCKOUT));
             }
             return LoginResult::WrongCode;
         }
@@ -159,11 +158,11 @@ mod tests {
             assert_eq!(session.login("wrong", None), LoginResult::WrongCode);
         }
         assert!(matches!(session.login("abcdefghjkmn", None), LoginResult::LockedOut(_)));
-        *time.lock() += INITIAL_LOCKOUT;
+        *time.lock() += LOCKOUT.delay(0);
         assert_eq!(session.login("wrong", None), LoginResult::WrongCode);
-        *time.lock() += INITIAL_LOCKOUT;
+        *time.lock() += LOCKOUT.delay(0);
         assert!(matches!(session.login("abcdefghjkmn", None), LoginResult::LockedOut(_)));
-        *time.lock() += INITIAL_LOCKOUT;
+        *time.lock() += LOCKOUT.delay(0);
         assert!(matches!(session.login("abcdefghjkmn", None), LoginResult::Accepted(_)));
     }
 }

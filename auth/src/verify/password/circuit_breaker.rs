@@ -1,13 +1,13 @@
 //! Circuit breakers for domain controllers. An unresponsive controller is skipped and probed
 //! periodically, so that logins do not wait for it.
 
-use std::{collections::HashSet, future::Future, sync::Arc, time::Duration};
+use std::{collections::HashSet, future::Future, sync::Arc};
 
 use parking_lot::Mutex;
+use posthouse_cluster::Backoff;
 
-/// The delay before the first probe. It doubles up to [`MAX_PROBE_DELAY`].
-const INITIAL_PROBE_DELAY: Duration = Duration::from_secs(1);
-const MAX_PROBE_DELAY: Duration = Duration::from_secs(8);
+/// The delays before the probes.
+const PROBE_BACKOFF: Backoff = Backoff::from_secs(1, 8);
 /// The number of failed probes after which the breaker closes anyway, which takes about an hour.
 const MAX_PROBES: u32 = 450;
 /// The maximum number of open breakers.
@@ -37,13 +37,11 @@ impl CircuitBreakers {
         tracing::warn!(target: "warning", controller, "controller does not answer; it is left alone");
         let (breakers, controller) = (Arc::downgrade(&self.0), controller.to_owned());
         tokio::spawn(async move {
-            let mut delay = INITIAL_PROBE_DELAY;
-            for _ in 0..MAX_PROBES {
-                tokio::time::sleep(delay).await;
+            for probes in 0..MAX_PROBES {
+                tokio::time::sleep(PROBE_BACKOFF.delay(probes)).await;
                 if breakers.strong_count() == 0 || probe().await {
                     break;
                 }
-                delay = (delay * 2).min(MAX_PROBE_DELAY);
             }
             if let Some(open) = breakers.upgrade() {
                 open.lock().remove(&controller);

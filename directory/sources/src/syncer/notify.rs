@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use posthouse_cluster::Backoff;
 use posthouse_directory::{SourceId, SourceKind, SourceSpec};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -86,7 +87,8 @@ async fn listen(
         ChangeListener::listen(spec, &password, &preferred).await?
     };
     let end = Instant::now() + CONNECTION_LIFETIME;
-    let mut delay = MIN_SYNC_DELAY;
+    let backoff = Backoff::Exponential { initial: MIN_SYNC_DELAY, max: MAX_SYNC_DELAY };
+    let mut idle_syncs = 0u32;
     while Instant::now() < end {
         match timeout(CHECK_INTERVAL, changes.next()).await {
             Ok(changed) => changed?,
@@ -109,7 +111,8 @@ async fn listen(
         metrics::counter!("posthouse_source_notifications_total").increment(1);
         let status = slot.status.lock().clone();
         let useful = result.is_ok() && status.changed + status.disabled > 0;
-        delay = if useful { MIN_SYNC_DELAY } else { (delay * 2).min(MAX_SYNC_DELAY) };
+        idle_syncs = if useful { 0 } else { idle_syncs.saturating_add(1) };
+        let delay = backoff.delay(idle_syncs);
         sleep(delay.max(status.duration * SYNC_DELAY_FACTOR).min(MAX_SYNC_DELAY)).await;
     }
     Ok(())

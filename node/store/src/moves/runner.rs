@@ -10,7 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_cluster::{Environment, GroupId};
+use posthouse_cluster::{Backoff, Environment, GroupId};
 
 use super::{
     ExportRequest, ExportResponse, MoveDriver, MoveError, MoveId, MoveProgress, MoveRateLimit,
@@ -22,9 +22,8 @@ use crate::{Call, Request, RequestId, Response};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which a driver continues after this node has lost the lease of its store.
 const LEASE_GRACE_PERIOD: Duration = Duration::from_secs(3);
-/// The delay before a stopped driver is first retried. It doubles with each further failure.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// The delays before a stopped driver is retried.
+const BACKOFF: Backoff = Backoff::from_secs(1, 60);
 
 /// The number of additional moves that may run if they only need clean-up. The loss of a store can
 /// produce thousands.
@@ -60,7 +59,7 @@ struct Inner {
     led_stores: LedStores,
     options: Mutex<MoveRunnerOptions>,
     running: Mutex<BTreeMap<MoveId, Arc<Mutex<MoveProgress>>>>,
-    waiting: Mutex<HashMap<MoveId, Backoff>>,
+    waiting: Mutex<HashMap<MoveId, RetryState>>,
     stopped: AtomicBool,
     schedule: RateSchedule,
 }
@@ -74,9 +73,9 @@ struct DueMove {
 }
 
 /// The backoff state of a move that cannot continue at the moment.
-struct Backoff {
+struct RetryState {
     until: Duration,
-    delay: Duration,
+    retries: u32,
     /// One of the move's stores was already lost when the attempt started.
     store_lost: bool,
     progress: MoveProgress,
@@ -233,7 +232,7 @@ impl MoveRunner {
         // The loss of a store cancels the backoff, because the awaited store will never respond.
         let store_lost = self.has_lost_store(&request);
         let is_backing_off =
-            |backoff: &Backoff| backoff.until > now && backoff.store_lost == store_lost;
+            |backoff: &RetryState| backoff.until > now && backoff.store_lost == store_lost;
         let is_backing_off = inner.waiting.lock().get(&request.id).is_some_and(is_backing_off);
         let limit = options.concurrency.max(1) + if cleanup_only { MAX_CLEANUP_MOVES } else { 0 };
         let full = running.len() >= limit;
@@ -291,12 +290,11 @@ impl MoveRunner {
                 let before = waiting
                     .get(&request.id)
                     .filter(|backoff| backoff.progress.items >= progress.items);
-                let delay = before.map(|backoff| backoff.delay * 2);
-                let delay = delay.unwrap_or(INITIAL_BACKOFF).min(MAX_BACKOFF);
+                let retries = before.map_or(0, |backoff| backoff.retries.saturating_add(1));
                 tracing::warn!(target: "warning", mailbox = ?request.mailbox, from = request.from.0,
                     to = request.to.0, reason = ?reason, "the move of a mailbox waits");
-                let until = now + delay;
-                waiting.insert(request.id, Backoff { until, delay, store_lost, progress });
+                let until = now + BACKOFF.delay(retries);
+                waiting.insert(request.id, RetryState { until, retries, store_lost, progress });
             }
         }
         drop(waiting);

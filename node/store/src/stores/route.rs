@@ -3,7 +3,7 @@
 use std::{pin::pin, time::Duration};
 
 use futures_util::future::{BoxFuture, Either, select};
-use posthouse_cluster::{GroupId, NodeId, network::LinkError};
+use posthouse_cluster::{Backoff, GroupId, NodeId, network::LinkError};
 
 use super::Stores;
 use crate::{
@@ -14,7 +14,16 @@ use crate::{
 /// The delays between rounds over all replicas. The last one repeats. A leadership transfer
 /// completes within the first few, and a local replica ends the delay early when it learns of a new
 /// leader.
-const RETRY_DELAYS_MILLIS: [u64; 8] = [2, 4, 8, 16, 30, 100, 200, 300];
+const BACKOFF: Backoff = Backoff::Schedule(&[
+    Duration::from_millis(2),
+    Duration::from_millis(4),
+    Duration::from_millis(8),
+    Duration::from_millis(16),
+    Duration::from_millis(30),
+    Duration::from_millis(100),
+    Duration::from_millis(200),
+    Duration::from_millis(300),
+]);
 /// The timeout for a store that was unreachable on the last attempt.
 const DOWN_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for another node to execute a call, which is longer than any request takes.
@@ -107,12 +116,7 @@ impl Stores {
             if waited >= timeout {
                 break;
             }
-            let delay = RETRY_DELAYS_MILLIS
-                .get(round)
-                .or(RETRY_DELAYS_MILLIS.last())
-                .copied()
-                .map(Duration::from_millis);
-            let delay = delay.unwrap_or(LEADER_CHECK_INTERVAL).min(timeout.saturating_sub(waited));
+            let delay = BACKOFF.delay(round).min(timeout.saturating_sub(waited));
             select(clock.sleep(delay), pin!(leader_changed(local.as_ref(), &[known]))).await;
         }
         if inner.down.write().insert(store) {

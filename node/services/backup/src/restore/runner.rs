@@ -3,7 +3,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use posthouse_cluster::NodeId;
+use posthouse_cluster::{Backoff, NodeId};
 use posthouse_directory::{Actor, DirectoryUpdate};
 use tokio::sync::{
     Mutex,
@@ -22,8 +22,9 @@ use crate::BackupError;
 const MAX_CONCURRENT_JOBS: usize = 4;
 /// The interval between leadership checks, and the initial retry delay.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The limit of the exponential backoff for a job that keeps failing.
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(16);
+/// The delays for a job that keeps failing.
+const BACKOFF: Backoff =
+    Backoff::Exponential { initial: POLL_INTERVAL, max: Duration::from_secs(16) };
 
 pub(super) struct RestoreRunner {
     pub(super) restores: RestoreService,
@@ -90,7 +91,7 @@ impl RestoreRunner {
     /// responsible for it any more.
     async fn run_job(&self, job: &RestoreJob) {
         let clock = &self.restores.directory.environment().clock;
-        let (mut work, mut retry_delay) = (JobExecution::new(self, job), POLL_INTERVAL);
+        let (mut work, mut retries) = (JobExecution::new(self, job), 0);
         while self.check_active(job.id).is_ok() {
             let error = match self.attempt(job, &mut work).await {
                 Ok(()) | Err(RestoreError::Aborted) => return,
@@ -102,8 +103,8 @@ impl RestoreRunner {
             };
             tracing::warn!(target: "warning", error, "a restore does not get on; it is tried again");
             work.report_stall(error).await;
-            clock.sleep(retry_delay).await;
-            retry_delay = MAX_RETRY_DELAY.min(retry_delay * 2);
+            clock.sleep(BACKOFF.delay(retries)).await;
+            retries += 1;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use posthouse_cluster::env::Random;
+use posthouse_cluster::{Backoff, env::Random};
 
 /// The reason why delivery to a recipient failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,9 +81,8 @@ pub(crate) fn short_retry_delay(attempts: u32) -> Duration {
 }
 
 /// Returns the delay that `schedule` specifies after `attempts` attempts (at least 1).
-fn scheduled_delay(schedule: &[Duration], attempts: u32) -> Duration {
-    let index = usize::try_from(attempts.saturating_sub(1)).unwrap_or(usize::MAX);
-    schedule.get(index).or(schedule.last()).copied().unwrap_or_default()
+fn scheduled_delay(schedule: &'static [Duration], attempts: u32) -> Duration {
+    Backoff::Schedule(schedule).delay(attempts.saturating_sub(1))
 }
 
 impl DeliveryOutcome {
