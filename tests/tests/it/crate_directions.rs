@@ -1,81 +1,81 @@
-//! Checks that crates depend only on crates in lower layers.
-
-use std::collections::BTreeMap;
+//! Checks that no crate depends on a crate in a higher layer. A crate's folder determines its layer.
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
 
-/// The layers, from top to bottom. A crate may only depend on crates in a lower layer.
+const PROTOCOLS: &str = "node/protocols/";
+
+/// The folders of each layer, from top to bottom, as in the README. A trailing slash stands for all
+/// crates in that folder.
 const LAYERS: &[&[&str]] = &[
-    &["posthouse-tests", "posthouse-features"],
-    &["posthouse"],
-    &["posthouse-appliance"],
-    &["posthouse-provisioning", "posthouse-datadir"],
-    &[
-        "posthouse-smtp",
-        "posthouse-imap",
-        "posthouse-pop3",
-        "posthouse-managesieve",
-        "posthouse-http",
-        "posthouse-ldap",
-        "posthouse-dav",
-        "posthouse-jmap",
-    ],
-    &["posthouse-calendar", "posthouse-migration", "posthouse-backup"],
-    &["posthouse-retention"],
-    &["posthouse-archive"],
-    &["posthouse-auth", "posthouse-filter", "posthouse-groupware"],
-    &["posthouse-store", "posthouse-sources", "posthouse-netlogon", "posthouse-import"],
-    &["posthouse-directory"],
-    &["posthouse-cluster", "posthouse-mime", "posthouse-remote-storage"],
+    &["tests", "tests/"],
+    &["node"],
+    &["node/admin/", "provisioning"],
+    &[PROTOCOLS],
+    &["node/services/"],
+    &["auth", "auth/", "directory", "directory/", "node/store"],
+    &["node/lib/"],
+    &["cluster"],
 ];
 
-/// Dependencies that the layers would allow but that are deliberately forbidden: the store must not
-/// depend on the directory.
-const FORBIDDEN: &[(&str, &str)] = &[("posthouse-store", "posthouse-directory")];
-
-fn layer(name: &str) -> Option<usize> {
-    LAYERS.iter().position(|rung| rung.contains(&name))
+fn layer(folder: &str) -> Option<usize> {
+    let covers =
+        |entry: &&str| *entry == folder || (entry.ends_with('/') && folder.starts_with(entry));
+    LAYERS.iter().position(|entries| entries.iter().any(covers))
 }
 
-/// Returns the (dependent, dependency) pairs that violate the rules.
-fn violations<'a>(uses: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
-    uses.filter(|(user, used)| {
-        let downward = matches!((layer(user), layer(used)), (Some(from), Some(to)) if from < to);
-        !downward || FORBIDDEN.contains(&(user, used))
-    })
-    .map(|(user, used)| format!("{user} → {used}"))
-    .collect()
+fn is_allowed(dependent: &str, dependency: &str) -> bool {
+    // Logic that two protocols share belongs in a service.
+    let between_protocols = dependent.starts_with(PROTOCOLS) && dependency.starts_with(PROTOCOLS);
+    // The store and the directory are separate Raft groups, and neither may read the other's state.
+    let between_groups = [("node/store", "directory"), ("directory", "node/store")]
+        .contains(&(dependent, dependency));
+    let not_upward =
+        matches!((layer(dependent), layer(dependency)), (Some(from), Some(to)) if from <= to);
+    not_upward && !between_protocols && !between_groups
 }
 
-fn workspace() -> BTreeMap<String, Vec<String>> {
+/// Returns the folder of each crate with the folders of the workspace crates that it depends on.
+fn workspace() -> Vec<(String, Vec<String>)> {
     let metadata = MetadataCommand::new().no_deps().exec().unwrap();
-    let mut all = BTreeMap::new();
-    for package in metadata.packages {
-        let ours = package.dependencies.iter().filter(|d| d.kind == DependencyKind::Normal);
-        let ours = ours.map(|d| d.name.clone()).filter(|name| name.starts_with("posthouse"));
-        all.insert(package.name.to_string(), ours.collect());
+    let root = &metadata.workspace_root;
+    let mut crates = Vec::new();
+    for package in &metadata.packages {
+        let folder = package.manifest_path.parent().unwrap().strip_prefix(root).unwrap();
+        let dependencies = package
+            .dependencies
+            .iter()
+            .filter(|dependency| dependency.kind == DependencyKind::Normal)
+            .filter_map(|dependency| dependency.path.as_ref())
+            .map(|path| path.strip_prefix(root).unwrap().to_string());
+        crates.push((folder.to_string(), dependencies.collect()));
     }
-    all
+    crates
 }
 
 #[test]
 fn crates_depend_downward_only() {
-    let all = workspace();
-    let uses =
-        all.iter().flat_map(|(user, used)| used.iter().map(|used| (user.as_str(), used.as_str())));
-    assert_eq!(violations(uses), Vec::<String>::new());
+    let crates = workspace();
+    assert!(crates.iter().any(|(_, dependencies)| !dependencies.is_empty()));
+    for (folder, dependencies) in crates {
+        for dependency in dependencies {
+            assert!(is_allowed(&folder, &dependency), "{folder} must not depend on {dependency}");
+        }
+    }
 }
 
 #[test]
 fn every_crate_has_a_layer() {
-    for name in workspace().keys() {
-        assert!(layer(name).is_some(), "{name} is on no rung");
+    for (folder, _) in workspace() {
+        assert!(layer(&folder).is_some(), "{folder} belongs to no layer");
     }
 }
 
 #[test]
 fn upward_dependency_is_detected() {
-    let uses =
-        [("posthouse-cluster", "posthouse-store"), ("posthouse-store", "posthouse-directory")];
-    assert_eq!(violations(uses.into_iter()).len(), 2);
+    assert!(is_allowed("node/protocols/smtp", "node/services/mta"));
+    assert!(!is_allowed("node/services/mta", "node/protocols/smtp"));
+    assert!(!is_allowed("node/protocols/pop3", "node/protocols/imap"));
+    assert!(!is_allowed("node/lib/mime", "node/store"));
+    assert!(!is_allowed("cluster", "node/store"));
+    assert!(!is_allowed("node/store", "directory"));
 }
