@@ -16,6 +16,7 @@ mod replica_removal;
 mod restore;
 mod run;
 mod start;
+mod web_ui;
 
 use std::process::ExitCode;
 

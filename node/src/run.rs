@@ -275,7 +275,8 @@ async fn set_up(
     let stop_wizard = stop.child_token();
     let mut tasks = tokio::task::JoinSet::new();
     for (_, listener) in listeners {
-        let router = posthouse_http::with_web_ui(setup_pages::router(setup.clone()));
+        let router =
+            posthouse_http::with_web_ui(setup_pages::router(setup.clone()), &crate::web_ui::WEB_UI);
         let options = services::http_options(
             Some(tls.clone()),
             ConnectionLimiter::new(),
@@ -330,7 +331,7 @@ fn answers(arguments: &RunArguments) -> Result<Option<Answers>> {
 
 /// Logs how to obtain the web UI if the binary was built without it.
 fn warn_if_web_ui_missing() {
-    if !posthouse_http::HAS_WEB_UI {
+    if !crate::web_ui::HAS_WEB_UI {
         tracing::warn!(
             target: "warning",
             "this program was built without its web pages: install Node.js 20.19 or later with npm, and install Posthouse again"

@@ -420,7 +420,7 @@ impl ServiceLauncher {
             unbound_ports: Arc::new(move || unbound.problems()),
         };
         let http = Arc::new(http);
-        let router = posthouse_http::router(http.clone());
+        let router = posthouse_http::router(http.clone(), &crate::web_ui::WEB_UI);
         let router =
             posthouse_http::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), http.clone());
         let launcher = Self {

@@ -10,14 +10,30 @@ mod it {
     pub(crate) mod support;
 }
 
-use std::{net::Ipv4Addr, sync::Arc};
+use std::{
+    fs,
+    net::Ipv4Addr,
+    sync::{Arc, LazyLock},
+};
 
 use it::support;
 use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_directory::Rights;
-use posthouse_http::{ConnectionLimits, ServeOptions, serve};
+use posthouse_http::{ConnectionLimits, ServeOptions, StaticFile, WebUi, serve};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+
+const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/dist");
+
+static WEB_UI: LazyLock<WebUi> = LazyLock::new(|| WebUi::new(built_file));
+
+/// Reads a file that `make web` has built.
+fn built_file(name: &str) -> Option<StaticFile> {
+    if name.contains("..") {
+        return None;
+    }
+    fs::read(format!("{DIST}/{name}")).ok().map(support::web_ui::static_file)
+}
 
 #[tokio::main]
 async fn main() {
@@ -47,6 +63,7 @@ async fn main() {
         let _ = tokio::signal::ctrl_c().await;
         signal.cancel();
     });
-    serve(listener, options, node.router.clone(), stop).await.unwrap();
+    let router = posthouse_http::router(node.context.clone(), &WEB_UI);
+    serve(listener, options, router, stop).await.unwrap();
     node.node.shutdown().await.unwrap();
 }

@@ -1,12 +1,6 @@
-//! Serves the embedded files of the web UI, and adds the middleware that wraps every router.
+//! Serves the files of the web UI, and adds the middleware that wraps every router.
 
-use std::{
-    borrow::Cow,
-    collections::HashMap,
-    io::Write,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{borrow::Cow, collections::HashMap, io::Write, sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -19,7 +13,6 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, write::GzEncoder};
 use parking_lot::Mutex;
-use rust_embed::{Embed, EmbeddedFile};
 use tower_http::{
     compression::{
         CompressionLayer,
@@ -44,50 +37,57 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The maximum time between two reads of a request body.
 const BODY_READ_TIMEOUT: Duration = Duration::from_secs(20);
 
-// The build script determines which of these applies.
-#[cfg(pages = "checkout")]
-#[derive(Embed)]
-#[folder = "../../web/dist"]
-struct Files;
-#[cfg(not(pages = "checkout"))]
-include!(concat!(env!("OUT_DIR"), "/pages.rs"));
-
-/// Whether the web UI is embedded in the binary. If not, a placeholder page explains how to get it.
-pub const HAS_WEB_UI: bool = cfg!(not(pages = "missing"));
-
 /// The placeholder for the CSP nonce in a page. It is replaced in every response.
 const NONCE_PLACEHOLDER: &str = "posthouse-nonce";
 
 /// The placeholder for [`BootstrapData`] in a page.
 const BOOTSTRAP_PLACEHOLDER: &str = "posthouse-start";
 
-static ADMIN_HTML: LazyLock<String> = LazyLock::new(|| {
-    text_of("index.html").unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned())
-});
+/// A file of the web UI.
+pub struct StaticFile {
+    pub data: Cow<'static, [u8]>,
+    /// The SHA-256 hash of `data`, from which the entity tag is derived.
+    pub sha256: [u8; 32],
+}
 
-// A binary without the web UI has only the placeholder page.
-static WEBMAIL_HTML: LazyLock<String> =
-    LazyLock::new(|| text_of("mail.html").unwrap_or_else(|| ADMIN_HTML.clone()));
+/// The pages and static files of the admin console and webmail.
+pub struct WebUi {
+    lookup: fn(&str) -> Option<StaticFile>,
+    admin_html: String,
+    webmail_html: String,
+    /// Compressed files by name, so that each file is compressed only once.
+    gzip_cache: Mutex<HashMap<String, Bytes>>,
+}
 
-/// Compressed files by name, so that each file is compressed only once.
-static GZIP_CACHE: LazyLock<Mutex<HashMap<String, Bytes>>> = LazyLock::new(Mutex::default);
-
-fn text_of(name: &str) -> Option<String> {
-    String::from_utf8(Files::get(name)?.data.into_owned()).ok()
+impl WebUi {
+    /// Creates a web UI whose files `lookup` returns by relative path. The path comes from the
+    /// request and is not normalised.
+    pub fn new(lookup: fn(&str) -> Option<StaticFile>) -> Self {
+        let text_of = |name| String::from_utf8(lookup(name)?.data.into_owned()).ok();
+        let admin_html = text_of("index.html")
+            .unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned());
+        // A binary without the web UI has only the placeholder page.
+        let webmail_html = text_of("mail.html").unwrap_or_else(|| admin_html.clone());
+        Self { lookup, admin_html, webmail_html, gzip_cache: Mutex::default() }
+    }
 }
 
 /// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
 /// not know serves a static file, or else the start page, which routes on the client.
-pub fn with_web_ui(api: Router) -> Router {
-    with_common_layers(api, None)
+pub fn with_web_ui(api: Router, ui: &'static WebUi) -> Router {
+    with_common_layers(api, ui, None)
 }
 
 /// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
 /// console and webmail.
-pub(crate) fn with_common_layers(api: Router, context: Option<Arc<HttpContext>>) -> Router {
+pub(crate) fn with_common_layers(
+    api: Router,
+    ui: &'static WebUi,
+    context: Option<Arc<HttpContext>>,
+) -> Router {
     let compress =
         DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
-    api.fallback(move |request: Parts| file(context.clone(), request))
+    api.fallback(move |request: Parts| file(ui, context.clone(), request))
         .layer(DefaultBodyLimit::max(MAX_BODY))
         .layer(RequestBodyTimeoutLayer::new(BODY_READ_TIMEOUT))
         .layer(TimeoutLayer::with_status_code(StatusCode::SERVICE_UNAVAILABLE, RESPONSE_TIMEOUT))
@@ -109,7 +109,7 @@ async fn count_responses(request: Request, next: middleware::Next) -> Response {
     response
 }
 
-async fn file(context: Option<Arc<HttpContext>>, request: Parts) -> Response {
+async fn file(ui: &WebUi, context: Option<Arc<HttpContext>>, request: Parts) -> Response {
     let path = request.uri.path();
     if path.starts_with(API_PREFIX) {
         return Problem::not_found("operation").into_response();
@@ -121,27 +121,27 @@ async fn file(context: Option<Arc<HttpContext>>, request: Parts) -> Response {
     if is_protocol_path(name) {
         return StatusCode::NOT_FOUND.into_response();
     }
-    match (Files::get(name).filter(|_| !name.ends_with(".html")), context) {
+    match ((ui.lookup)(name).filter(|_| !name.ends_with(".html")), context) {
         (Some(file), _) if name == "sw.js" => {
             let policy = [(header::CONTENT_SECURITY_POLICY, headers::WORKER_POLICY)];
-            (policy, asset(name, file, &request.headers).await).into_response()
+            (policy, asset(ui, name, file, &request.headers).await).into_response()
         }
-        (Some(file), _) => asset(name, file, &request.headers).await,
+        (Some(file), _) => asset(ui, name, file, &request.headers).await,
         (None, _) if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
-        (None, Some(context)) => serve_app(&context, &request),
-        (None, None) => page(&ADMIN_HTML, None),
+        (None, Some(context)) => serve_app(ui, &context, &request),
+        (None, None) => page(&ui.admin_html, None),
     }
 }
 
 /// Serves the admin console or webmail, depending on the path, or redirects to the right one.
-fn serve_app(context: &HttpContext, request: &Parts) -> Response {
+fn serve_app(ui: &WebUi, context: &HttpContext, request: &Parts) -> Response {
     let Parts { uri, headers: request_headers, extensions, .. } = request;
     let host = headers::host(uri, request_headers);
     let port = extensions.get::<AdminPort>().copied();
     let text = match UiRoute::from_path(uri.path(), port, host.as_deref().unwrap_or(&context.host))
     {
-        UiRoute::AdminConsole => &ADMIN_HTML,
-        UiRoute::Webmail => &WEBMAIL_HTML,
+        UiRoute::AdminConsole => &ui.admin_html,
+        UiRoute::Webmail => &ui.webmail_html,
         UiRoute::Redirect(location) => {
             let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
             // The redirect is temporary, because an update can be reverted.
@@ -182,8 +182,8 @@ fn escape_attribute(text: &str) -> String {
 
 /// Serves a static file. Names under `assets/` contain a content hash, so those files can be cached
 /// indefinitely.
-async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response {
-    let tag = format!("\"{}\"", STANDARD.encode(file.metadata.sha256_hash()));
+async fn asset(ui: &WebUi, name: &str, file: StaticFile, request: &HeaderMap) -> Response {
+    let tag = format!("\"{}\"", STANDARD.encode(file.sha256));
     let cache_control = if name.starts_with("assets/") {
         "public, max-age=31536000, immutable"
     } else if name == "sw.js" || name.contains("manifest") {
@@ -207,7 +207,7 @@ async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response 
     let kind = [(header::CONTENT_TYPE, kind.to_string())];
     if is_text
         && accepts_gzip(request)
-        && let Some(compressed) = gzip_cached(name, file.data.clone()).await
+        && let Some(compressed) = gzip_cached(ui, name, file.data.clone()).await
     {
         let encoding = [(header::CONTENT_ENCODING, "gzip"), (header::VARY, "accept-encoding")];
         return (fixed, kind, encoding, compressed).into_response();
@@ -222,8 +222,8 @@ fn accepts_gzip(request: &HeaderMap) -> bool {
     accepted.is_some_and(|accepted| accepted.split(',').any(|one| one.trim() == "gzip"))
 }
 
-async fn gzip_cached(name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
-    if let Some(known) = GZIP_CACHE.lock().get(name) {
+async fn gzip_cached(ui: &WebUi, name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
+    if let Some(known) = ui.gzip_cache.lock().get(name) {
         return Some(known.clone());
     }
     let compress = move || {
@@ -231,6 +231,6 @@ async fn gzip_cached(name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
         encoder.write_all(&data).and_then(|()| encoder.finish())
     };
     let compressed = Bytes::from(tokio::task::spawn_blocking(compress).await.ok()?.ok()?);
-    GZIP_CACHE.lock().insert(name.to_owned(), compressed.clone());
+    ui.gzip_cache.lock().insert(name.to_owned(), compressed.clone());
     Some(compressed)
 }

@@ -34,7 +34,7 @@ pub use api::{
     ACME_STATE_SECRET, API_PREFIX, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
     INTERNAL_CA_SECRET, KeyPair, OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, openapi,
 };
-pub use assets::{HAS_WEB_UI, MAX_BODY, with_web_ui};
+pub use assets::{MAX_BODY, StaticFile, WebUi, with_web_ui};
 pub use autodiscover::autodiscover_router;
 pub use context::{
     AuthorityView, BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl,
@@ -70,13 +70,14 @@ use axum::Router;
 
 /// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
 /// `/readyz`.
-pub fn router(context: Arc<HttpContext>) -> Router {
+pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
     assets::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
             .merge(mta_sts::router(context.clone()))
             .merge(autodiscover_router(&context.host))
             .merge(kdc_proxy::router(context.clone())),
+        ui,
         Some(context),
     )
 }

@@ -58,6 +58,7 @@ impl Server {
 fn echo() -> Router {
     with_web_ui(
         Router::new().route("/echo", post(|body: Bytes| async move { body.len().to_string() })),
+        &crate::support::web_ui::WEB_UI,
     )
 }
 

@@ -4,6 +4,7 @@
 
 pub mod cluster;
 pub mod three_nodes;
+pub mod web_ui;
 
 use std::{
     net::SocketAddr,
@@ -168,7 +169,7 @@ impl TestNode {
             unbound_ports: Arc::new(Vec::new),
         });
         let token = LocalToken::read(folder).unwrap();
-        let router = posthouse_http::router(context.clone());
+        let router = posthouse_http::router(context.clone(), &web_ui::WEB_UI);
         Self { node, context, sources, cluster, domain, token, router, _folder: None }
     }
 

@@ -9,9 +9,9 @@ use std::{
     process::Command,
 };
 
-const WEB_DIR: &str = "../../web";
+const WEB_DIR: &str = "web";
 /// The page of the guide that the web UI displays.
-const GUIDE: &str = "../../../docs/guide/troubleshooting-sign-on.md";
+const GUIDE: &str = "../docs/guide/troubleshooting-sign-on.md";
 /// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
 const MIN_NODE_VERSION: (u32, u32) = (20, 19);
 
