@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
-use posthouse_http::{ClusterOrder, InviteView, NewInvite, WaitingNode};
+use posthouse_api_types::{ClusterOrder, InviteView, NewInvite, WaitingNode};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use posthouse_http::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus};
+use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus};
 use serde_json::json;
 
 use super::{CliSession, output::sanitize_char};
@@ -142,7 +142,7 @@ fn plan_lines(plan: &ClusterPlan) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_http::ClusterNode;
+    use posthouse_api_types::ClusterNode;
 
     use super::*;
 

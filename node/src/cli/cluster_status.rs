@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use posthouse_http::{ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore};
+use posthouse_api_types::{
+    ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore,
+};
 
 use super::{
     format_utc,

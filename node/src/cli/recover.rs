@@ -8,8 +8,8 @@ use std::{
 
 use anyhow::{Result, bail};
 use clap::Args;
+use posthouse_api_types::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus};
 use posthouse_datadir::client::AdminClient;
-use posthouse_http::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus};
 
 use super::{CliSession, cluster_operation::ConfirmOptions};
 

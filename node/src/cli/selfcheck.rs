@@ -133,8 +133,8 @@ impl SelfCheck {
         let request = format!(
             "POST {}/session HTTP/1.1\r\nhost: localhost\r\n{}: 1\r\ncontent-type: application/json\r\n\
              content-length: {}\r\nconnection: close\r\n\r\n{body}",
-            posthouse_http::API_PREFIX,
-            posthouse_http::CSRF_HEADER,
+            posthouse_api_types::API_PREFIX,
+            posthouse_api_types::CSRF_HEADER,
             body.len()
         );
         http.0.write_all(request.as_bytes()).await?;

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use posthouse_http::ClusterOrder;
+use posthouse_api_types::ClusterOrder;
 use serde_json::{Value, json};
 
 use super::{

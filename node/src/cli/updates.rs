@@ -5,7 +5,7 @@ use std::{fs::File, io::Read, time::Duration};
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
-use posthouse_http::{MAX_BODY, OfferedUpdate, UpdateRound, UpdateStatus};
+use posthouse_api_types::{MAX_BODY, OfferedUpdate, UpdateRound, UpdateStatus};
 use serde_json::{Value, json};
 
 use super::CliSession;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_http::LogLine;
+use posthouse_api_types::LogLine;
 use tokio::{io::AsyncWriteExt, net::TcpStream, net::UdpSocket, sync::broadcast};
 use tokio_util::sync::CancellationToken;
 use tracing::{

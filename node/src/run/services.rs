@@ -4,12 +4,13 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use metrics_exporter_prometheus::PrometheusHandle;
+use posthouse_api_types::LocalToken;
 use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_cluster::{GroupId, GroupStatus, placement::PlacementRules};
 use posthouse_datadir::{DataDirectory, NodeConfig, Port, notice::publish_not_ready};
 use posthouse_directory::key;
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
-use posthouse_http::{ConnectionLimits, LocalToken, ServeOptions};
+use posthouse_http::{ConnectionLimits, ServeOptions};
 use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;
 use tokio::{

@@ -14,8 +14,8 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
+use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::{DataDirectory, fetch, web_client::AddressPolicy};
-use posthouse_http::NoUpdates;
 
 use self::{boot::BootPartition, trial::UpdateState};
 use super::system;
@@ -158,7 +158,7 @@ pub(super) async fn install(
 
 /// Makes the other release the boot default and returns its version.
 pub(super) fn revert(data: &Path) -> Result<String> {
-    let running = running_version().context(NoUpdates::MANUAL_UPDATE_NOTE)?;
+    let running = running_version().context(MANUAL_UPDATE_NOTE)?;
     let boot = BootPartition::system();
     let other = boot.fallback(&running);
     let other = other.context("there is no other release on this machine that was ever good")?;

@@ -9,7 +9,7 @@ use hyper::{
     body::{Bytes, Incoming},
 };
 use hyper_util::rt::TokioIo;
-use posthouse_http::{API_PREFIX, CSRF_HEADER, LocalToken};
+use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
 use rustls::{
     ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},

@@ -78,6 +78,7 @@ use axum::{
     routing::MethodFilter,
 };
 use futures_util::future::BoxFuture;
+use posthouse_api_types::API_PREFIX;
 use serde_json::json;
 use utoipa::OpenApi;
 
@@ -94,9 +95,6 @@ pub use tls::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
     SERVER_CERTIFICATE_SECRET,
 };
-
-/// The path prefix of the API.
-pub const API_PREFIX: &str = "/api/v1";
 
 /// One operation of the API.
 #[derive(Clone, Copy, Debug)]

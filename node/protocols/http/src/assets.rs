@@ -13,6 +13,7 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, write::GzEncoder};
 use parking_lot::Mutex;
+use posthouse_api_types::{API_PREFIX, MAX_BODY};
 use tower_http::{
     compression::{
         CompressionLayer,
@@ -22,14 +23,11 @@ use tower_http::{
 };
 
 use crate::{
-    API_PREFIX, Caller, HttpContext, Peer, Problem,
+    Caller, HttpContext, Peer, Problem,
     api::BootstrapData,
     headers, problem,
     ui_routing::{AdminPort, UiRoute},
 };
-
-/// Largest request body in bytes.
-pub const MAX_BODY: usize = 1 << 20;
 
 /// The maximum time until a response starts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);

@@ -6,12 +6,9 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use posthouse_api_types::CSRF_HEADER;
 
 use crate::Problem;
-
-/// The header that every cookie-authenticated write request must carry. A page of another origin
-/// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
-pub const CSRF_HEADER: &str = "x-posthouse-request";
 
 /// The content security policy for everything other than pages. It allows nothing.
 const API_POLICY: &str =

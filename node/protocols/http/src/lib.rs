@@ -23,7 +23,6 @@ mod problem;
 mod profile;
 mod redirect;
 mod serve;
-mod token;
 mod ui_routing;
 mod validate;
 
@@ -31,31 +30,22 @@ pub use access::{Caller, Permission};
 #[doc(hidden)]
 pub use api::fuzz_table;
 pub use api::{
-    ACME_STATE_SECRET, API_PREFIX, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
+    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
     INTERNAL_CA_SECRET, KeyPair, OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, openapi,
 };
-pub use assets::{MAX_BODY, StaticFile, WebUi, with_web_ui};
+pub use assets::{StaticFile, WebUi, with_web_ui};
 pub use autodiscover::autodiscover_router;
 pub use context::{
-    AuthorityView, BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl,
-    ClusterError, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
-    ClusterPlan, ClusterReplica, ClusterResult, ClusterStatus, ClusterStore, Correction,
-    DnsRecordView, DomainGroupView, HttpContext, InstalledRelease, InviteState, InviteView,
-    LastBackup, LogLine, LogLines, LogSearch, MailControl, MailCount, MailReport, MembershipChange,
-    MessageEvent, MessageList, MessageReason, MessageSearch, MoveState, MoveView, NewInvite,
-    NoBackups, NoCluster, NoMail, NoUpdates, NodeUpdate, OfferedUpdate, PeerHealth, PlannedAction,
-    RelayTest, RoundState, SourceControl, SourceEntryPreview, SourceFieldPreview, SourceFinding,
-    SourcePreview, SourcePreviewEntry, SourceReport, UnboundPort, UpdateControl, UpdateRound,
-    UpdateStatus, WaitingNode,
+    BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
+    ClusterResult, HttpContext, MailControl, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
+    SourceControl, UnboundPort, UpdateControl,
 };
 pub use dav::with_dav;
-pub use headers::CSRF_HEADER;
 pub use jmap::with_jmap;
 pub use peer::Peer;
 pub use problem::{Input, Problem};
 pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
-pub use token::LocalToken;
 pub use ui_routing::for_admin_port;
 
 /// Stored types that are exported only for the golden-file tests.

@@ -11,12 +11,11 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use posthouse_api_types::API_PREFIX;
 use posthouse_directory::{ChangeError, ChangeRefusedError};
 use posthouse_store::{Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
-
-use crate::API_PREFIX;
 
 /// An error response that says what failed and what to do. It never contains a secret.
 #[derive(Clone, Debug, Serialize, ToSchema)]

@@ -1,4 +1,4 @@
-use posthouse_http::{ClusterLink, DomainGroupView, PlannedAction};
+use posthouse_api_types::{ClusterLink, DomainGroupView, PlannedAction};
 
 use super::*;
 

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
+use posthouse_api_types::MembershipChange;
 use posthouse_cluster::{Group, GroupId, GroupStatus, MemberStatus, Members, NodeId, Timestamp};
-use posthouse_http::MembershipChange;
 use serde::{Deserialize, Serialize};
 
 use super::status::{NodeStatus, ReplicaStatus};

@@ -3,13 +3,14 @@
 
 use std::net::SocketAddr;
 
+use posthouse_api_types::WaitingNode;
 use posthouse_cluster::{
     Timestamp,
     ca::public_key_hash,
     join::{InviteId, JoinRefusal, JoinRequest},
 };
 use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusedError, key};
-use posthouse_http::{ClusterError, WaitingNode};
+use posthouse_http::ClusterError;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 

@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use posthouse_api_types::{MoveState, MoveView};
 use posthouse_cluster::{GroupId, env::BoxFuture};
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, MailboxMove,
     MoveState as StoredState, StoreId, key,
 };
-use posthouse_http::{MoveState, MoveView};
 use posthouse_store::{
     MailboxId, MoveId, MoveRateLimit, MoveRegistry, MoveRequest, MoveRunner, MoveRunnerOptions,
     MoveStatus, MoveTransition, TransitionError,

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_filter::bayes_training::TrainingContext;
-use posthouse_http::{
+use posthouse_api_types::{
     Correction, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent, MessageList,
     MessageSearch,
 };
+use posthouse_filter::bayes_training::TrainingContext;
 use posthouse_mta::tracking::{MessageTracker, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 

@@ -8,6 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use posthouse_api_types::MessageSearch;
 use posthouse_cluster::{
     GroupId, GroupStatus, NodeId, Timestamp,
     env::BoxFuture,
@@ -15,7 +16,6 @@ use posthouse_cluster::{
     placement::PlacementRules,
 };
 use posthouse_directory::SourceId;
-use posthouse_http::MessageSearch;
 use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +73,7 @@ pub(super) enum NodeRequest {
         is_spam: bool,
     },
     /// Searches the node's recent log lines.
-    Log(posthouse_http::LogSearch),
+    Log(posthouse_api_types::LogSearch),
 }
 
 /// The status that a node reports about itself. Fields that another release omits get their default

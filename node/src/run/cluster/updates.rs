@@ -17,9 +17,9 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use posthouse_api_types::{RoundState, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, write_file};
-use posthouse_http::{RoundState, UpdateRound};
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -175,7 +175,7 @@ impl UpdateManager {
     async fn check_cluster_health(&self, updating_node: u64) -> Result<(), String> {
         let view = self.cluster.cluster_status().await;
         let unhealthy = view.nodes.iter().find(|node| {
-            node.state != posthouse_http::ClusterNodeState::Removed && !node.problem.is_empty()
+            node.state != posthouse_api_types::ClusterNodeState::Removed && !node.problem.is_empty()
         });
         if let Some(node) = unhealthy {
             return Err(format!("node {}: {}", node.id, node.problem));

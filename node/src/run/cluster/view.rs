@@ -1,5 +1,9 @@
 //! Builds the cluster status for the API from the directory and the node statuses.
 
+use posthouse_api_types::{
+    AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
+    ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
+};
 use posthouse_cluster::{
     GroupId, NodeId,
     network::Network,
@@ -7,10 +11,6 @@ use posthouse_cluster::{
 };
 use posthouse_datadir::nearly_full;
 use posthouse_directory::{MembershipState, NodeInfo, StoreInfo};
-use posthouse_http::{
-    AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
-    ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
-};
 
 use super::{
     Cluster,

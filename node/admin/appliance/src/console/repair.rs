@@ -4,7 +4,9 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use posthouse_http::{ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore};
+use posthouse_api_types::{
+    ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus, ClusterStore,
+};
 
 use super::terminal;
 use crate::{NODE_UNIT, SERVER_BINARY, system};

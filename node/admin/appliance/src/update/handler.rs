@@ -7,8 +7,8 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::update_protocol::{ReleaseStatus, UpdateRequest, UpdateResponse};
-use posthouse_http::NoUpdates;
 
 use super::{
     TRUSTED_KEYS_DIR,
@@ -49,7 +49,7 @@ pub(super) fn handle_request(data: &Path, input: impl Read, mut output: impl Wri
     };
     let response = match request {
         UpdateRequest::Releases => {
-            releases().map(UpdateResponse::Releases).context(NoUpdates::MANUAL_UPDATE_NOTE)
+            releases().map(UpdateResponse::Releases).context(MANUAL_UPDATE_NOTE)
         }
         UpdateRequest::Check => {
             let manifest =

@@ -7,8 +7,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
+use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::format;
-use posthouse_http::NoUpdates;
 
 use super::{
     TRUSTED_KEYS_DIR,
@@ -23,7 +23,7 @@ const LOCK_FILE: &str = "update.lock";
 
 /// Installs an update from a stream. `on_progress` receives progress messages.
 pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) -> Result<String> {
-    let running = super::running_version().context(NoUpdates::MANUAL_UPDATE_NOTE)?;
+    let running = super::running_version().context(MANUAL_UPDATE_NOTE)?;
     // Two consoles would otherwise write to the same slot.
     let _lock = lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), "another update is being installed")?;
     let boot = BootPartition::system();
@@ -124,7 +124,7 @@ fn verify_written(path: &Path, part: &bundle::BundlePart) -> Result<()> {
 fn inactive_slot() -> Result<PathBuf> {
     let (disk, slot) = (system::boot_info("disk"), system::boot_info("slot"));
     let (Some(disk), Some(slot)) = (disk, slot) else {
-        bail!(NoUpdates::MANUAL_UPDATE_NOTE);
+        bail!(MANUAL_UPDATE_NOTE);
     };
     let table = system::output("sfdisk", &["--dump", &disk])?;
     let slots = table.lines().filter(|line| line.contains("name=\"posthouse-root-"));

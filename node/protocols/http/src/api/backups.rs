@@ -9,13 +9,14 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_types::LastBackup;
 use serde::{Deserialize, Serialize};
 use time::{OffsetDateTime, macros::format_description};
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::{BackupRequest, Caller, HttpContext, Input, LastBackup, Problem, problem::PathParams};
+use crate::{BackupRequest, Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// A request for an encrypted backup file.
 #[derive(Deserialize, ToSchema)]

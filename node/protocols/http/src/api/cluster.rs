@@ -3,15 +3,15 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{
+    ClusterOrder, ClusterOutcome, ClusterStatus, InviteView, MoveView, NewInvite,
+};
 use posthouse_directory::{AccountId, Change, key};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{
-    Caller, ClusterError, ClusterOrder, ClusterOutcome, ClusterStatus, HttpContext, Input,
-    InviteView, MoveView, NewInvite, Problem, problem::PathParams, validate,
-};
+use crate::{Caller, ClusterError, HttpContext, Input, Problem, problem::PathParams, validate};
 
 const SECONDS_PER_MINUTE: u64 = 60;
 

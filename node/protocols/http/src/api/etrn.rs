@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::RelayTest;
 use posthouse_directory::{EtrnServer, name};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::relay::{RelayInput, RelayView, apply_audited};
-use crate::{Caller, HttpContext, Input, Problem, RelayTest, problem::PathParams, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// A server that is polled with ETRN, and its schedule.
 #[derive(Serialize, ToSchema)]

@@ -18,13 +18,14 @@ pub(crate) use text::*;
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::MAX_BODY;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
 use super::users;
-use crate::{Caller, HttpContext, Input, MAX_BODY, Problem};
+use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of users that one request creates. Password hashing is slow.
 const MAX_CREATED_PER_REQUEST: usize = 100;

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::SourceEntryPreview;
 use posthouse_directory::{
     AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
     SourceSpec,
@@ -17,7 +18,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::sources::{find, sync_error};
-use crate::{Caller, HttpContext, Input, Problem, SourceEntryPreview, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// Which entries are mapped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{
+    Correction, DnsRecordView, LogLines, LogSearch, MailCount, MailReport, MessageList,
+    MessageSearch,
+};
 use posthouse_directory::Change;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -10,8 +14,7 @@ use uuid::Uuid;
 
 use super::domains;
 use crate::{
-    Caller, Correction, DnsRecordView, HttpContext, Input, LogLines, LogSearch, MailCount,
-    MailReport, MessageList, MessageSearch, Problem,
+    Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
     validate,
 };

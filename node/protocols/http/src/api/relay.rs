@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::RelayTest;
 use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayTls, name};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::domains;
-use crate::{Caller, HttpContext, Input, Problem, RelayTest, problem::PathParams, validate};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

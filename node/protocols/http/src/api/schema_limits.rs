@@ -1,12 +1,10 @@
 //! Length and range limits of request fields, for the OpenAPI document. The handlers enforce them.
 
+use posthouse_api_types::NewInvite;
 use serde_json::{Value, json};
 
 use super::demo::{MAX_DEMO_OBJECTS, MAX_DEMO_USERS};
-use crate::{
-    NewInvite,
-    validate::{MAX_LINE_BYTES, MAX_LIST_LEN, MAX_TEXT_BYTES},
-};
+use crate::validate::{MAX_LINE_BYTES, MAX_LIST_LEN, MAX_TEXT_BYTES};
 
 /// Single-line strings and lists of them, by schema.
 const LINE_FIELDS: &[(&str, &[&str])] = &[

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{SourcePreview, SourceReport};
 use posthouse_directory::{
     Change, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
@@ -12,9 +13,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::mapping::MappingInput;
-use crate::{
-    Caller, HttpContext, Input, Problem, SourcePreview, SourceReport, problem::PathParams, validate,
-};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum size of a list of PEM certificates.
 const MAX_CA_BYTES: usize = 64 * 1024;

@@ -4,14 +4,12 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State, http::StatusCode};
+use posthouse_api_types::{OfferedUpdate, UpdateRound, UpdateStatus};
 use posthouse_directory::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{
-    Caller, HttpContext, Input, OfferedUpdate, Problem, UpdateRound, UpdateStatus, problem::Params,
-    validate,
-};
+use crate::{Caller, HttpContext, Input, Problem, problem::Params, validate};
 
 /// The position of a chunk within an update.
 #[derive(Deserialize, IntoParams)]

@@ -7,12 +7,10 @@ use std::{
 
 use axum::body::Bytes;
 use parking_lot::Mutex;
+use posthouse_api_types::LastBackup;
 use posthouse_backup::{BackupPlans, Repository, RestorePointInfo};
-use posthouse_cluster::Timestamp;
 use posthouse_directory::Actor;
-use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
-use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
@@ -21,20 +19,6 @@ const TICKET_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The bytes of a backup as they are generated. An error ends the stream and gives the reason.
 pub type BackupBytes = mpsc::Receiver<Result<Bytes, String>>;
-
-/// The last backup that was downloaded completely.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct LastBackup {
-    /// When the backup started, in milliseconds since the Unix epoch.
-    #[schema(value_type = u64)]
-    pub at: Timestamp,
-    /// The number of mailboxes.
-    pub mailboxes: u64,
-    /// The number of messages.
-    pub messages: u64,
-    /// The total size of the messages in bytes.
-    pub bytes: u64,
-}
 
 /// A request for a single-file backup.
 pub struct BackupRequest {

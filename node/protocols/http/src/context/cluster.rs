@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
+use posthouse_api_types::{
+    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
+};
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
 use uuid::Uuid;
 
 use crate::api::FailureList;
-
-use super::cluster_types::{
-    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
-};
 
 /// The reason why a cluster operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

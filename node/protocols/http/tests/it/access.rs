@@ -1,8 +1,9 @@
 //! Tests access control for every operation in the operation table.
 
 use axum::http::StatusCode;
+use posthouse_api_types::API_PREFIX;
 use posthouse_directory::Rights;
-use posthouse_http::{API_PREFIX, OPERATIONS, Operation, Permission};
+use posthouse_http::{OPERATIONS, Operation, Permission};
 use serde_json::Value;
 
 use crate::support::{Client, PASSWORD, TestNode};

@@ -1,7 +1,7 @@
 //! Tests the cluster endpoints against a fake cluster.
 
+use posthouse_api_types::{ClusterOrder, ClusterPlan};
 use posthouse_directory::Rights;
-use posthouse_http::{ClusterOrder, ClusterPlan};
 use serde_json::{Value, json};
 
 use crate::support;

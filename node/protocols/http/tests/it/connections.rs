@@ -8,10 +8,9 @@ use axum::{
     http::HeaderMap,
     routing::{get, post},
 };
+use posthouse_api_types::MAX_BODY;
 use posthouse_auth::ConnectionLimiter;
-use posthouse_http::{
-    ConnectionLimits, MAX_BODY, ServeOptions, redirect_to_https, serve, with_web_ui,
-};
+use posthouse_http::{ConnectionLimits, ServeOptions, redirect_to_https, serve, with_web_ui};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},

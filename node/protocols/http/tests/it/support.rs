@@ -18,6 +18,7 @@ use axum::{
     http::{Request, Response, StatusCode, header},
 };
 use http_body_util::BodyExt;
+use posthouse_api_types::{LocalToken, SourcePreview, SourcePreviewEntry, SourceReport};
 use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsSessionInfo};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
 use posthouse_directory::{
@@ -25,9 +26,7 @@ use posthouse_directory::{
     DirectoryOptions, Domain, DomainId, NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo,
     User, new_id,
 };
-use posthouse_http::{
-    HttpContext, LocalToken, Peer, SourceControl, SourcePreview, SourcePreviewEntry, SourceReport,
-};
+use posthouse_http::{HttpContext, Peer, SourceControl};
 use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
 use tower::ServiceExt;
@@ -82,7 +81,7 @@ impl SourceControl for FakeSources {
         _: posthouse_sources::SourceOptions,
         password: String,
         _: String,
-    ) -> BoxFuture<Result<Option<posthouse_http::SourceEntryPreview>, String>> {
+    ) -> BoxFuture<Result<Option<posthouse_api_types::SourceEntryPreview>, String>> {
         self.passwords.lock().unwrap().push(password);
         Box::pin(async { Ok(None) })
     }

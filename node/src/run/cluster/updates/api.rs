@@ -4,16 +4,17 @@ use std::{io::Read, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use posthouse_api_types::{
+    InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundState, UpdateRound,
+    UpdateStatus,
+};
 use posthouse_datadir::{
     fetch,
     update_protocol::{self, UpdateOutcome},
     web_client::AddressPolicy,
 };
 use posthouse_directory::{Actor, NodeInfo};
-use posthouse_http::{
-    ClusterError, ClusterResult, InstalledRelease, NoUpdates, NodeUpdate, OfferedUpdate,
-    RoundState, UpdateControl, UpdateRound, UpdateStatus,
-};
+use posthouse_http::{ClusterError, ClusterResult, UpdateControl};
 use tokio::sync::mpsc;
 
 use super::{
@@ -224,7 +225,7 @@ impl UpdateManager {
                 Ok(states) if states.releases.is_some() => waiting.push(node.id),
                 Ok(_) if nodes.is_empty() => {}
                 Ok(_) => {
-                    return refuse(&format!("node {}: {}", node.id, NoUpdates::MANUAL_UPDATE_NOTE));
+                    return refuse(&format!("node {}: {}", node.id, MANUAL_UPDATE_NOTE));
                 }
             }
         }
@@ -234,7 +235,7 @@ impl UpdateManager {
             return Err(ClusterError::NotFound(format!("node {unknown}")));
         }
         if waiting.is_empty() {
-            return refuse(NoUpdates::MANUAL_UPDATE_NOTE);
+            return refuse(MANUAL_UPDATE_NOTE);
         }
         // This node is updated last, because the other nodes fetch the update from it.
         waiting.sort_by_key(|node| (*node == own, *node));
@@ -282,7 +283,7 @@ fn node_view(node: &NodeInfo, said: Result<NodeUpdateState, String>) -> NodeUpda
     };
     let work = said.work.map(|work| work.text).unwrap_or_default();
     let Some(releases) = said.releases else {
-        let note = NoUpdates::MANUAL_UPDATE_NOTE.to_owned();
+        let note = MANUAL_UPDATE_NOTE.to_owned();
         return NodeUpdate { running: said.program, work, note, ..view };
     };
     let installed = releases.installed.into_iter();
@@ -368,7 +369,7 @@ impl UpdateManager {
     fn require_appliance(&self) -> Result<(), ClusterError> {
         match self.host.is_appliance() {
             true => Ok(()),
-            false => Err(ClusterError::Refused(NoUpdates::MANUAL_UPDATE_NOTE.to_owned())),
+            false => Err(ClusterError::Refused(MANUAL_UPDATE_NOTE.to_owned())),
         }
     }
 }

@@ -3,13 +3,13 @@
 use std::{sync::Weak, time::Duration};
 
 use bytes::Bytes;
+use posthouse_api_types::UpdateRound;
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
     network::{LinkError, Network, RequestHandler, Service},
 };
 use posthouse_datadir::update_protocol::{self, ReleaseStatus};
-use posthouse_http::UpdateRound;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{UpdateManager, staging::StagedUpdate};

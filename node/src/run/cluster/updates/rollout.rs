@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use posthouse_http::{NoUpdates, RoundState, UpdateRound};
+use posthouse_api_types::{MANUAL_UPDATE_NOTE, RoundState, UpdateRound};
 use serde::{Deserialize, Serialize};
 
 use super::peers::NodeUpdateState;
@@ -94,7 +94,7 @@ pub(super) fn next_action(
         Err(why) => return wait_or_stop(HEALTH_TIMEOUT, format!("it does not answer: {why}")),
     };
     let Some(releases) = &said.releases else {
-        return RolloutAction::Stop(NoUpdates::MANUAL_UPDATE_NOTE.to_owned());
+        return RolloutAction::Stop(MANUAL_UPDATE_NOTE.to_owned());
     };
     if releases.running == version {
         return match releases.on_trial {

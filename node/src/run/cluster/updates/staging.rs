@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use posthouse_http::OfferedUpdate;
+use posthouse_api_types::OfferedUpdate;
 
 pub(super) const MAX_UPDATE_BYTES: u64 = 2 << 30;
 /// The disk space that must remain free when an update is staged.

@@ -2,11 +2,11 @@
 
 use std::{sync::Mutex, time::Duration};
 
-use posthouse_directory::Actor;
-use posthouse_http::{
-    ClusterControl, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterResult, ClusterStatus,
-    InviteView, MoveView, NewInvite, NoCluster,
+use posthouse_api_types::{
+    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
 };
+use posthouse_directory::Actor;
+use posthouse_http::{ClusterControl, ClusterResult, NoCluster};
 use uuid::Uuid;
 
 #[derive(Default)]

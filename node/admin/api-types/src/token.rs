@@ -55,7 +55,7 @@ impl LocalToken {
 
     /// Returns whether `token` matches. Hashes are compared, so the timing reveals nothing about
     /// the token.
-    pub(crate) fn verify(&self, token: &str) -> bool {
+    pub fn verify(&self, token: &str) -> bool {
         hash(token) == self.hash
     }
 

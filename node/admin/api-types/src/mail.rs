@@ -1,0 +1,203 @@
+//! The API types for DNS records, message tracking, reports and logs.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+/// A DNS record that a domain needs, and its current value.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct DnsRecordView {
+    /// The fully qualified name.
+    pub name: String,
+    /// The record type, such as `TXT`.
+    pub kind: String,
+    /// The expected value; empty if only the owner of the address knows it.
+    pub value: String,
+    /// The values found in DNS.
+    pub found: Vec<String>,
+    /// `right`, `missing`, `wrong`, or `unknown` where no name server answers.
+    pub state: String,
+    /// Whether the record is required for mail to work or to be trusted by other servers.
+    pub needed: bool,
+    /// The purpose of the record, or what is wrong with it.
+    pub text: String,
+}
+
+/// A spam rule that matched a message.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MessageReason {
+    /// The rule name.
+    pub name: String,
+    /// The rule's contribution to the spam score, in tenths of a point.
+    pub points: i32,
+    /// A description of the rule.
+    pub text: String,
+}
+
+/// A message tracking event.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MessageEvent {
+    /// The host name of the node on which the event occurred.
+    pub node: String,
+    /// The message's id in the logs, the same from acceptance to sending.
+    pub id: String,
+    /// The time of the event, in milliseconds since the Unix epoch.
+    pub at: u64,
+    /// The event: `accepted`, `refused` or `postponed` on receipt; `sorted` or `discarded` by a
+    /// mailbox's rules; then `delivered`, `sent`, `deferred` or `failed`; or `corrected` by an
+    /// administrator.
+    pub what: String,
+    /// The envelope sender; empty for the null sender.
+    pub from: String,
+    /// The recipients to whom the event applies.
+    pub to: Vec<String>,
+    /// The host from which the message came.
+    pub host: String,
+    /// The authenticated user.
+    pub user: String,
+    /// Subject.
+    pub subject: String,
+    /// The size in bytes.
+    pub size: u64,
+    /// The SMTP reply, the host that accepted the message, or the reason for the failure.
+    pub text: String,
+    /// Whether the message was delivered to the Junk folder.
+    pub junk: bool,
+    /// The spam score, in tenths of a point.
+    pub points: i32,
+    /// The rule or person that made the decision; empty if no decision was needed.
+    pub by: String,
+    /// The reason why the message was rejected, deferred or filed as junk, as a keyword for the
+    /// statistics.
+    pub cause: String,
+    /// The address in `From`, if it is authenticated.
+    pub author: String,
+    /// The spam rules that matched.
+    pub because: Vec<MessageReason>,
+}
+
+/// A message tracking query.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MessageSearch {
+    /// An address, `@` followed by a domain, or a message id; empty for all messages.
+    pub text: String,
+    /// Matches only messages with this event.
+    pub what: Option<String>,
+    /// Matches only messages that were delivered to the Junk folder.
+    pub junk: bool,
+    /// The start of the period, in milliseconds since the Unix epoch.
+    pub since: u64,
+    /// The end of the period (exclusive); 0 means now.
+    pub before: u64,
+    /// The maximum number of messages.
+    pub limit: usize,
+}
+
+/// Message tracking results from all nodes.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct MessageList {
+    /// The events, grouped by message, newest message first.
+    pub items: Vec<MessageEvent>,
+    /// The host names of nodes that did not respond.
+    pub silent: Vec<String>,
+}
+
+/// The count of one kind of event on one day.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MailCount {
+    /// Days since the Unix epoch.
+    pub day: u64,
+    /// The event, such as `accepted` or `sent`, or `junk`. The events `refused`, `postponed` and
+    /// `junk` are also counted by cause, as in `refused:virus`.
+    pub what: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// The total size of the messages in bytes.
+    pub bytes: u64,
+}
+
+/// Totals from the reports of other servers.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct MailReport {
+    /// The subject of the report: `senders` for hosts that send mail in the domain's name, or
+    /// `encryption` for connections to your servers.
+    pub about: String,
+    /// The domain.
+    pub domain: String,
+    /// The sending IP address, or the kind of failure.
+    pub source: String,
+    /// The number of authenticated messages or encrypted connections.
+    pub right: u64,
+    /// The number of failures.
+    pub wrong: u64,
+}
+
+/// A log line.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct LogLine {
+    /// The host name of the node that wrote the line.
+    pub node: String,
+    /// The time of the line, in milliseconds since the Unix epoch.
+    pub at: u64,
+    /// `error`, `warn`, `info`, `debug` or `trace`.
+    pub level: String,
+    /// The category, such as `mail` or `security`.
+    pub category: String,
+    /// The text of the line.
+    pub text: String,
+}
+
+/// The log lines to return.
+#[derive(Clone, Debug, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(default)]
+pub struct LogSearch {
+    /// Matches only this category, such as `mail`, `security`, `warning`, `error`, `config` or
+    /// `operation`; empty for all categories.
+    pub category: String,
+    /// Matches only lines that contain this text.
+    pub contains: String,
+    /// The maximum number of lines, up to 2,000.
+    pub limit: usize,
+}
+
+impl Default for LogSearch {
+    fn default() -> Self {
+        Self { category: String::new(), contains: String::new(), limit: 200 }
+    }
+}
+
+/// The logs of all nodes.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct LogLines {
+    /// The lines, newest first.
+    pub items: Vec<LogLine>,
+    /// The host names of nodes that did not respond.
+    pub silent: Vec<String>,
+}
+
+/// The result of reporting a misclassified message.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Correction {
+    /// The reason why the filter was not trained; empty on success.
+    pub problem: String,
+    /// The authenticated author address, which can be added to an allow list. It is empty if there
+    /// is none or an allow list would not have helped.
+    pub author: String,
+    /// The recipients' domains, whose allow lists apply.
+    pub domains: Vec<Uuid>,
+}
+
+/// The result of a test connection to an SMTP server.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct RelayTest {
+    /// The SMTP transcript, without passwords.
+    pub talk: Vec<String>,
+    /// The reason why the server would not accept mail; empty on success.
+    pub problem: String,
+}

@@ -1,0 +1,97 @@
+//! The API types for appliance updates.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The instructions for updating a node that is not an appliance.
+pub const MANUAL_UPDATE_NOTE: &str = "this node runs on a system of its own: install the new program there as the old one was, and restart the service `posthouse`";
+
+/// The update status of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UpdateStatus {
+    /// The ID of the responding node.
+    pub this_node: u64,
+    /// The update that is staged on this node for distribution to all nodes.
+    pub offered: Option<OfferedUpdate>,
+    /// All nodes.
+    pub nodes: Vec<NodeUpdate>,
+    /// The last rolling update, whichever node coordinated it.
+    pub round: Option<UpdateRound>,
+}
+
+/// An update that was uploaded or fetched.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OfferedUpdate {
+    /// The version; empty until the update is complete and its signature has been verified.
+    pub version: String,
+    /// The number of bytes received.
+    pub received: u64,
+    /// The total size; null if the web server did not report it.
+    pub size: Option<u64>,
+    /// The reason why the update is unusable; empty if it is usable.
+    pub problem: String,
+}
+
+/// Releases of one node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeUpdate {
+    /// The node ID.
+    pub node: u64,
+    /// The node's host name.
+    pub host: String,
+    /// Whether the node is an appliance, which updates itself.
+    pub appliance: bool,
+    /// The running release or server version; empty if the node is not responding.
+    pub running: String,
+    /// Whether the running release is still on trial.
+    pub on_trial: bool,
+    /// The release that will be tried at the next start; empty if there is none.
+    pub written: String,
+    /// The other installed releases, with their states.
+    pub installed: Vec<InstalledRelease>,
+    /// The result of the node's last update; empty if there was none.
+    pub last: String,
+    /// The node's current update activity, or the reason why it failed; empty if the node is idle.
+    pub work: String,
+    /// How to update the node if it is not an appliance, or why it reports nothing.
+    pub note: String,
+}
+
+/// A release on a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct InstalledRelease {
+    /// The version of the release.
+    pub version: String,
+    /// A description of the release's state.
+    pub state: String,
+}
+
+/// A rolling update. Nodes are updated one at a time, and the first failure stops it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UpdateRound {
+    /// The version.
+    pub version: String,
+    /// The coordinating node, which is updated last.
+    pub leader: u64,
+    /// The nodes that run the new release and have confirmed it.
+    pub done: Vec<u64>,
+    /// The remaining nodes. The first one is being updated.
+    pub waiting: Vec<u64>,
+    /// The state of the rolling update.
+    pub state: RoundState,
+    /// The current activity, or the reason why the rolling update was stopped.
+    pub note: String,
+}
+
+/// The state of a rolling update.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RoundState {
+    /// The rolling update is in progress.
+    #[default]
+    Running,
+    /// All nodes have confirmed the release.
+    Done,
+    /// The rolling update was stopped. The remaining nodes still run their previous release.
+    Stopped,
+}
