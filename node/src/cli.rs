@@ -304,7 +304,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Console => return posthouse_appliance::console(&data),
         Command::Appliance(command) => return posthouse_appliance::command(&data, &command),
         Command::Openapi => {
-            say!("{}", posthouse_http::openapi().trim_end());
+            say!("{}", posthouse_api::openapi().trim_end());
             return Ok(());
         }
         Command::Completions(shell) => return manual::completions(&shell),

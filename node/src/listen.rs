@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration}
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
+use posthouse_api::UnboundPort;
 use posthouse_datadir::Port;
-use posthouse_http::UnboundPort;
 use posthouse_provisioning::BindDiagnosis;
 use tokio::net::TcpListener;
 

@@ -23,10 +23,10 @@ mod unattended_setup;
 use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
+use posthouse_api::UnboundPort;
 use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_cluster::network::Network;
 use posthouse_datadir::{DataDirectory, NodeConfig, Port, notice::SetupNotice, write_file};
-use posthouse_http::UnboundPort;
 use posthouse_provisioning::{
     Answers, BindDiagnosis, ClusterJoiner, PreflightChecker, apply, web as setup_pages,
 };
@@ -276,7 +276,7 @@ async fn set_up(
     let mut tasks = tokio::task::JoinSet::new();
     for (_, listener) in listeners {
         let router =
-            posthouse_http::with_web_ui(setup_pages::router(setup.clone()), &crate::web_ui::WEB_UI);
+            posthouse_api::with_web_ui(setup_pages::router(setup.clone()), &crate::web_ui::WEB_UI);
         let options = services::http_options(
             Some(tls.clone()),
             ConnectionLimiter::new(),

@@ -51,7 +51,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         ],
         DocumentSpace::SourceOptions => vec![json::<posthouse_sources::SourceOptions>("")],
         DocumentSpace::LeaverPolicy => vec![json::<directory::LeaverPolicy>("")],
-        DocumentSpace::Template => vec![json::<posthouse_http::stored::Template>("")],
+        DocumentSpace::Template => vec![json::<posthouse_api::stored::Template>("")],
         DocumentSpace::MachineAccount => vec![json::<posthouse_sources::join::Machine>("")],
         DocumentSpace::AccessRule => vec![json::<auth::AccessRule>("")],
         DocumentSpace::Proxy => vec![json::<auth::stored::Proxy>("")],

@@ -69,7 +69,7 @@ fn argument_facts(path: &str, argument: &Arg, facts: &mut Vec<String>) {
 
 #[test]
 fn admin_api() {
-    let document: Value = serde_json::from_str(&posthouse_http::openapi()).unwrap();
+    let document: Value = serde_json::from_str(&posthouse_api::openapi()).unwrap();
     let mut facts = Vec::new();
     for (path, methods) in members(&document["paths"]) {
         for (method, operation) in members(methods) {

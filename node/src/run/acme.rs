@@ -11,10 +11,10 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use posthouse_api::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{Actor, key};
-use posthouse_http::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 

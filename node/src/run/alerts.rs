@@ -3,10 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use posthouse_api::ExpiryWarning;
 use posthouse_auth::ServerTls;
 use posthouse_backup::{BackupAlert, BackupPlans};
 use posthouse_directory::{Actor, Change};
-use posthouse_http::ExpiryWarning;
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 

@@ -3,6 +3,7 @@
 use std::{fs, sync::Arc};
 
 use anyhow::Result;
+use posthouse_api::{BackupBytes, BackupControl, BackupRequest};
 use posthouse_api_types::LastBackup;
 use posthouse_backup::{
     BackupError, BackupPlans, BackupRunner, NodeState, Repository, RestorePointInfo,
@@ -12,7 +13,6 @@ use posthouse_backup::{
 use posthouse_cluster::Timestamp;
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Actor, Change};
-use posthouse_http::{BackupBytes, BackupControl, BackupRequest};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 

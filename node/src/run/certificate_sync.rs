@@ -9,12 +9,12 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use posthouse_api::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_datadir::{
     tls::{CA, CA_KEY, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
 use posthouse_directory::{Actor, key, parse_hosts};
-use posthouse_http::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_provisioning::NodeState;
 
 /// Keeps the certificate files in sync with the directory.

@@ -35,6 +35,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use posthouse_api::SourceControl;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
     link::{Links, Peer},
@@ -42,7 +43,6 @@ use posthouse_cluster::{
 };
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
-use posthouse_http::SourceControl;
 use posthouse_migration::{MigrationScheduler, Migrations};
 use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use posthouse_api::MailControl;
 use posthouse_api_types::{
     Correction, DnsRecordView, LogLines, LogSearch, MailCount, MailReport, MessageList,
     MessageSearch, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
-use posthouse_http::MailControl;
 use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;
 

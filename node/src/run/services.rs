@@ -82,7 +82,7 @@ pub(super) async fn run(
     let mut tasks = JoinSet::new();
     let sources = sources::LocalSources::start(&parts);
     let tracking = cluster::message_tracking::open_tracking_log(&node.layout.data);
-    let own: Arc<dyn posthouse_http::SourceControl> = sources.clone();
+    let own: Arc<dyn posthouse_api::SourceControl> = sources.clone();
     let local_services = (own, tracking.clone());
     let cluster =
         cluster::Cluster::new(node.open, node.layout, node.config, local_services, stop.clone());
@@ -286,10 +286,10 @@ impl ServiceLauncher {
     fn new(
         node: &NodeResources<'_>,
         parts: &NodeState,
-        sources: Arc<dyn posthouse_http::SourceControl>,
+        sources: Arc<dyn posthouse_api::SourceControl>,
         (cluster, updates): (
-            Arc<dyn posthouse_http::ClusterControl>,
-            Arc<dyn posthouse_http::UpdateControl>,
+            Arc<dyn posthouse_api::ClusterControl>,
+            Arc<dyn posthouse_api::UpdateControl>,
         ),
         (owner, tracking, training, stop): (
             &Arc<cluster::Cluster>,
@@ -370,7 +370,7 @@ impl ServiceLauncher {
         let unbound = node.open.unbound.clone();
         let metrics_tls = tls.clone();
         let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
-        let backups = posthouse_http::Backups::new(Arc::new(backups));
+        let backups = posthouse_api::Backups::new(Arc::new(backups));
         let writer = mta.clone();
         let calendar = Arc::new(posthouse_calendar::CalendarService {
             send_policy: Box::new(move |account, to| {
@@ -396,7 +396,7 @@ impl ServiceLauncher {
             shared: posthouse_jmap::JmapSharedState::default(),
             image_client,
         };
-        let http = posthouse_http::HttpContext {
+        let http = posthouse_api::HttpContext {
             directory,
             auth,
             stores,
@@ -421,9 +421,9 @@ impl ServiceLauncher {
             unbound_ports: Arc::new(move || unbound.problems()),
         };
         let http = Arc::new(http);
-        let router = posthouse_http::router(http.clone(), &crate::web_ui::WEB_UI);
+        let router = posthouse_api::router(http.clone(), &crate::web_ui::WEB_UI);
         let router =
-            posthouse_http::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), http.clone());
+            posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), http.clone());
         let launcher = Self {
             mta,
             smtp,
@@ -432,7 +432,12 @@ impl ServiceLauncher {
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
-            http: posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), http),
+            http: posthouse_http::with_dav(
+                router,
+                posthouse_dav::router(Arc::new(dav)),
+                http.auth.clone(),
+                http.directory.clone(),
+            ),
             http_limiter: ConnectionLimiter::new(),
             parts: parts.clone(),
             host,

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use posthouse_api::SourceControl;
 use posthouse_api_types::{
     SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
     SourceReport,
 };
 use posthouse_cluster::{NodeId, env::BoxFuture};
 use posthouse_directory::{SourceId, SourceSpec};
-use posthouse_http::SourceControl;
 use posthouse_provisioning::NodeState;
 use posthouse_sources::{
     EntryPreview, PreviewRow, PreviewStatistic, SourceOptions, SourceStatus, SyncPreview, Syncer,

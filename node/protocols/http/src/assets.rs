@@ -1,44 +1,25 @@
-//! Serves the files of the web UI, and adds the middleware that wraps every router.
+//! Serves the pages and static files of the web UI.
 
-use std::{borrow::Cow, collections::HashMap, io::Write, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::HashMap, io::Write};
 
 use axum::{
-    Router,
     body::Bytes,
-    extract::{DefaultBodyLimit, Request},
     http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts},
-    middleware,
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, write::GzEncoder};
 use parking_lot::Mutex;
-use posthouse_api_types::{API_PREFIX, MAX_BODY};
-use tower_http::{
-    compression::{
-        CompressionLayer,
-        predicate::{DefaultPredicate, NotForContentType, Predicate},
-    },
-    timeout::{RequestBodyTimeoutLayer, TimeoutLayer},
-};
 
 use crate::{
-    Caller, HttpContext, Peer, Problem,
-    api::BootstrapData,
-    headers, problem,
+    headers,
     ui_routing::{AdminPort, UiRoute},
 };
-
-/// The maximum time until a response starts.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The maximum time between two reads of a request body.
-const BODY_READ_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The placeholder for the CSP nonce in a page. It is replaced in every response.
 const NONCE_PLACEHOLDER: &str = "posthouse-nonce";
 
-/// The placeholder for [`BootstrapData`] in a page.
+/// The placeholder for the bootstrap data in a page.
 const BOOTSTRAP_PLACEHOLDER: &str = "posthouse-start";
 
 /// A file of the web UI.
@@ -68,87 +49,53 @@ impl WebUi {
         let webmail_html = text_of("mail.html").unwrap_or_else(|| admin_html.clone());
         Self { lookup, admin_html, webmail_html, gzip_cache: Mutex::default() }
     }
-}
 
-/// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
-/// not know serves a static file, or else the start page, which routes on the client.
-pub fn with_web_ui(api: Router, ui: &'static WebUi) -> Router {
-    with_common_layers(api, ui, None)
-}
-
-/// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
-/// console and webmail.
-pub(crate) fn with_common_layers(
-    api: Router,
-    ui: &'static WebUi,
-    context: Option<Arc<HttpContext>>,
-) -> Router {
-    let compress =
-        DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
-    api.fallback(move |request: Parts| file(ui, context.clone(), request))
-        .layer(DefaultBodyLimit::max(MAX_BODY))
-        .layer(RequestBodyTimeoutLayer::new(BODY_READ_TIMEOUT))
-        .layer(TimeoutLayer::with_status_code(StatusCode::SERVICE_UNAVAILABLE, RESPONSE_TIMEOUT))
-        .layer(middleware::from_fn(problem::wrap_errors))
-        .layer(CompressionLayer::new().compress_when(compress))
-        .layer(middleware::from_fn(headers::add))
-        .layer(middleware::from_fn(count_responses))
-}
-
-async fn count_responses(request: Request, next: middleware::Next) -> Response {
-    let response = next.run(request).await;
-    let class = match response.status().as_u16() {
-        ..300 => "2xx",
-        300..400 => "3xx",
-        400..500 => "4xx",
-        _ => "5xx",
-    };
-    metrics::counter!("posthouse_http_responses_total", "class" => class).increment(1);
-    response
-}
-
-async fn file(ui: &WebUi, context: Option<Arc<HttpContext>>, request: Parts) -> Response {
-    let path = request.uri.path();
-    if path.starts_with(API_PREFIX) {
-        return Problem::not_found("operation").into_response();
-    }
-    if !matches!(request.method, Method::GET | Method::HEAD) {
-        return StatusCode::METHOD_NOT_ALLOWED.into_response();
-    }
-    let name = path.trim_start_matches('/');
-    if is_protocol_path(name) {
-        return StatusCode::NOT_FOUND.into_response();
-    }
-    match ((ui.lookup)(name).filter(|_| !name.ends_with(".html")), context) {
-        (Some(file), _) if name == "sw.js" => {
-            let policy = [(header::CONTENT_SECURITY_POLICY, headers::WORKER_POLICY)];
-            (policy, asset(ui, name, file, &request.headers).await).into_response()
+    /// Serves the static file at the request's path. Any other path outside `assets/` gets the
+    /// response of `page`, because the pages route on the client.
+    pub async fn serve(&self, request: &Parts, page: impl FnOnce() -> Response) -> Response {
+        if !matches!(request.method, Method::GET | Method::HEAD) {
+            return StatusCode::METHOD_NOT_ALLOWED.into_response();
         }
-        (Some(file), _) => asset(ui, name, file, &request.headers).await,
-        (None, _) if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
-        (None, Some(context)) => serve_app(ui, &context, &request),
-        (None, None) => page(&ui.admin_html, None),
-    }
-}
-
-/// Serves the admin console or webmail, depending on the path, or redirects to the right one.
-fn serve_app(ui: &WebUi, context: &HttpContext, request: &Parts) -> Response {
-    let Parts { uri, headers: request_headers, extensions, .. } = request;
-    let host = headers::host(uri, request_headers);
-    let port = extensions.get::<AdminPort>().copied();
-    let text = match UiRoute::from_path(uri.path(), port, host.as_deref().unwrap_or(&context.host))
-    {
-        UiRoute::AdminConsole => &ui.admin_html,
-        UiRoute::Webmail => &ui.webmail_html,
-        UiRoute::Redirect(location) => {
-            let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-            // The redirect is temporary, because an update can be reverted.
-            return (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response();
+        let name = request.uri.path().trim_start_matches('/');
+        if is_protocol_path(name) {
+            return StatusCode::NOT_FOUND.into_response();
         }
-    };
-    let peer = extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
-    let caller = Caller::from_cookie(context, &peer, request_headers);
-    page(text, Some(BootstrapData::new(context, caller.as_ref(), &peer, host.as_deref())))
+        match (self.lookup)(name).filter(|_| !name.ends_with(".html")) {
+            Some(file) if name == "sw.js" => {
+                let policy = [(header::CONTENT_SECURITY_POLICY, headers::WORKER_POLICY)];
+                (policy, asset(self, name, file, &request.headers).await).into_response()
+            }
+            Some(file) => asset(self, name, file, &request.headers).await,
+            None if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
+            None => page(),
+        }
+    }
+
+    /// Returns the page of a node that is not set up yet. It has no bootstrap data.
+    pub fn setup_page(&self) -> Response {
+        page(&self.admin_html, "null")
+    }
+
+    /// Returns the admin console or webmail, depending on the path, or redirects to the right one
+    /// at `host`. `bootstrap_json` returns the data that is embedded in the page.
+    pub fn app_page(
+        &self,
+        request: &Parts,
+        host: &str,
+        bootstrap_json: impl FnOnce() -> String,
+    ) -> Response {
+        let Parts { uri, extensions, .. } = request;
+        let port = extensions.get::<AdminPort>().copied();
+        match UiRoute::from_path(uri.path(), port, host) {
+            UiRoute::AdminConsole => page(&self.admin_html, &bootstrap_json()),
+            UiRoute::Webmail => page(&self.webmail_html, &bootstrap_json()),
+            UiRoute::Redirect(location) => {
+                let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+                // The redirect is temporary, because an update can be reverted.
+                (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response()
+            }
+        }
+    }
 }
 
 /// Returns whether a path belongs to a client protocol, for which an HTML page would be the wrong
@@ -159,14 +106,14 @@ fn is_protocol_path(name: &str) -> bool {
         .contains(&first.as_str())
 }
 
-fn page(text: &str, start: Option<BootstrapData>) -> Response {
+fn page(text: &str, bootstrap_json: &str) -> Response {
     let nonce = STANDARD.encode(rand::random::<[u8; 18]>());
     let Ok(policy) = HeaderValue::from_str(&headers::page_policy(&nonce)) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let kind = HeaderValue::from_static("text/html; charset=utf-8");
     let headers = [(header::CONTENT_TYPE, kind), (header::CONTENT_SECURITY_POLICY, policy)];
-    let start = escape_attribute(&serde_json::to_string(&start).unwrap_or_default());
+    let start = escape_attribute(bootstrap_json);
     // Replace the nonce first, so that it is never inserted into user-supplied text.
     (headers, text.replace(NONCE_PLACEHOLDER, &nonce).replacen(BOOTSTRAP_PLACEHOLDER, &start, 1))
         .into_response()

@@ -19,11 +19,11 @@ use parking_lot::Mutex;
 use posthouse_auth::{
     ConnectionLimiter, KdcRequest, KdcService, MAX_KDC_MESSAGE, client_network, encode_kdc_reply,
 };
-use posthouse_cluster::Timestamp;
-use posthouse_directory::{DocumentSpace, SourceSpec, key};
+use posthouse_cluster::{Environment, Timestamp};
+use posthouse_directory::{Directory, DocumentSpace, SourceSpec, key};
 use posthouse_sources::{SourceOptions, send_to_kdc};
 
-use crate::{HttpContext, Peer};
+use crate::Peer;
 
 /// The path of the proxy (MS-KKDCP §2.1).
 const PATH: &str = "/KdcProxy";
@@ -40,18 +40,19 @@ const MAX_REQUESTS_PER_WINDOW: u32 = 600;
 const MAX_ADDRESSES: usize = 20_000;
 
 struct KdcProxy {
-    context: Arc<HttpContext>,
+    directory: Directory,
+    env: Environment,
     limiter: ConnectionLimiter,
     senders: Mutex<HashMap<IpAddr, (Timestamp, u32)>>,
 }
 
 /// Builds the route, which returns 404 while the proxy is disabled.
-pub(crate) fn router(context: Arc<HttpContext>) -> Router {
+pub fn kdc_proxy_router(directory: Directory, env: Environment) -> Router {
     let (limiter, senders) = (ConnectionLimiter::new(), Mutex::default());
     Router::new()
         .route(PATH, post(handle_request))
         .layer(DefaultBodyLimit::max(MAX_KDC_MESSAGE + 1024))
-        .with_state(Arc::new(KdcProxy { context, limiter, senders }))
+        .with_state(Arc::new(KdcProxy { directory, env, limiter, senders }))
 }
 
 async fn handle_request(
@@ -68,11 +69,11 @@ async fn handle_request(
 
 impl KdcProxy {
     async fn forward(&self, address: IpAddr, body: &[u8]) -> Result<Vec<u8>, StatusCode> {
-        let directory = &self.context.directory;
+        let directory = &self.directory;
         if directory.setting(key::KDC_PROXY).as_deref() != Some("true") {
             return Err(StatusCode::NOT_FOUND);
         }
-        if !self.within_rate_limit(client_network(address), self.context.env.clock.now()) {
+        if !self.within_rate_limit(client_network(address), self.env.clock.now()) {
             return Err(StatusCode::TOO_MANY_REQUESTS);
         }
         let request = KdcRequest::decode(body).map_err(|error| {
@@ -135,7 +136,7 @@ impl KdcProxy {
 
     /// Returns the enabled source with this realm or, without a realm, the only enabled source.
     fn source(&self, realm: Option<&str>) -> Option<Arc<SourceSpec>> {
-        let sources = self.context.directory.sources();
+        let sources = self.directory.sources();
         let mut enabled = sources.iter().filter(|source| source.enabled);
         match realm {
             Some(realm) => {
@@ -147,8 +148,7 @@ impl KdcProxy {
 
     /// Returns the realm configured for a source, or else its domain name.
     fn realm(&self, source: &SourceSpec) -> String {
-        let given =
-            self.context.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes());
+        let given = self.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes());
         let given: Option<SourceOptions> = given.and_then(|text| serde_json::from_str(&text).ok());
         match given.map(|options| options.realm.trim().to_owned()) {
             Some(realm) if !realm.is_empty() => realm,

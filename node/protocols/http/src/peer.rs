@@ -1,15 +1,22 @@
 //! Information about the connection on which a request arrived.
 
 use std::{
+    convert::Infallible,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::Arc,
 };
 
+use axum::{extract::FromRequestParts, http::request::Parts};
 use parking_lot::Mutex;
-use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, TlsSessionInfo};
+use posthouse_auth::{ConnectionPermit, Exchange, LoginOrigin, Service, TlsSessionInfo};
 use posthouse_directory::AccountId;
 
-use crate::api::negotiate::Negotiation;
+/// An authentication exchange that waits for the client's next message on its connection.
+pub struct Negotiation {
+    /// The name of the HTTP authentication scheme.
+    pub scheme: &'static str,
+    pub exchange: Exchange,
+}
 
 /// The connection on which a request arrived. Every request carries it as an extension.
 #[derive(Clone)]
@@ -21,7 +28,7 @@ pub struct Peer {
     /// The TLS details, or `None` for a plaintext connection.
     pub tls: Option<TlsSessionInfo>,
     /// A Negotiate or NTLM exchange that needs another leg; it belongs to the connection (RFC 4559 §6).
-    pub(crate) negotiation: Arc<Mutex<Option<Negotiation>>>,
+    pub negotiation: Arc<Mutex<Option<Negotiation>>>,
     /// The connection's permit from the connection limiter.
     permit: Option<Arc<Mutex<ConnectionPermit>>>,
 }
@@ -39,14 +46,14 @@ impl Peer {
     /// Counts the connection towards the limit of `user`. A user who already has `per_user`
     /// connections is still served, and the connection keeps counting towards the limit of its
     /// address.
-    pub(crate) fn mark_authenticated(&self, user: AccountId, per_user: u64) {
+    pub fn mark_authenticated(&self, user: AccountId, per_user: u64) {
         if let Some(permit) = &self.permit {
             let _ = permit.lock().assign_to_user(user, per_user);
         }
     }
 
     /// Returns an untrusted placeholder for requests that did not arrive over a connection.
-    pub(crate) fn unknown() -> Self {
+    pub fn unknown() -> Self {
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         Self::new(nowhere, nowhere, None)
     }
@@ -64,12 +71,20 @@ impl Peer {
     }
 
     /// Describes the connection for the authenticator.
-    pub(crate) fn origin(&self) -> LoginOrigin {
+    pub fn origin(&self) -> LoginOrigin {
         self.origin_for(Service::Http)
     }
 
-    pub(crate) fn origin_for(&self, service: Service) -> LoginOrigin {
+    pub fn origin_for(&self, service: Service) -> LoginOrigin {
         LoginOrigin::from_connection(service, self.address(), self.tls.as_ref())
             .with_local_address(Some(self.local.ip()))
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Peer {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(parts.extensions.get::<Self>().cloned().unwrap_or_else(Self::unknown))
     }
 }

@@ -9,45 +9,45 @@ use rustls_pki_types::CertificateDer;
 use uuid::Builder;
 
 use self::plist::Dict;
-pub(crate) use self::sign::{SignError, sign};
+pub use self::sign::{SignError, sign};
 use crate::autodiscover;
 
 /// The media type that makes devices offer to install a profile, whether it is signed or not.
-pub(crate) const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
+pub const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 
 /// The settings in a profile. They include no password, because the device prompts for it.
 #[derive(Clone, Debug)]
-pub(crate) struct AppleProfile<'a> {
+pub struct AppleProfile<'a> {
     /// The server's host name, as devices reach it.
-    pub(crate) host: &'a str,
+    pub host: &'a str,
     /// The name of the organisation. If it is empty, the domain is shown instead.
-    pub(crate) organization: &'a str,
+    pub organization: &'a str,
     /// The organisation's domain.
-    pub(crate) domain: &'a str,
+    pub domain: &'a str,
     /// The user's name, as others see it in messages.
-    pub(crate) name: &'a str,
+    pub name: &'a str,
     /// The user's address.
-    pub(crate) address: &'a str,
+    pub address: &'a str,
     /// The user's login name.
-    pub(crate) login: &'a str,
+    pub login: &'a str,
     /// Whether to set up the LDAP address book. It must be on port 636, because a profile cannot
     /// specify another port.
-    pub(crate) ldap: bool,
+    pub ldap: bool,
     /// The path of CalDAV and CardDAV, such as `/dav/`.
-    pub(crate) dav: &'a str,
+    pub dav: &'a str,
     /// The ports of the other services.
-    pub(crate) ports: Ports,
+    pub ports: Ports,
     /// The CA of the server's certificate, if devices do not already trust it.
-    pub(crate) ca: Option<CertificateDer<'a>>,
+    pub ca: Option<CertificateDer<'a>>,
 }
 
 /// The ports of the services, all with implicit TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ports {
-    pub(crate) imap: u16,
-    pub(crate) smtp: u16,
+pub struct Ports {
+    pub imap: u16,
+    pub smtp: u16,
     /// The port of CalDAV and CardDAV.
-    pub(crate) https: u16,
+    pub https: u16,
 }
 
 impl Default for Ports {
@@ -58,7 +58,7 @@ impl Default for Ports {
 
 impl AppleProfile<'_> {
     /// Returns the unsigned profile.
-    pub(crate) fn plist(&self) -> String {
+    pub fn plist(&self) -> String {
         // The CA comes first, because the accounts depend on it.
         let payloads = [
             self.ca.as_ref().map(|ca| self.root(ca)),

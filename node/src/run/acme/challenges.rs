@@ -4,8 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use posthouse_api::{ACME_STATE_SECRET, AcmeState};
 use posthouse_auth::ServerTls;
-use posthouse_http::{ACME_STATE_SECRET, AcmeState};
 use posthouse_provisioning::NodeState;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use tokio_util::sync::CancellationToken;

@@ -9,7 +9,7 @@ use instant_acme::{
     Account, AccountCredentials, AuthorizationStatus, ChallengeType, Error, Identifier, NewAccount,
     NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
-use posthouse_http::{AcmeState, KeyPair};
+use posthouse_api::{AcmeState, KeyPair};
 use rcgen::{CertificateParams, DistinguishedName};
 use ring::digest;
 use serde_json::Value;

@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use posthouse_api::{ClusterControl, ClusterError, ClusterResult, FailureList, PeerHealth};
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterStatus, InviteState, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
-use posthouse_http::{ClusterControl, ClusterError, ClusterResult, FailureList, PeerHealth};
 use uuid::Uuid;
 
 use super::Cluster;

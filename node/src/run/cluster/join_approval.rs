@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use posthouse_api::ClusterError;
 use posthouse_api_types::WaitingNode;
 use posthouse_cluster::{
     Timestamp,
@@ -10,7 +11,6 @@ use posthouse_cluster::{
     join::{InviteId, JoinRefusal, JoinRequest},
 };
 use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusedError, key};
-use posthouse_http::ClusterError;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 

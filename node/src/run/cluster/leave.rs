@@ -2,10 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
+use posthouse_api::ClusterError;
 use posthouse_cluster::{NodeId, network::Network, placement};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, MembershipState};
-use posthouse_http::ClusterError;
 
 use super::{Cluster, api::to_cluster_error, run_blocking};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_http::{FailureList, FailureView};
+use posthouse_api::{FailureList, FailureView};
 
 use super::{Cluster, status::NodeRequest};
 

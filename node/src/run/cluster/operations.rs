@@ -1,11 +1,11 @@
 //! Plans and executes the cluster operations that administrators request.
 
+use posthouse_api::ClusterError;
 use posthouse_api_types::{ClusterOrder, ClusterPlan, NewInvite};
 use posthouse_cluster::{GroupId, NodeId, placement};
 use posthouse_directory::{
     AccountId, Actor, Change, MailboxMove, MembershipState, MoveState, NodeInfo, StoreId, StoreInfo,
 };
-use posthouse_http::ClusterError;
 use uuid::Uuid;
 
 use super::{

@@ -4,11 +4,11 @@
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
+use posthouse_api::ClusterError;
 use posthouse_api_types::ClusterPlan;
 use posthouse_cluster::{GroupId, NodeId};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, NodeInfo, StoreInfo};
-use posthouse_http::ClusterError;
 use serde::{Deserialize, Serialize};
 
 use super::{

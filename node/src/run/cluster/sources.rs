@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use posthouse_api::SourceControl;
 use posthouse_api_types::{SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{SourceId, SourceSpec};
-use posthouse_http::SourceControl;
 use posthouse_sources::SourceOptions;
 use serde::{Deserialize, Serialize};
 

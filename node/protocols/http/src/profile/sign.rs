@@ -10,7 +10,7 @@ use x509_parser::parse_x509_certificate;
 /// The reason why signing failed. The profile can still be served unsigned, and devices then mark
 /// it as such.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SignError {
+pub enum SignError {
     /// Signing with the key failed, or a certificate is malformed.
     #[error("certificate and key cannot be used: {0}")]
     Unusable(String),
@@ -77,11 +77,7 @@ const CONTEXT_0: u8 = 0xa0;
 
 /// Returns `content` wrapped in a DER-encoded signature. `key` includes its certificate chain, leaf
 /// first, and `at` is the signing time.
-pub(crate) fn sign(
-    content: &[u8],
-    key: &CertifiedKey,
-    at: UtcDateTime,
-) -> Result<Vec<u8>, SignError> {
+pub fn sign(content: &[u8], key: &CertifiedKey, at: UtcDateTime) -> Result<Vec<u8>, SignError> {
     let unusable = |error: rustls::Error| SignError::Unusable(error.to_string());
     // Parse every certificate, because a malformed one would invalidate the whole message.
     let names =

@@ -8,9 +8,10 @@ use axum::{
     http::HeaderMap,
     routing::{get, post},
 };
-use posthouse_api_types::MAX_BODY;
 use posthouse_auth::ConnectionLimiter;
-use posthouse_http::{ConnectionLimits, ServeOptions, redirect_to_https, serve, with_web_ui};
+use posthouse_http::{
+    ConnectionLimits, ServeOptions, redirect_to_https, serve, with_request_limits,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -20,6 +21,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_BODY: usize = 1 << 20;
 
 struct Server {
     port: u16,
@@ -55,9 +57,9 @@ impl Server {
 }
 
 fn echo() -> Router {
-    with_web_ui(
+    with_request_limits(
         Router::new().route("/echo", post(|body: Bytes| async move { body.len().to_string() })),
-        &crate::support::web_ui::WEB_UI,
+        MAX_BODY,
     )
 }
 

@@ -4,6 +4,7 @@ use std::{io::Read, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use posthouse_api::{ClusterError, ClusterResult, UpdateControl};
 use posthouse_api_types::{
     InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundState, UpdateRound,
     UpdateStatus,
@@ -14,7 +15,6 @@ use posthouse_datadir::{
     web_client::AddressPolicy,
 };
 use posthouse_directory::{Actor, NodeInfo};
-use posthouse_http::{ClusterError, ClusterResult, UpdateControl};
 use tokio::sync::mpsc;
 
 use super::{

@@ -10,8 +10,9 @@ use axum::{
     routing::get,
 };
 use posthouse_cluster::GroupStatus;
+use posthouse_http::Peer;
 
-use crate::{HttpContext, Peer, PeerHealth, Permission, Problem, access};
+use crate::{HttpContext, PeerHealth, Permission, Problem, access};
 
 /// Builds the monitoring routes, which are outside the API.
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {

@@ -28,7 +28,7 @@ async fn node() -> TestNode {
         ([("content-type", "text/event-stream")], Body::from_stream(never))
     };
     let jmap = Router::new().route("/jmap/api", any(who)).route("/jmap/events", get(events));
-    node.router = posthouse_http::with_jmap(node.router.clone(), jmap, node.context.clone());
+    node.router = posthouse_api::with_jmap(node.router.clone(), jmap, node.context.clone());
     node.user("anna", Rights::None, node.domain).await;
     node
 }

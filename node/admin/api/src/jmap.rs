@@ -14,12 +14,13 @@ use axum::{
 use futures_util::StreamExt;
 use posthouse_auth::{Identity, LoginOrigin, Service};
 use posthouse_directory::key;
+use posthouse_http::{Peer, UPLOAD_READ_TIMEOUT, headers, login};
 use tower_http::{
     compression::{CompressionLayer, DefaultPredicate, Predicate},
     timeout::RequestBodyTimeoutLayer,
 };
 
-use crate::{HttpContext, Peer, Problem, access, dav, headers};
+use crate::{HttpContext, Problem, access, csrf};
 
 /// The header that carries the server version, so that a page that was loaded before an update can
 /// offer to reload.
@@ -33,7 +34,7 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub fn with_jmap(web_ui: Router, jmap: Router, context: Arc<HttpContext>) -> Router {
     let jmap = jmap
         .layer(from_fn_with_state(context, authenticate))
-        .layer(RequestBodyTimeoutLayer::new(dav::BODY_READ_TIMEOUT))
+        .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))
         .layer(CompressionLayer::new().compress_when(DefaultPredicate::new().and(is_not_download)))
         .layer(from_fn(headers::add));
     web_ui.merge(jmap)
@@ -51,13 +52,13 @@ async fn authenticate(
     next: Next,
 ) -> Response {
     let peer = request.extensions().get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
-    let (basic, request_headers) = (dav::basic_credentials(request.headers()), request.headers());
+    let (basic, request_headers) = (login::basic_credentials(request.headers()), request.headers());
     let is_browser = request_headers.contains_key("sec-fetch-site")
         || request_headers.contains_key(header::ORIGIN);
     // Browsers attach cookies and passwords to requests that other sites trigger.
     if (is_browser || (basic.is_none() && access::session_token(request_headers).is_some()))
         && let Err(problem) =
-            headers::check_same_origin(request.method(), request.uri(), request_headers)
+            csrf::check_same_origin(request.method(), request.uri(), request_headers)
     {
         return problem.into_response();
     }
@@ -65,7 +66,7 @@ async fn authenticate(
         access::session_token(request_headers).filter(|_| basic.is_none()).map(str::to_owned);
     let jmap_origin = peer.origin_for(Service::Jmap);
     let identity: Option<Identity> = match basic {
-        Some(token) => dav::verify_basic(&context, jmap_origin.clone(), &token).await,
+        Some(token) => login::verify_basic(&context.auth, jmap_origin.clone(), &token).await,
         None => session.as_ref().and_then(|token| context.auth.session(token, peer.address())),
     };
     if identity.as_ref().is_some_and(|one| !context.auth.is_allowed(one.account.id, &jmap_origin)) {
@@ -82,7 +83,8 @@ async fn authenticate(
         request.extensions_mut().insert(peer.address());
     }
     let person = identity.as_ref().map(|one| &**one.proxy_user.as_ref().unwrap_or(&one.account));
-    let actor = access::audit_actor(&context, person, "JMAP", (Some(&peer), request.headers()));
+    let actor =
+        login::audit_actor(&context.directory, person, "JMAP", (Some(&peer), request.headers()));
     let mut response = actor.scope(next.run(request)).await;
     response.headers_mut().extend(release.map(|value| (RELEASE_HEADER, value)));
     let kind = response.headers().get(header::CONTENT_TYPE);
@@ -95,7 +97,7 @@ async fn authenticate(
     // Browsers get no challenge, because they would show their own prompt on top of the sign-in
     // page.
     if response.status() == StatusCode::UNAUTHORIZED && !is_browser {
-        let challenge = HeaderValue::from_static(dav::BASIC_CHALLENGE);
+        let challenge = HeaderValue::from_static(login::BASIC_CHALLENGE);
         response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
     }
     response

@@ -9,6 +9,7 @@ use posthouse_auth::Service;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, AccountKind, Change};
 use posthouse_groupware::{Calendar, Card};
+use posthouse_http::Peer;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
     RecoverableItemId, RecoverableItemsError, Refusal, Request, Response,
@@ -21,7 +22,7 @@ use super::types::{
     RecoverableItemList, RecoverableItemQuery, RecoverableItemView, RecoveryResultView,
 };
 use crate::{
-    Caller, HttpContext, Peer, Problem,
+    Caller, HttpContext, Problem,
     api::{accounts, retained_mailboxes},
     validate,
 };

@@ -1,6 +1,6 @@
 //! Serves the web UI and the API of a temporary node on a local port, with a fake three-node
 //! cluster. It is used for web UI development and for the browser tests: `cargo run -p
-//! posthouse-http --example serve -- 4040`. The administrator is `admin`, and the password is
+//! posthouse-api --example serve -- 4040`. The administrator is `admin`, and the password is
 //! printed at start-up.
 
 #![allow(clippy::unwrap_used)] // This is a development tool.
@@ -63,7 +63,7 @@ async fn main() {
         let _ = tokio::signal::ctrl_c().await;
         signal.cancel();
     });
-    let router = posthouse_http::router(node.context.clone(), &WEB_UI);
+    let router = posthouse_api::router(node.context.clone(), &WEB_UI);
     serve(listener, options, router, stop).await.unwrap();
     node.node.shutdown().await.unwrap();
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_auth::{CredentialId, RegisteredCertificate, Registrar, TrustedCa};
 use posthouse_directory::{AccountId, key};
+use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -14,7 +15,7 @@ use super::{
     credentials::{self, ReauthenticationInput},
 };
 use crate::{
-    Caller, HttpContext, Input, Peer, Problem,
+    Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
 };
 

@@ -1,9 +1,9 @@
 //! Tests access control for every operation in the operation table.
 
 use axum::http::StatusCode;
-use posthouse_api_types::API_PREFIX;
+use posthouse_api::{OPERATIONS, Operation, Permission};
+use posthouse_api_types::{API_PREFIX, MAX_BODY};
 use posthouse_directory::Rights;
-use posthouse_http::{OPERATIONS, Operation, Permission};
 use serde_json::Value;
 
 use crate::support::{Client, PASSWORD, TestNode};
@@ -27,7 +27,7 @@ async fn session(node: &TestNode, name: &str) -> Client {
 
 #[test]
 fn openapi_document_matches_the_operation_table() {
-    let document: Value = serde_json::from_str(&posthouse_http::openapi()).unwrap();
+    let document: Value = serde_json::from_str(&posthouse_api::openapi()).unwrap();
     let mut described: Vec<String> = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         for (method, operation) in methods.as_object().unwrap() {
@@ -47,8 +47,8 @@ fn checked_in_openapi_document_is_current() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/openapi.json");
     let stored = std::fs::read_to_string(path).unwrap();
     assert!(
-        stored == posthouse_http::openapi(),
-        "write it anew: cargo run -p posthouse-http --example openapi > node/web/openapi.json"
+        stored == posthouse_api::openapi(),
+        "write it anew: cargo run -p posthouse-api --example openapi > node/web/openapi.json"
     );
 }
 
@@ -193,4 +193,12 @@ async fn every_error_is_a_problem_document() {
         assert_eq!(problem["status"], status, "{text}");
         assert_ne!(problem["message"], "", "{text}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn oversized_request_body_is_rejected() {
+    let node = TestNode::start().await;
+    let body = serde_json::json!({"name": "a".repeat(MAX_BODY), "password": ""});
+    let response = node.client().send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(response.status.as_u16(), 413, "{}", response.text());
 }

@@ -18,6 +18,7 @@ use axum::{
     http::{Request, Response, StatusCode, header},
 };
 use http_body_util::BodyExt;
+use posthouse_api::{HttpContext, SourceControl};
 use posthouse_api_types::{LocalToken, SourcePreview, SourcePreviewEntry, SourceReport};
 use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsSessionInfo};
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
@@ -26,7 +27,7 @@ use posthouse_directory::{
     DirectoryOptions, Domain, DomainId, NodeInfo, Rights, SourceId, SourceSpec, StoreId, StoreInfo,
     User, new_id,
 };
-use posthouse_http::{HttpContext, Peer, SourceControl};
+use posthouse_http::Peer;
 use posthouse_store::{MailboxId, Quota, Store, StoreOptions, Stores};
 use serde_json::Value;
 use tower::ServiceExt;
@@ -159,16 +160,16 @@ impl TestNode {
             token,
             sources: sources.clone(),
             cluster: cluster.clone(),
-            updates: Arc::new(posthouse_http::NoUpdates),
-            mail: Arc::new(posthouse_http::NoMail),
-            backups: posthouse_http::Backups::new(Arc::new(posthouse_http::NoBackups)),
+            updates: Arc::new(posthouse_api::NoUpdates),
+            mail: Arc::new(posthouse_api::NoMail),
+            backups: posthouse_api::Backups::new(Arc::new(posthouse_api::NoBackups)),
             groups: Arc::new(move || vec![groups.status()]),
             metrics: Arc::new(|| "# TYPE test counter\ntest 1\n".to_owned()),
             ready: Arc::new(|| Ok(())),
             unbound_ports: Arc::new(Vec::new),
         });
         let token = LocalToken::read(folder).unwrap();
-        let router = posthouse_http::router(context.clone(), &web_ui::WEB_UI);
+        let router = posthouse_api::router(context.clone(), &web_ui::WEB_UI);
         Self { node, context, sources, cluster, domain, token, router, _folder: None }
     }
 

@@ -1,10 +1,10 @@
 //! A fake cluster of three nodes at two sites, for web UI development.
 
+use posthouse_api::NoCluster;
 use posthouse_api_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterPlan, ClusterReplica,
     ClusterStatus, ClusterStore, DomainGroupView, PlannedAction,
 };
-use posthouse_http::NoCluster;
 
 fn node(id: u64, site: &str) -> ClusterNode {
     ClusterNode {

@@ -11,12 +11,13 @@ use axum::{
 };
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
 use posthouse_directory::{Account, AccountId, Change, DocumentSpace, Relay};
+use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks, session};
-use crate::{Caller, HttpContext, Input, Peer, Problem, access, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, access, problem::PathParams};
 
 /// An app password. The password itself is shown only once, when it is created.
 #[derive(Serialize, ToSchema)]

@@ -2,11 +2,11 @@
 
 use std::{sync::Mutex, time::Duration};
 
+use posthouse_api::{ClusterControl, ClusterResult, NoCluster};
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
 };
 use posthouse_directory::Actor;
-use posthouse_http::{ClusterControl, ClusterResult, NoCluster};
 use uuid::Uuid;
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
 //! Writes the OpenAPI document of the admin API to standard output.
 
 fn main() {
-    print!("{}", posthouse_http::openapi());
+    print!("{}", posthouse_api::openapi());
 }

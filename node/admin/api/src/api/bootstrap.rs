@@ -9,12 +9,13 @@ use axum::{
 };
 use posthouse_auth::DeviceKind;
 use posthouse_directory::{Appearance, DocumentSpace, key};
+use posthouse_http::{Peer, headers};
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::{logos, negotiate, session};
-use crate::{Caller, HttpContext, Peer, headers};
+use crate::{Caller, HttpContext};
 
 /// The initial data of the web UI.
 #[derive(Serialize, ToSchema)]

@@ -11,10 +11,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{AuthError, Exchange, Step};
+use posthouse_auth::{AuthError, Step};
+use posthouse_http::{Negotiation, Peer};
 
 use super::session::{WhoAmI, login_error, start_session};
-use crate::{HttpContext, Peer, Problem};
+use crate::{HttpContext, Problem};
 
 /// An authentication scheme that takes several requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,12 +35,6 @@ impl AuthScheme {
             Self::Ntlm => "NTLM",
         }
     }
-}
-
-/// An exchange that waits for the client's next message on its connection.
-pub(crate) struct Negotiation {
-    scheme: AuthScheme,
-    exchange: Exchange,
 }
 
 fn offered(context: &HttpContext, peer: &Peer) -> Vec<AuthScheme> {
@@ -74,7 +69,7 @@ pub(crate) async fn negotiate(
     if scheme == AuthScheme::Ntlm && version > Version::HTTP_11 {
         return Ok(challenge_response(&[AuthScheme::Ntlm]));
     }
-    let pending = peer.negotiation.lock().take().filter(|pending| pending.scheme == scheme);
+    let pending = peer.negotiation.lock().take().filter(|pending| pending.scheme == scheme.name());
     let mut exchange = match pending {
         Some(pending) => pending.exchange,
         None => context
@@ -88,7 +83,7 @@ pub(crate) async fn negotiate(
             Ok(challenge_response(&[scheme]))
         }
         Step::Challenge(challenge) => {
-            *peer.negotiation.lock() = Some(Negotiation { scheme, exchange });
+            *peer.negotiation.lock() = Some(Negotiation { scheme: scheme.name(), exchange });
             let mut response = Problem::unauthenticated().into_response();
             add_www_authenticate(&mut response, scheme, Some(&challenge));
             Ok(response)

@@ -1,4 +1,4 @@
-//! The interfaces through which the HTTP listener uses the rest of the node.
+//! The interfaces through which the admin API uses the rest of the node.
 
 mod backups;
 mod cluster;
@@ -19,7 +19,7 @@ pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHe
 pub use mail::{MailControl, NoMail};
 pub use updates::{NoUpdates, UpdateControl};
 
-/// The services that the HTTP listener uses. It is created once at start-up.
+/// The services that the admin API uses. It is created once at start-up.
 pub struct HttpContext {
     /// Accounts, domains and settings.
     pub directory: Directory,

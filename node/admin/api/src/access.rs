@@ -12,11 +12,12 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{DeviceKind, Identity, Step};
 use posthouse_directory::{Account, AccountKind, Actor, DomainId, Rights, key};
+use posthouse_http::{Peer, login::audit_actor};
 use serde::Serialize;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
-use crate::{HttpContext, Peer, Problem, api, headers};
+use crate::{HttpContext, Problem, api, csrf};
 
 /// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
 /// and no `Domain`.
@@ -170,14 +171,6 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Peer {
-    type Rejection = Problem;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        Ok(parts.extensions.get::<Self>().cloned().unwrap_or_else(Self::unknown))
-    }
-}
-
 /// Authenticates and authorises a request before its handler runs. An operation that is not in the
 /// table is rejected.
 pub(crate) async fn enforce(
@@ -190,35 +183,13 @@ pub(crate) async fn enforce(
         Ok(caller) => {
             let account = caller.as_ref().and_then(|caller| caller.account.as_deref());
             let peer = parts.extensions.get::<Peer>();
-            let actor = audit_actor(&context, account, "API", (peer, &parts.headers));
+            let actor = audit_actor(&context.directory, account, "API", (peer, &parts.headers));
             if let Some(caller) = caller {
                 parts.extensions.insert(caller);
             }
             actor.scope(next.run(Request::from_parts(parts, body))).await
         }
         Err(problem) => problem.into_response(),
-    }
-}
-
-/// Returns the actor that the mailbox audit log records for whatever the request moves or deletes.
-/// Only the command line can move or delete without an account.
-pub(crate) fn audit_actor(
-    context: &HttpContext,
-    account: Option<&Account>,
-    protocol: &str,
-    (peer, headers): (Option<&Peer>, &HeaderMap),
-) -> posthouse_store::Actor {
-    let name = |account: &Account| {
-        context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
-    };
-    let user_agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
-    posthouse_store::Actor {
-        account: account.map(|account| posthouse_store::MailboxId(account.id.0)),
-        name: account.map_or_else(|| "command line".to_owned(), name),
-        protocol: protocol.to_owned(),
-        user_agent: user_agent.unwrap_or_default().to_owned(),
-        address: peer.map(|peer| peer.address().to_string()).unwrap_or_default(),
-        copied_to: None,
     }
 }
 
@@ -234,7 +205,7 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
     // Check the origin before any password, because browsers resend Basic credentials on requests
     // that other sites trigger.
     if credentials(request, "bearer").is_none() {
-        headers::check_same_origin(&request.method, &request.uri, &request.headers)?;
+        csrf::check_same_origin(&request.method, &request.uri, &request.headers)?;
     }
     let caller = authenticate(context, request).await?;
     let account = caller.as_ref().and_then(|caller| caller.account.as_ref());

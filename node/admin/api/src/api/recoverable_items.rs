@@ -7,6 +7,7 @@ mod types;
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_http::Peer;
 use uuid::Uuid;
 
 use self::{
@@ -17,7 +18,7 @@ use self::{
     },
 };
 use crate::{
-    Caller, HttpContext, Input, Peer, Problem,
+    Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
 };
 

@@ -35,7 +35,7 @@ mod mapping;
 mod message_tracking;
 mod migration_users;
 mod migrations;
-pub(crate) mod negotiate;
+mod negotiate;
 mod networks;
 mod photos;
 mod proxy_auth;

@@ -7,13 +7,11 @@ use axum::{
     http::{HeaderMap, header},
     response::{IntoResponse, Response},
 };
+use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
 use time::UtcDateTime;
 
 use super::tls::internal_ca;
-use crate::{
-    Caller, HttpContext, Problem,
-    profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign},
-};
+use crate::{Caller, HttpContext, Problem};
 
 /// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
 /// calendars, contacts and address book. The profile contains no password.

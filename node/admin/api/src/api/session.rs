@@ -10,6 +10,7 @@ use axum::{
 };
 use posthouse_auth::{AuthError, DeviceKind, Identity, PasswordChangeError, SessionClient};
 use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
+use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -18,7 +19,7 @@ use super::{
     accounts::RightsName,
     login_failures::{self, FailureView},
 };
-use crate::{Caller, HttpContext, Input, Peer, Problem, access};
+use crate::{Caller, HttpContext, Input, Problem, access};
 
 /// A sign-in request.
 // This type holds a secret, so it must not implement `Debug`.

@@ -1,0 +1,58 @@
+//! The admin API, which the web UI and the command line use.
+//!
+//! The API is declared in one table, [`OPERATIONS`], from which the routes, the access checks and
+//! the OpenAPI document are derived. [`router`] combines it with the web UI and the monitoring
+//! endpoints, and [`with_web_ui`] gives another API (the set-up API) the same web UI, headers and
+//! limits. [`with_jmap`] is here because webmail authenticates with the API's session cookie.
+#![forbid(unsafe_code)]
+
+mod access;
+mod api;
+mod context;
+mod csrf;
+mod health;
+mod jmap;
+mod problem;
+mod validate;
+mod web_ui;
+
+pub use access::{Caller, Permission};
+#[doc(hidden)]
+pub use api::fuzz_table;
+pub use api::{
+    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
+    INTERNAL_CA_SECRET, KeyPair, OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, openapi,
+};
+pub use context::{
+    BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
+    ClusterResult, HttpContext, MailControl, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
+    SourceControl, UnboundPort, UpdateControl,
+};
+pub use jmap::with_jmap;
+pub use problem::{Input, Problem};
+pub use web_ui::with_web_ui;
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::api::templates::Template;
+}
+
+use std::sync::Arc;
+
+use axum::Router;
+use posthouse_http::{WebUi, autodiscover_router, kdc_proxy_router, mta_sts_router};
+
+/// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
+/// `/readyz`.
+pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
+    web_ui::with_common_layers(
+        api::router(context.clone())
+            .merge(health::router(context.clone()))
+            .merge(mta_sts_router(context.directory.clone(), context.host.clone()))
+            .merge(autodiscover_router(&context.host))
+            .merge(kdc_proxy_router(context.directory.clone(), context.env.clone())),
+        ui,
+        Some(context),
+    )
+}

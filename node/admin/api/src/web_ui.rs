@@ -1,0 +1,57 @@
+//! Combines an API with the web UI and the common middleware.
+
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    http::request::Parts,
+    middleware,
+    response::{IntoResponse, Response},
+};
+use posthouse_api_types::{API_PREFIX, MAX_BODY};
+use posthouse_http::{Peer, WebUi, headers, with_request_limits, with_response_layers};
+
+use crate::{Caller, HttpContext, Problem, api::BootstrapData, problem};
+
+/// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
+/// not know serves a static file, or else the start page, which routes on the client.
+pub fn with_web_ui(api: Router, ui: &'static WebUi) -> Router {
+    with_common_layers(api, ui, None)
+}
+
+/// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
+/// console and webmail.
+pub(crate) fn with_common_layers(
+    api: Router,
+    ui: &'static WebUi,
+    context: Option<Arc<HttpContext>>,
+) -> Router {
+    let router = api.fallback(move |request: Parts| fallback(ui, context.clone(), request));
+    let limited = with_request_limits(router, MAX_BODY);
+    with_response_layers(limited.layer(middleware::from_fn(problem::wrap_errors)))
+}
+
+async fn fallback(
+    ui: &'static WebUi,
+    context: Option<Arc<HttpContext>>,
+    request: Parts,
+) -> Response {
+    if request.uri.path().starts_with(API_PREFIX) {
+        return Problem::not_found("operation").into_response();
+    }
+    let page = || match &context {
+        Some(context) => app_page(ui, context, &request),
+        None => ui.setup_page(),
+    };
+    ui.serve(&request, page).await
+}
+
+fn app_page(ui: &WebUi, context: &HttpContext, request: &Parts) -> Response {
+    let host = headers::host(&request.uri, &request.headers);
+    ui.app_page(request, host.as_deref().unwrap_or(&context.host), || {
+        let peer = request.extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
+        let caller = Caller::from_cookie(context, &peer, &request.headers);
+        let data = BootstrapData::new(context, caller.as_ref(), &peer, host.as_deref());
+        serde_json::to_string(&data).unwrap_or_default()
+    })
+}

@@ -1,0 +1,15 @@
+//! Integration tests. They form one binary, so that the crate is linked only once.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod access;
+mod administration;
+mod calendars;
+mod cluster;
+mod devices;
+mod domain_isolation;
+mod mail_settings;
+mod relay;
+mod session;
+mod sharing;
+mod support;
+mod webmail;
