@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use clap::Args;
+use posthouse_cli::say;
 use posthouse_datadir::{
     DataDirectory, NodeConfig,
     ports::{PortChange, apply_changes, status_lines},

@@ -4,14 +4,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use posthouse_datadir::{
-    DataDirectory, NodeConfig, PortProfile, addresses, notice::SetupNotice, url,
-};
+use posthouse_cli::say;
+use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{
     Answers, PreflightCheck, PreflightChecker, SetupOutcome, apply_with_progress, probe_directory,
     terminal,
 };
-use serde_json::json;
 
 use crate::{
     join::DataDirJoiner,
@@ -88,19 +86,6 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     say!("{} is set up.", answers.host);
     print_outcome(&outcome);
     print_start_hint(&layout);
-    Ok(())
-}
-
-/// Prints the URLs of the set-up wizard of a node that is not set up yet.
-pub(super) fn print_setup_urls(notice: &SetupNotice, json: bool) -> Result<()> {
-    let urls: Vec<_> = addresses().into_iter().map(|address| url(address, notice.port)).collect();
-    if json {
-        say!("{}", json!({ "set_up": false, "urls": urls, "code": notice.code }));
-        return Ok(());
-    }
-    say!("This node is not set up yet. Open one of these pages and give the code  {}", notice.code);
-    urls.iter().for_each(|url| say!("  {url}"));
-    say!("Or set it up here: stop the service, run `posthouse setup`, and start it again.");
     Ok(())
 }
 

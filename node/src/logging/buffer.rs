@@ -109,7 +109,7 @@ fn format_syslog(line: &LogLine, host: &str) -> String {
         "info" => 6,
         _ => 7,
     };
-    let at = crate::cli::format_utc(line.at);
+    let at = posthouse_cli::format_utc(line.at);
     format!(
         "<{}>1 {at} {host} posthouse - {} - {}",
         MAIL_FACILITY + severity,

@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use posthouse_api::ClusterError;
 use posthouse_api_types::ClusterPlan;
+use posthouse_cli::format_utc;
 use posthouse_cluster::{GroupId, NodeId};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, NodeInfo, StoreInfo};
@@ -16,7 +17,6 @@ use super::{
     group_state::{GroupState, MemberState, NodeStatuses, replica_status},
     run_blocking,
 };
-use crate::cli::format_utc;
 
 /// The file that holds the request until it is completed.
 const RECOVERY_FILE: &str = "recovery.json";

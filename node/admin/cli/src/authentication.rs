@@ -1,0 +1,227 @@
+//! `posthouse auth proxy` and `posthouse auth certificate`: proxy authorization and client
+//! certificates.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use clap::Subcommand;
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::{CliSession, output::Column, system::format_timestamp};
+
+const PROXIES: &[Column] = &[
+    ("NAME", "name"),
+    ("KIND", "kind"),
+    ("FROM", "networks"),
+    ("FOR", "services"),
+    ("AS", "account_names"),
+    ("AS USERS OF", "domain_names"),
+];
+const CERTIFICATES: &[Column] = &[
+    ("ID", "id"),
+    ("LABEL", "label"),
+    ("SUBJECT", "subject"),
+    ("SHA-256", "fingerprint"),
+    ("REGISTERED", "registered"),
+    ("ENDS", "ends"),
+];
+const CA_COLUMNS: &[Column] =
+    &[("SUBJECT", "subject"), ("SHA-256", "fingerprint"), ("ENDS", "ends")];
+
+#[derive(Debug, Subcommand)]
+pub enum ProxyCommand {
+    /// List the accounts that may act as other users.
+    List,
+    /// Allow a service account to sign in as other users (SASL authorization identity). Each use is
+    /// recorded in the audit log.
+    #[command(after_help = "\
+Examples:
+  posthouse auth proxy grant migration --from 192.0.2.7
+  posthouse auth proxy grant gateways --group --from 10.0.0.0/8,2001:db8::/32
+  posthouse auth proxy grant scanner --service smtp --as sales --as anna
+  posthouse auth proxy grant archive --domain example.test")]
+    Grant {
+        /// The user or, with --group, the group whose members get the permission.
+        name: String,
+        /// The name refers to a group.
+        #[arg(long)]
+        group: bool,
+        /// Comma-separated networks and IP addresses from which this is allowed. Defaults to all.
+        #[arg(long, default_value = "")]
+        from: String,
+        /// Restrict the permission to this service: imap, pop3, smtp, ldap or dav. Can be repeated.
+        #[arg(long = "service")]
+        services: Vec<String>,
+        /// Allow acting only as this user or as members of this group. Can be repeated.
+        #[arg(long = "as")]
+        accounts: Vec<String>,
+        /// Allow acting only as users of this domain. Can be repeated.
+        #[arg(long = "domain")]
+        domains: Vec<String>,
+    },
+    /// Revoke the permission to act as other users.
+    Revoke {
+        /// The user or, with --group, the group.
+        name: String,
+        /// The name refers to a group.
+        #[arg(long)]
+        group: bool,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ClientCertificateCommand {
+    /// List a user's client certificates.
+    List {
+        /// The user.
+        name: String,
+    },
+    /// Register a client certificate. Anyone who has its private key can sign in as the user.
+    Add {
+        /// The user.
+        name: String,
+        /// The certificate, in PEM format.
+        file: PathBuf,
+        /// A label for the certificate.
+        #[arg(long, default_value = "")]
+        label: String,
+    },
+    /// Remove a client certificate and end the sessions that were authenticated with it.
+    Remove {
+        /// The user.
+        name: String,
+        /// The id shown by `list`.
+        id: String,
+    },
+    /// List the CAs that are trusted to issue client certificates for users.
+    Authorities,
+    /// Trust a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
+    Trust {
+        /// The CA certificate, in PEM format.
+        file: PathBuf,
+    },
+    /// Stop trusting a CA.
+    Distrust {
+        /// SHA-256 fingerprint of the CA certificate, or a prefix of it.
+        fingerprint: String,
+    },
+}
+
+pub(super) async fn proxy(session: &CliSession, command: ProxyCommand) -> Result<()> {
+    let kind = |group| if group { "groups" } else { "users" };
+    match command {
+        ProxyCommand::List => session.print_list(&session.get("proxies").await?, PROXIES),
+        ProxyCommand::Grant { name, group, from, services, accounts, domains } => {
+            let id = session.id(kind(group), &name).await?;
+            let accounts = session.member_ids(&accounts).await?;
+            let mut domain_ids = Vec::new();
+            for domain in &domains {
+                domain_ids.push(session.id("domains", domain).await?);
+            }
+            let body = json!({
+                "networks": from, "services": services, "accounts": accounts, "domains": domain_ids,
+            });
+            session.put(&format!("proxies/{id}"), &body).await?;
+            session.print_success(&format!("{name} may act as others."), &Value::Null)
+        }
+        ProxyCommand::Revoke { name, group } => {
+            let id = session.id(kind(group), &name).await?;
+            session.delete(&format!("proxies/{id}")).await?;
+            session.print_success(&format!("{name} may act as nobody else any more."), &Value::Null)
+        }
+    }
+}
+
+pub(super) async fn certificate(
+    session: &CliSession,
+    command: ClientCertificateCommand,
+) -> Result<()> {
+    match command {
+        ClientCertificateCommand::List { name } => {
+            let id = session.id("users", &name).await?;
+            let mut list = session.get(&format!("users/{id}/certificates")).await?;
+            format_dates(session, &mut list);
+            session.print_list(&list, CERTIFICATES)
+        }
+        ClientCertificateCommand::Add { name, file, label } => {
+            let id = session.id("users", &name).await?;
+            let certificate = read(&file)?;
+            let body = json!({ "certificate": certificate, "label": label });
+            session.post(&format!("users/{id}/certificates"), &body).await?;
+            session.print_success("The certificate is registered.", &Value::Null)
+        }
+        ClientCertificateCommand::Remove { name, id: certificate } => {
+            let id = session.id("users", &name).await?;
+            let path = format!("users/{id}/certificates?certificate={certificate}");
+            session.delete(&path).await?;
+            session.print_success("The certificate was taken back.", &Value::Null)
+        }
+        ClientCertificateCommand::Authorities => {
+            let mut found = session.get("client-certificates").await?["authorities"].take();
+            format_dates(session, &mut found);
+            session.print_list(&found, CA_COLUMNS)
+        }
+        ClientCertificateCommand::Trust { file } => {
+            let body = json!({ "certificate": read(&file)? });
+            session.post("client-certificates/authorities", &body).await?;
+            session.print_success("Its certificates are believed.", &Value::Null)
+        }
+        ClientCertificateCommand::Distrust { fingerprint } => {
+            let all = session.get("client-certificates").await?["authorities"].take();
+            let fingerprint = find_fingerprint_by_prefix(&all, &fingerprint)?;
+            let path = format!(
+                "client-certificates/authorities?fingerprint={}",
+                percent::encode(&fingerprint)
+            );
+            session.delete(&path).await?;
+            session.print_success("Its certificates are believed no longer.", &Value::Null)
+        }
+    }
+}
+
+fn read(file: &Path) -> Result<String> {
+    std::fs::read_to_string(file).with_context(|| format!("{} cannot be read", file.display()))
+}
+
+/// Formats the timestamps in a list, unless JSON output is requested.
+fn format_dates(session: &CliSession, list: &mut Value) {
+    if session.json {
+        return;
+    }
+    for row in list.as_array_mut().into_iter().flatten() {
+        for field in ["registered", "ends"] {
+            if row[field].is_u64() {
+                row[field] = json!(format_timestamp(&row[field]));
+            }
+        }
+    }
+}
+
+/// Returns the only fingerprint that starts with `text`. A prefix is accepted because tables
+/// truncate fingerprints.
+fn find_fingerprint_by_prefix(authorities: &Value, text: &str) -> Result<String> {
+    let text = text.trim_end_matches('…').to_uppercase();
+    let all = authorities.as_array().into_iter().flatten();
+    let mut matching =
+        all.filter_map(|one| one["fingerprint"].as_str()).filter(|one| one.starts_with(&text));
+    match (matching.next(), matching.next()) {
+        (Some(one), None) => Ok(one.to_owned()),
+        (None, _) => bail!("no trusted authority has this fingerprint"),
+        (Some(_), Some(_)) => bail!("several authorities begin so: give more of the fingerprint"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ca_is_found_by_fingerprint_prefix() {
+        let all = json!([{ "fingerprint": "AA:01" }, { "fingerprint": "AA:02" }]);
+        assert_eq!(find_fingerprint_by_prefix(&all, "aa:01").unwrap(), "AA:01");
+        assert_eq!(find_fingerprint_by_prefix(&all, "AA:0").ok(), None);
+        assert_eq!(find_fingerprint_by_prefix(&all, "AA:02…").unwrap(), "AA:02");
+        assert!(find_fingerprint_by_prefix(&all, "BB").is_err());
+    }
+}

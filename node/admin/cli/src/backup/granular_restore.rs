@@ -1,0 +1,261 @@
+//! `posthouse backup browse` and `posthouse backup bring`: restores parts of a restore point into
+//! the running cluster.
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::restore_jobs::{
+    self, RestoreJobCommand, array_items, format_timestamps, print_report, print_result,
+    sanitized_text, start, wait_until_idle,
+};
+use crate::{CliSession, directory::confirm, output::Column};
+
+const MAILBOXES: &[Column] = &[
+    ("MAILBOX", "address"),
+    ("NAME", "name"),
+    ("ITEMS", "messages"),
+    ("BYTES", "bytes"),
+    ("REMOVED", "removed"),
+];
+const FOLDERS: &[Column] =
+    &[("FOLDER", "name"), ("KIND", "kind"), ("ITEMS", "items"), ("BYTES", "bytes")];
+const ITEMS: &[Column] = &[
+    ("FOLDER", "folder"),
+    ("ITEM", "item.number"),
+    ("CAME", "item.received"),
+    ("FROM", "item.from"),
+    ("SUBJECT", "item.subject"),
+];
+/// Commands for parts of a restore point.
+#[derive(Debug, Subcommand)]
+pub enum GranularRestoreCommand {
+    /// List the mailboxes in a restore point, the folders of a mailbox, or its messages.
+    Browse {
+        /// Address of a mailbox.
+        mailbox: Option<String>,
+        /// List the items in this folder, calendar or address book.
+        #[arg(long, requires = "mailbox")]
+        folder: Option<String>,
+        /// Search the sender and the subject or, if no mailbox is given, the address and name of
+        /// each mailbox.
+        #[arg(long)]
+        search: Option<String>,
+        /// Maximum number of results, up to 1000.
+        #[arg(long, default_value_t = 100)]
+        limit: usize,
+        /// Number of results to skip.
+        #[arg(long, default_value_t = 0)]
+        offset: usize,
+        #[command(flatten)]
+        from: RestorePointSelector,
+    },
+    /// Preview and restore a message, folder, mailbox or domain into the running cluster.
+    Bring(RestoreArguments),
+    /// List, inspect, start or cancel restore jobs.
+    #[command(subcommand)]
+    Restores(RestoreJobCommand),
+}
+
+/// Selects a restore point.
+#[derive(Debug, Args)]
+pub struct RestorePointSelector {
+    /// Name of the plan, if there are several.
+    #[arg(long)]
+    plan: Option<String>,
+    /// Number of the restore point, as listed by `posthouse backup points`. Defaults to the newest.
+    #[arg(long)]
+    point: Option<u64>,
+}
+
+/// Selects what to restore.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  posthouse backup bring anna --folder Projects                    into \"Restored <date>/Projects\"
+  posthouse backup bring anna --folder INBOX --item 4711 --way missing
+  posthouse backup bring anna --way replace --preview
+  posthouse backup bring bob@example.test --to anna                also when bob was removed
+  posthouse backup bring --domain example.test --way missing")]
+pub struct RestoreArguments {
+    /// Address of the mailbox.
+    #[arg(required_unless_present = "domain")]
+    mailbox: Option<String>,
+    /// Restore all mailboxes of this domain.
+    #[arg(long, conflicts_with_all = ["mailbox", "folder", "to"])]
+    domain: Option<String>,
+    /// Restore only this folder and its subfolders, or this calendar or address book.
+    #[arg(long)]
+    folder: Option<String>,
+    /// Restore only this item of the folder, by the number that `browse` shows. Can be repeated.
+    #[arg(long, requires = "folder")]
+    item: Vec<u32>,
+    /// beside: restore into new folders. missing: add the missing items to each folder. replace:
+    /// revert each folder to the restore point, and move all other items to the recoverable items.
+    #[arg(long, default_value = "beside", value_parser = ["beside", "missing", "replace"])]
+    way: String,
+    /// Restore into this user's mailbox.
+    #[arg(long)]
+    to: Option<String>,
+    /// Name of the new folder, instead of "Restored <date>".
+    #[arg(long)]
+    under: Option<String>,
+    /// Show the preview without restoring anything.
+    #[arg(long, conflicts_with = "yes")]
+    preview: bool,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    from: RestorePointSelector,
+}
+
+/// Returns the only item that matches. Fails with the message `none` if no item matches, or with
+/// `many` if several do.
+fn find_unique(
+    all: &Value,
+    is_match: impl Fn(&Value) -> bool,
+    none: String,
+    many: String,
+) -> Result<Value> {
+    match array_items(&all["items"])
+        .iter()
+        .filter(|one| is_match(one))
+        .collect::<Vec<_>>()
+        .as_slice()
+    {
+        [] => bail!(none),
+        [one] => Ok((*one).clone()),
+        all => {
+            let names: Vec<_> = all
+                .iter()
+                .map(|one| sanitized_text(one.get("path").unwrap_or(&one["id"])))
+                .collect();
+            bail!("{many}: {}", names.join(", "))
+        }
+    }
+}
+
+/// A restore point, accessed through the admin API.
+struct RestorePoint<'a> {
+    session: &'a CliSession,
+    plan: String,
+    id: u64,
+}
+
+impl<'a> RestorePoint<'a> {
+    async fn resolve(session: &'a CliSession, from: &RestorePointSelector) -> Result<Self> {
+        let plan = super::plans::find(session, from.plan.as_deref()).await?.id.to_string();
+        let id = match from.point {
+            Some(id) => id,
+            None => {
+                let points = session.get(&format!("backup-plans/{plan}/points")).await?;
+                let newest = points["items"][0]["id"].as_u64();
+                newest.context("there is no restore point yet: `posthouse backup now` makes one")?
+            }
+        };
+        Ok(Self { session, plan, id })
+    }
+
+    async fn get(&self, rest: &str) -> Result<Value> {
+        self.session
+            .get(&format!("backup-plans/{}/points/{}/mailboxes{rest}", self.plan, self.id))
+            .await
+    }
+
+    /// Looks up the id of a mailbox by the address that it had at the restore point, or by the
+    /// local part of that address.
+    async fn mailbox(&self, name: &str) -> Result<String> {
+        if uuid::Uuid::parse_str(name).is_ok() {
+            return Ok(name.to_owned());
+        }
+        let found = self.get(&format!("?limit=1000&search={}", percent::encode(name))).await?;
+        let is_match = |one: &Value| {
+            let address = sanitized_text(&one["address"]);
+            let local = address.split('@').next().unwrap_or_default();
+            address.eq_ignore_ascii_case(name) || local.eq_ignore_ascii_case(name)
+        };
+        let none = format!(
+            "restore point {} has no mailbox {name}: `posthouse backup browse` lists them",
+            self.id
+        );
+        let many = format!("there are several {name}; give the whole address, or one of these ids");
+        Ok(sanitized_text(&find_unique(&found, is_match, none, many)?["id"]))
+    }
+
+    /// Looks up the path of a folder by its name.
+    async fn folder(&self, mailbox: &str, name: &str) -> Result<String> {
+        let all = self.get(&format!("/{mailbox}/folders")).await?;
+        let name = if name.eq_ignore_ascii_case("INBOX") { "INBOX" } else { name };
+        // "./Tasks" selects the mail folder if a task list has the same name.
+        let is_match = |one: &Value| match name.strip_prefix("./") {
+            Some(path) => one["path"] == path,
+            None => one["path"] == name || one["name"] == name,
+        };
+        let none = format!(
+            "the mailbox had no folder {name}: `posthouse backup browse MAILBOX` lists them"
+        );
+        let many = format!(
+            "there are several {name}; give one of these paths, that of mail with ./ before it"
+        );
+        Ok(find_unique(&all, is_match, none, many)?["path"].as_str().unwrap_or_default().to_owned())
+    }
+}
+
+pub(super) async fn command(session: &CliSession, command: GranularRestoreCommand) -> Result<()> {
+    match command {
+        GranularRestoreCommand::Browse { mailbox, folder, search, limit, offset, from } => {
+            let point = RestorePoint::resolve(session, &from).await?;
+            let words = percent::encode(search.as_deref().unwrap_or_default());
+            let mut query = format!("?limit={limit}&offset={offset}&search={words}");
+            let Some(mailbox) = mailbox else {
+                return session.print_list(&point.get(&query).await?, MAILBOXES);
+            };
+            let mailbox = point.mailbox(&mailbox).await?;
+            if let Some(folder) = &folder {
+                query +=
+                    &format!("&folder={}", percent::encode(&point.folder(&mailbox, folder).await?));
+            } else if search.is_none() {
+                return session
+                    .print_list(&point.get(&format!("/{mailbox}/folders")).await?, FOLDERS);
+            }
+            let found = point.get(&format!("/{mailbox}/items{query}")).await?;
+            session.print_list(&format_timestamps(session, found, "/item/received"), ITEMS)
+        }
+        GranularRestoreCommand::Bring(arguments) => restore_items(session, arguments).await,
+        GranularRestoreCommand::Restores(command) => restore_jobs::command(session, command).await,
+    }
+}
+
+async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Result<()> {
+    let point = RestorePoint::resolve(session, &arguments.from).await?;
+    let mut request = json!({
+        "plan": point.plan, "point": point.id, "domain": arguments.domain, "items": arguments.item, "way": arguments.way, "under": arguments.under,
+    });
+    if let Some(mailbox) = &arguments.mailbox {
+        let mailbox = point.mailbox(mailbox).await?;
+        if let Some(folder) = &arguments.folder {
+            request["folder"] = json!(point.folder(&mailbox, folder).await?);
+        }
+        request["mailbox"] = json!(mailbox);
+    }
+    if let Some(to) = &arguments.to {
+        request["to"] = json!(session.id("users", to).await?);
+    }
+    let id = sanitized_text(&session.post("restores", &request).await?["id"]);
+    let restore = wait_until_idle(session, &id).await?;
+    if restore["state"] != "ready" {
+        return print_result(session, &restore);
+    }
+    if arguments.preview || !session.json {
+        print_report(session, &restore)?;
+    }
+    if arguments.preview && !session.json {
+        say!("`posthouse backup restores changes {id}` names each item; `… start {id}` does it.");
+    }
+    if arguments.preview || !(arguments.yes || confirm("Restore this?", session.json)?) {
+        return Ok(());
+    }
+    start(session, &id).await
+}

@@ -1,0 +1,338 @@
+//! `posthouse backup plan`, and the jobs that a plan runs on demand.
+
+use std::{path::PathBuf, time::Duration};
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::{Args, Subcommand};
+use posthouse_backup::{
+    BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanView, RestorePointInfo,
+    RestoreTestReport,
+};
+use serde_json::{Value, json};
+
+use super::passphrase;
+use crate::{
+    CliSession,
+    backup_target::{self, TargetSecret},
+    format_utc,
+    output::sanitize_char,
+};
+
+const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+/// The interval at which the status of a job is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// The number of consecutive failed polls that are tolerated, because the node may be restarting.
+const MAX_POLL_FAILURES: u32 = 100;
+
+/// Backup plans: target, schedule and retention.
+#[derive(Debug, Subcommand)]
+#[command(after_help = backup_target::TARGET_HELP)]
+pub enum PlanCommand {
+    /// List all plans and their status.
+    List,
+    /// Create a plan. If the target already contains backups, give their passphrase.
+    #[command(after_help = backup_target::TARGET_HELP)]
+    Add {
+        /// A name for the plan.
+        name: String,
+        #[command(flatten)]
+        settings: PlanSettings,
+    },
+    /// Change a plan. Settings that are not given remain unchanged.
+    #[command(after_help = backup_target::TARGET_HELP)]
+    Set {
+        /// Name of the plan.
+        name: String,
+        #[command(flatten)]
+        settings: PlanSettings,
+        /// Prompt for a new passphrase. Alternatively, use --passphrase-file.
+        #[arg(long)]
+        new_passphrase: bool,
+    },
+    /// Remove a plan. Its backups remain at the target.
+    Remove {
+        /// Name of the plan.
+        name: String,
+    },
+    /// Take over a plan's backup target from the cluster that wrote to it before. Use this after
+    /// restoring the cluster.
+    TakeOver(PlanSelector),
+}
+
+/// Selects a backup plan.
+#[derive(Debug, Args)]
+pub struct PlanSelector {
+    /// Name of the plan. Can be omitted if there is only one.
+    plan: Option<String>,
+}
+
+/// The settings of a backup plan.
+#[derive(Debug, Args)]
+pub struct PlanSettings {
+    /// The backup target.
+    #[arg(long, value_name = "PLACE")]
+    to: Option<String>,
+    #[command(flatten)]
+    secret: TargetSecret,
+    /// Read the passphrase from the first line of this file.
+    #[arg(long)]
+    passphrase_file: Option<PathBuf>,
+    /// Start time, in the node's time zone [default: 01:00].
+    #[arg(long)]
+    at: Option<String>,
+    /// Days of the week on which to run [default: all].
+    #[arg(long, value_delimiter = ',', value_parser = WEEKDAYS)]
+    on: Vec<String>,
+    /// Keep all restore points for this many days [default: 14].
+    #[arg(long)]
+    keep_days: Option<u32>,
+    /// Keep the last restore point of each week for this many weeks [default: 8].
+    #[arg(long)]
+    keep_weeks: Option<u32>,
+    /// Keep the last restore point of each month for this many months [default: 12].
+    #[arg(long)]
+    keep_months: Option<u32>,
+    /// Days between automatic restore tests; 0 disables them [default: 30].
+    #[arg(long)]
+    rehearsal_days: Option<u32>,
+    /// Whether the schedule is paused, so that the plan runs only on demand.
+    #[arg(long, value_name = "true|false")]
+    paused: Option<bool>,
+}
+
+impl PlanSettings {
+    fn to_request_body(
+        &self,
+        name: &str,
+        before: Option<&PlanView>,
+        prompt_for_passphrase: bool,
+    ) -> Result<Value> {
+        let location = match (&self.to, before) {
+            (Some(to), _) => backup_target::parse_target(to)?,
+            (None, Some(before)) => before.location.clone(),
+            (None, None) => {
+                bail!("say with --to where the backups go\n\n{}", backup_target::TARGET_HELP)
+            }
+        };
+        let BackupSchedule { weekdays, time } =
+            before.map(|one| one.timetable.clone()).unwrap_or_default();
+        let on: Vec<u8> = (1..)
+            .zip(WEEKDAYS)
+            .filter(|day| self.on.iter().any(|on| on == day.1))
+            .map(|day| day.0)
+            .collect();
+        let weekdays = if on.is_empty() { weekdays } else { on };
+        let kept = before.map(|one| one.retention).unwrap_or_default();
+        let mut input = json!({
+            "name": name,
+            "location": location,
+            "timetable": BackupSchedule { weekdays, time: self.at.clone().unwrap_or(time) },
+            "retention": BackupRetention {
+                days: self.keep_days.unwrap_or(kept.days),
+                weeks: self.keep_weeks.unwrap_or(kept.weeks),
+                months: self.keep_months.unwrap_or(kept.months),
+            },
+            "paused": self.paused.or(before.map(|one| one.paused)).unwrap_or(false),
+        });
+        if let Some(days) = self.rehearsal_days.or(before.map(|one| one.restore_test_days)) {
+            input["rehearsal_days"] = json!(days);
+        }
+        if self.to.is_some() || self.secret.secret_file.is_some() {
+            input["secret"] = json!(*self.secret.read_for(&location)?);
+        }
+        if prompt_for_passphrase || self.passphrase_file.is_some() {
+            input["passphrase"] = json!(*passphrase(self.passphrase_file.as_deref(), true)?);
+        }
+        Ok(input)
+    }
+}
+
+async fn all(session: &CliSession) -> Result<Vec<PlanView>> {
+    Ok(serde_json::from_value(session.get("backup-plans").await?["items"].take())?)
+}
+
+/// Returns the plan with this name or, if no name is given, the only plan.
+pub(crate) async fn find(session: &CliSession, name: Option<&str>) -> Result<PlanView> {
+    let mut all = all(session).await?;
+    ensure!(!all.is_empty(), "there is no plan: make one with `posthouse backup plan add`");
+    let names = all.iter().map(|plan| plan.name.clone()).collect::<Vec<_>>().join(", ");
+    all.retain(|plan| name.is_none_or(|name| plan.name.eq_ignore_ascii_case(name)));
+    all.pop().filter(|_| all.is_empty()).with_context(|| format!("name one of the plans: {names}"))
+}
+
+fn print_sanitized(text: &str) {
+    say!("{}", text.chars().map(sanitize_char).collect::<String>());
+}
+
+fn print_plan(plan: &PlanView) {
+    let day = |day: &u8| WEEKDAYS.get(usize::from(*day).wrapping_sub(1)).copied();
+    let days = plan.timetable.weekdays.iter().filter_map(day).collect::<Vec<_>>().join(",");
+    let BackupRetention { days: kept, weeks, months } = plan.retention;
+    print_sanitized(&format!("{}: {}", plan.name, plan.place));
+    say!(
+        "  {} ({}) on {days}; keeps {kept} days, {weeks} weeks, {months} months",
+        plan.timetable.time,
+        plan.zone
+    );
+    say!("  next: {}", plan.next.map_or("paused".to_owned(), |next| format_utc(next.0)));
+    say!("  last good: {}", plan.last_good.as_ref().map_or("none".to_owned(), describe_point));
+    if let Some(progress) = &plan.progress {
+        say!("  now: {}, {} of {} mailboxes", progress.step, progress.done, progress.mailboxes);
+    }
+    for problem in &plan.alerts {
+        print_sanitized(&format!("  ! {}. {}", problem.message, problem.remedy));
+    }
+}
+
+fn describe_point(point: &RestorePointInfo) -> String {
+    let RestorePointInfo { at, mailboxes, messages, bytes, complete, .. } = point;
+    let lack = if *complete { "" } else { ", not complete" };
+    format!(
+        "{}, {mailboxes} mailboxes with {messages} messages, {} MB{lack}",
+        format_utc(at.0),
+        bytes / 1_000_000
+    )
+}
+
+pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<()> {
+    let plan = match command {
+        PlanCommand::List => {
+            let all = all(session).await?;
+            if session.json || all.is_empty() {
+                return session.print_list(&json!({ "items": all }), &[]);
+            }
+            all.iter().for_each(print_plan);
+            return Ok(());
+        }
+        PlanCommand::Add { name, settings } => {
+            session.post("backup-plans", &settings.to_request_body(&name, None, true)?).await?
+        }
+        PlanCommand::Set { name, settings, new_passphrase } => {
+            let before = find(session, Some(&name)).await?;
+            let input = settings.to_request_body(&before.name, Some(&before), new_passphrase)?;
+            session.put(&format!("backup-plans/{}", before.id), &input).await?
+        }
+        PlanCommand::Remove { name } => {
+            let plan = find(session, Some(&name)).await?;
+            session.delete(&format!("backup-plans/{}", plan.id)).await?;
+            let text = format!("The plan is removed. Its backups stay at {}.", plan.place);
+            return session.print_success(&text, &json!({ "id": plan.id }));
+        }
+        PlanCommand::TakeOver(which) => {
+            let id = find(session, which.plan.as_deref()).await?.id;
+            let plan = session.post(&format!("backup-plans/{id}/take-over"), &json!({})).await?;
+            return session
+                .print_success("This cluster writes there now, and begins with a backup.", &plan);
+        }
+    };
+    if session.json {
+        return session.print_object(&plan);
+    }
+    print_plan(&serde_json::from_value(plan)?);
+    Ok(())
+}
+
+pub(super) async fn points(session: &CliSession, which: &PlanSelector) -> Result<()> {
+    let id = find(session, which.plan.as_deref()).await?.id;
+    let mut response = session.get(&format!("backup-plans/{id}/points")).await?;
+    print_points(&serde_json::from_value::<Vec<_>>(response["items"].take())?, session.json)
+}
+
+pub(super) fn print_points(points: &[RestorePointInfo], json: bool) -> Result<()> {
+    match points {
+        _ if json => say!("{}", serde_json::to_string_pretty(&json!({ "items": points }))?),
+        [] => say!("(none)"),
+        _ => points.iter().for_each(|point| say!("{}  {}", point.id, describe_point(point))),
+    }
+    Ok(())
+}
+
+/// Starts a job and waits for it to finish. The job continues on the node if the command is
+/// interrupted.
+pub(super) async fn run_job(
+    session: &CliSession,
+    which: &PlanSelector,
+    job: BackupJob,
+) -> Result<()> {
+    let before = find(session, which.plan.as_deref()).await?;
+    let path = format!("backup-plans/{}", before.id);
+    let what = if job == BackupJob::Backup { "runs" } else { "rehearsals" };
+    let mut plan: PlanView =
+        serde_json::from_value(session.post(&format!("{path}/{what}"), &json!({})).await?)?;
+    let (mut last_progress, mut failures) = (None, 0);
+    while plan.asked.contains(&job) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match session.get(&path).await {
+            Ok(now) => (plan, failures) = (serde_json::from_value(now)?, 0),
+            Err(error) if failures >= MAX_POLL_FAILURES => return Err(error),
+            Err(_) => failures += 1,
+        }
+        if let Some(now) =
+            plan.progress.as_ref().filter(|_| !session.json && plan.progress != last_progress)
+        {
+            say!(
+                "… {}: {} of {} mailboxes, {} MB",
+                now.step,
+                now.done,
+                now.mailboxes,
+                now.bytes / 1_000_000
+            );
+            last_progress = plan.progress.clone();
+        }
+    }
+    let is_new = (&plan.last, &plan.restore_test) != (&before.last, &before.restore_test);
+    ensure!(is_new, "it was stopped: somebody has paused the plan");
+    match job {
+        BackupJob::Backup => {
+            print_backup_report(session, &plan.last.context("the node's answer makes no sense")?)
+        }
+        BackupJob::RestoreTest => print_restore_test_report(
+            session,
+            &plan.restore_test.context("the node's answer makes no sense")?,
+        ),
+    }
+}
+
+fn print_backup_report(session: &CliSession, run: &BackupReport) -> Result<()> {
+    if session.json {
+        session.print_object(&serde_json::to_value(run)?)?;
+    } else if let Some(point) = &run.point {
+        say!("Restore point {}: {}", point.id, describe_point(point));
+        let [read, sent, stored] = [run.read, run.sent, run.stored].map(|bytes| bytes / 1_000_000);
+        say!("{read} MB were read and {sent} MB sent; all points take {stored} MB.");
+        run.damaged
+            .iter()
+            .for_each(|file| print_sanitized(&format!("was missing or damaged: {file}")));
+        run.missed.iter().for_each(|what| print_sanitized(&format!("not saved: {what}")));
+        run.untidy
+            .iter()
+            .for_each(|why| print_sanitized(&format!("old points were not removed: {why}")));
+    }
+    if let Some(error) = &run.error {
+        bail!("no restore point was made: {error}");
+    }
+    ensure!(
+        run.missed.is_empty(),
+        "the restore point lacks something: look at `posthouse cluster status`"
+    );
+    Ok(())
+}
+
+fn print_restore_test_report(session: &CliSession, report: &RestoreTestReport) -> Result<()> {
+    if session.json {
+        session.print_object(&serde_json::to_value(report)?)?;
+    } else if let Some(point) = &report.point {
+        say!("Restore point {}: {}", point.id, describe_point(point));
+        say!("{} messages came back with their flags and hashes.", report.messages);
+        report
+            .damaged
+            .iter()
+            .for_each(|file| print_sanitized(&format!("missing or damaged: {file}")));
+        report.differences.iter().for_each(|what| print_sanitized(&format!("not back: {what}")));
+    }
+    if let Some(error) = &report.error {
+        bail!("the rehearsal did not come to its end: {error}");
+    }
+    ensure!(report.passed, "the rehearsal has failed: the next backup sends again what is damaged");
+    Ok(())
+}

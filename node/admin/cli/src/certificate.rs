@@ -1,0 +1,82 @@
+//! `posthouse certificate`: the TLS certificate that all nodes present to clients.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use clap::Subcommand;
+use hyper::Method;
+use serde_json::{Value, json};
+
+use super::CliSession;
+
+#[derive(Debug, Subcommand)]
+pub enum CertificateCommand {
+    /// Show the certificate that clients see, and the host names that it does not cover.
+    Show,
+    /// Install a certificate on all nodes.
+    #[command(after_help = "\
+Example:
+  posthouse certificate set fullchain.pem privkey.pem
+
+It should name every node, and each name of the setting tls.names; a wildcard will do. Run it again after each renewal.
+
+To have certificates ordered and renewed by themselves (ACME):
+  posthouse setting set tls.acme.agreed true")]
+    Set {
+        /// The certificate and its intermediate certificates, in PEM format.
+        certificate: PathBuf,
+        /// The unencrypted private key, in PEM format.
+        key: PathBuf,
+        /// A second certificate and its key, for clients that support only the other key type. One
+        /// certificate must be RSA and the other ECDSA.
+        #[arg(long, num_args = 2, value_names = ["CERTIFICATE", "KEY"])]
+        second: Option<Vec<PathBuf>>,
+    },
+    /// Revert to certificates issued by the built-in CA.
+    Reset,
+    /// Print the certificate of the built-in CA, for clients to trust.
+    #[command(after_help = "Example:\n  posthouse certificate authority > posthouse-ca.pem")]
+    Authority,
+}
+
+pub(super) async fn certificate(session: &CliSession, command: CertificateCommand) -> Result<()> {
+    match command {
+        CertificateCommand::Show => session.print_object(&session.get("tls").await?),
+        CertificateCommand::Set { certificate, key, second } => {
+            let mut body =
+                json!({ "certificate": read_file(&certificate)?, "key": read_file(&key)? });
+            if let Some([certificate, key]) = second.as_deref() {
+                body["second_certificate"] = read_file(certificate)?.into();
+                body["second_key"] = read_file(key)?.into();
+            }
+            let response = session.put("tls", &body).await?;
+            let missing: Vec<&str> = response["missing"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .collect();
+            let warning = match missing.as_slice() {
+                [] => String::new(),
+                names => format!(" Clients that ask for {} are warned.", names.join(", ")),
+            };
+            session.print_success(&format!("All nodes use it within seconds.{warning}"), &response)
+        }
+        CertificateCommand::Reset => {
+            session.delete("tls").await?;
+            session.print_success(
+                "Nodes use certificates of the domain's own authority.",
+                &Value::Null,
+            )
+        }
+        CertificateCommand::Authority => {
+            let pem = session.client.send(Method::GET, "tls/authority", "", Vec::new());
+            say!("{}", String::from_utf8_lossy(&pem.await?).trim_end());
+            Ok(())
+        }
+    }
+}
+
+fn read_file(path: &Path) -> Result<String> {
+    std::fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))
+}

@@ -1,0 +1,277 @@
+//! `posthouse cluster`: commands for the nodes of the cluster.
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Subcommand;
+use posthouse_api_types::{ClusterOrder, InviteView, NewInvite, WaitingNode};
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::{
+    CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
+    system::format_timestamp,
+};
+
+const INVITES: &[Column] = &[
+    ("ID", "id"),
+    ("STATE", "state"),
+    ("FOR", "host"),
+    ("MADE", "created"),
+    ("GOOD UNTIL", "expires"),
+    ("NODE", "node"),
+    ("WAITING", "waits"),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Show nodes, stores, connectivity and warnings.
+    #[command(after_help = "\
+Examples:
+  posthouse cluster status
+  posthouse cluster status --json | jq '.nodes[] | select(.reachable | not)'")]
+    Status,
+    /// Create an invite code with which one new node can join.
+    #[command(after_help = "\
+Examples:
+  posthouse cluster invite                            for any node, as long as cluster.invite_minutes says
+  posthouse cluster invite --host n2.example.test     only for a node of this name
+  posthouse cluster invite --minutes 1440             good for a day
+Then, on the new node:
+  posthouse join CODE --host n2.example.test --site berlin")]
+    Invite {
+        /// Allow only a node with this host name to use the code.
+        #[arg(long, default_value = "")]
+        host: String,
+        /// Validity period in minutes, up to seven days.
+        #[arg(long)]
+        minutes: Option<u32>,
+    },
+    /// List invites and their state.
+    Invites,
+    /// Approve a node that is waiting to join. This is required if the setting
+    /// cluster.confirm_joins is enabled.
+    #[command(after_help = "\
+Examples:
+  posthouse cluster admit                        whoever waits; asks first
+  posthouse cluster admit n2.example.test --yes")]
+    Admit {
+        /// Host name of the node. Can be omitted if only one node is waiting.
+        host: Option<String>,
+        /// Do not ask for confirmation.
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Revoke an invite.
+    #[command(
+        after_help = "Example:\n  posthouse cluster revoke 0199f2a1-7c1e-7000-8000-1f2e3d4c5b6a"
+    )]
+    Revoke {
+        /// The id shown by `posthouse cluster invites`.
+        id: String,
+    },
+    /// Permanently remove a node. This is refused while the node holds the only copy of any data.
+    #[command(after_help = "\
+Examples:
+  posthouse cluster remove n3 --dry-run      what would be done, and what stands against it
+  posthouse cluster remove n3                a running node: `posthouse cluster leave` on it hands its mailboxes over first
+  posthouse cluster remove n3 --force        a dead node that had the only copy of something")]
+    Remove {
+        /// Node number or host name.
+        node: String,
+        /// Remove a node that will not return, even if data is lost. The affected data is listed
+        /// first.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Move all data off this node and remove the node from the cluster.
+    #[command(
+        after_help = "Example, on the node that leaves:\n  posthouse cluster leave --dry-run"
+    )]
+    Leave {
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Create an invite code for a node that replaces a failed node and takes over its stores and
+    /// votes.
+    #[command(after_help = "\
+Example:
+  posthouse cluster replace n3
+Then, on the new node:
+  posthouse join CODE --host n4.example.test")]
+    Replace {
+        /// Number or host name of the failed node.
+        node: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Assign a node to another site.
+    #[command(after_help = "Example:\n  posthouse cluster set-site n3 hamburg")]
+    SetSite {
+        /// Node number or host name.
+        node: String,
+        /// Name of the site.
+        site: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Rotate the CA that issues node certificates, without downtime.
+    #[command(after_help = "\
+Examples:
+  posthouse cluster rotate-ca                all nodes get certificates of a new authority; the old one ends then
+  posthouse cluster status                   shows which nodes are still to get theirs
+  posthouse cluster rotate-ca --finish       do not wait for nodes that are away: they join again by code")]
+    RotateCa {
+        /// Stop trusting the old CA now, without waiting for offline nodes.
+        #[arg(long)]
+        finish: bool,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Promote one replica of a store that has permanently lost its quorum. Possible data loss is
+    /// reported first.
+    #[command(after_help = "\
+Example, with two nodes of which the first is lost:
+  posthouse cluster promote 1 n2 --dry-run
+  posthouse cluster promote 1 n2")]
+    Promote {
+        /// Number of the store.
+        store: u64,
+        /// Number or host name of the node whose replica is promoted.
+        node: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Resume service on the remaining nodes when permanent node loss has made mailboxes
+    /// unavailable or settings read-only.
+    Recover(super::recover::RecoverArguments),
+}
+
+pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
+    match command {
+        ClusterCommand::Status => status(session).await,
+        ClusterCommand::Invite { host, minutes } => invite(session, &host, minutes).await,
+        ClusterCommand::Invites => {
+            let mut list = session.get("cluster/invites").await?;
+            if !session.json {
+                for invite in list.as_array_mut().into_iter().flatten() {
+                    for key in ["created", "expires"] {
+                        invite[key] = json!(format_timestamp(&invite[key]));
+                    }
+                    invite["waits"] = invite["waiting"]["host"].clone();
+                }
+            }
+            session.print_list(&list, INVITES)
+        }
+        ClusterCommand::Admit { host, yes } => admit(session, host.as_deref(), yes).await,
+        ClusterCommand::Revoke { id } => {
+            session.delete(&format!("cluster/invites/{}", percent::encode(&id))).await?;
+            session.print_success("The code of this invite is worthless now.", &Value::Null)
+        }
+        command => run_operation(session, command).await,
+    }
+}
+
+async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<()> {
+    match command {
+        // `dispatch` handles this command.
+        ClusterCommand::Recover(_) => Ok(()),
+        ClusterCommand::Remove { node, force, confirm } => {
+            let operation = ClusterOrder::Remove { node: session.node_id(&node).await?, force };
+            session
+                .run_operation(operation, confirm, &format!("Node {node} is being removed."))
+                .await
+        }
+        ClusterCommand::Leave { confirm } => {
+            let done = "This node hands everything over and leaves.";
+            session.run_operation(ClusterOrder::Leave, confirm, done).await
+        }
+        ClusterCommand::Replace { node, confirm } => {
+            let operation = ClusterOrder::Replace { node: session.node_id(&node).await? };
+            let done = format!("The node that joins with this code takes the place of {node}.");
+            session.run_operation(operation, confirm, &done).await
+        }
+        ClusterCommand::SetSite { node, site, confirm } => {
+            let done = format!("{node} is in the site {site}.");
+            let operation = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
+            session.run_operation(operation, confirm, &done).await
+        }
+        ClusterCommand::RotateCa { finish, confirm } => {
+            let done = if finish {
+                "The old authority is not trusted any more."
+            } else {
+                "Nodes get certificates of the new authority. The old one ends by itself when all have theirs."
+            };
+            session.run_operation(ClusterOrder::RotateAuthority { finish }, confirm, done).await
+        }
+        ClusterCommand::Promote { store, node, confirm } => {
+            let operation = ClusterOrder::Promote { store, node: session.node_id(&node).await? };
+            let done = format!("Store {store} goes on with the replica of node {node}.");
+            session.run_operation(operation, confirm, &done).await
+        }
+        ClusterCommand::Status
+        | ClusterCommand::Invite { .. }
+        | ClusterCommand::Invites
+        | ClusterCommand::Admit { .. }
+        | ClusterCommand::Revoke { .. } => Ok(()),
+    }
+}
+
+async fn status(session: &CliSession) -> Result<()> {
+    if session.json {
+        return session.print_object(&session.get("cluster").await?);
+    }
+    for line in cluster_status::lines(&session.cluster_status().await?) {
+        say!("{line}");
+    }
+    Ok(())
+}
+
+async fn invite(session: &CliSession, host: &str, minutes: Option<u32>) -> Result<()> {
+    let body = json!({ "host": host, "minutes": minutes });
+    let response = session.post("cluster/invites", &body).await?;
+    if session.json {
+        return session.print_object(&response);
+    }
+    let invite: NewInvite = serde_json::from_value(response)
+        .context("the node's answer is not the one of this version")?;
+    print_invite(&invite);
+    Ok(())
+}
+
+/// Approves a node that is waiting to join.
+async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -> Result<()> {
+    let invites: Vec<InviteView> = serde_json::from_value(session.get("cluster/invites").await?)
+        .context("the node's answer is not the one of this version")?;
+    let matches_host =
+        |node: &WaitingNode| host.is_none_or(|host| node.host.eq_ignore_ascii_case(host));
+    let waiting = invites.into_iter().filter_map(|one| Some((one.id, one.waiting?)));
+    let mut waiting: Vec<_> = waiting.filter(|(_, node)| matches_host(node)).collect();
+    let Some((invite, node)) = waiting.pop() else {
+        bail!("no such node waits; `posthouse cluster invites` lists the codes that were made");
+    };
+    ensure!(waiting.is_empty(), "several nodes wait: say which, by its host name");
+    let WaitingNode { host, from, fingerprint, .. } = node;
+    if !session.json {
+        say!("{host} at {from} wants to join. The new node must show this fingerprint, too:");
+        say!("  {fingerprint}");
+    }
+    ensure!(
+        yes || super::cluster_operation::prompt_to_continue(session.json)?,
+        "nothing was changed"
+    );
+    let path = format!("cluster/invites/{invite}/admit");
+    let response = session.post(&path, &json!({ "fingerprint": fingerprint })).await?;
+    session.print_success(&format!("{host} may join; it knocks again by itself."), &response)
+}
+
+/// Prints an invite code with instructions for using it.
+pub(super) fn print_invite(invite: &NewInvite) {
+    say!("{}", invite.code);
+    say!("");
+    say!("The code works once, until {}.", format_timestamp(&json!(invite.expires)));
+    say!("The set-up of the new node asks for it. Or, where that has a command line:");
+    say!("  posthouse join CODE --host HOST --site SITE");
+    say!("It has to reach one of: {}", invite.addresses.join(", "));
+    say!("To take it back: posthouse cluster revoke {}", invite.id);
+}

@@ -1,0 +1,172 @@
+//! Runs cluster operations: shows the plan, asks for confirmation and submits the operation.
+
+use std::io::IsTerminal;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus};
+use serde_json::json;
+
+use super::{CliSession, output::sanitize_char};
+
+/// Confirmation options.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct ConfirmOptions {
+    /// Show what would be done without doing it.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+impl ConfirmOptions {
+    /// Returns true to proceed, or false for a dry run. Prompts unless `--yes` was given, and
+    /// returns an error if the user declines. The caller must show the plan first.
+    fn should_proceed(self, json: bool) -> Result<bool> {
+        if self.dry_run {
+            return Ok(false);
+        }
+        ensure!(self.yes || prompt_to_continue(json)?, "nothing was changed");
+        Ok(true)
+    }
+}
+
+/// Asks the administrator whether to continue. Returns an error if the session is not interactive.
+pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
+    if json || !std::io::stdin().is_terminal() {
+        bail!("nothing was changed: add --yes to do it without being asked, or --dry-run");
+    }
+    eprint!("Go on? [y/N] ");
+    let mut line = String::new();
+    std::io::stdin().read_line(&mut line)?;
+    Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+}
+
+impl CliSession {
+    /// Shows the plan of an operation, asks for confirmation and submits it. `done` is the success
+    /// message.
+    pub(super) async fn run_operation(
+        &self,
+        operation: ClusterOrder,
+        confirm: ConfirmOptions,
+        done: &str,
+    ) -> Result<()> {
+        match self.confirm_and_submit(operation, confirm).await? {
+            Some(outcome) => self.print_success(done, &serde_json::to_value(&outcome)?),
+            None => Ok(()),
+        }
+    }
+
+    /// Does the same as `run_operation` without printing the success message. Returns `None` after
+    /// a dry run, whose output is already complete.
+    pub(super) async fn confirm_and_submit(
+        &self,
+        operation: ClusterOrder,
+        confirm: ConfirmOptions,
+    ) -> Result<Option<ClusterOutcome>> {
+        let preview = self.submit_operation(&operation, true).await?;
+        if confirm.dry_run && self.json {
+            return self.print_object(&serde_json::to_value(&preview)?).map(|()| None);
+        }
+        if !self.json {
+            for line in plan_lines(&preview.plan) {
+                say!("{line}");
+            }
+        }
+        if !preview.plan.refuses.is_empty() {
+            bail!("refused, nothing was changed: {}", preview.plan.refuses.join(" "));
+        }
+        if !confirm.should_proceed(self.json)? {
+            say!("Nothing was changed (--dry-run).");
+            return Ok(None);
+        }
+        let outcome = self.submit_operation(&operation, false).await?;
+        if let Some(invite) = &outcome.invite
+            && !self.json
+        {
+            super::cluster::print_invite(invite);
+        }
+        Ok(Some(outcome))
+    }
+
+    async fn submit_operation(
+        &self,
+        operation: &ClusterOrder,
+        dry_run: bool,
+    ) -> Result<ClusterOutcome> {
+        let body = json!({ "order": operation, "dry_run": dry_run });
+        let response = self.post("cluster/orders", &body).await?;
+        serde_json::from_value(response).context("the node's answer is not the one of this version")
+    }
+
+    /// Fetches the cluster status.
+    pub(super) async fn cluster_status(&self) -> Result<ClusterStatus> {
+        let response = self.get("cluster").await?;
+        serde_json::from_value(response).context("the node's answer is not the one of this version")
+    }
+
+    /// Resolves a node number, a host name or the first label of a host name to a node id.
+    pub(super) async fn node_id(&self, name: &str) -> Result<u64> {
+        if let Ok(id) = name.parse() {
+            return Ok(id);
+        }
+        find_node(&self.cluster_status().await?, name)
+    }
+}
+
+fn find_node(status: &ClusterStatus, name: &str) -> Result<u64> {
+    let wanted = name.to_lowercase();
+    let label = |host: &str| host.split('.').next().unwrap_or(host).to_owned();
+    let exact = status.nodes.iter().filter(|node| node.host.to_lowercase() == wanted);
+    let mut found: Vec<u64> = exact.map(|node| node.id).collect();
+    if found.is_empty() {
+        let by_label = status.nodes.iter().filter(|node| label(&node.host) == wanted);
+        found = by_label.map(|node| node.id).collect();
+    }
+    match found.as_slice() {
+        [] => bail!("there is no node {name}: `posthouse cluster status` lists them"),
+        [id] => Ok(*id),
+        several => bail!("several nodes are called {name} ({several:?}): give the number"),
+    }
+}
+
+fn plan_lines(plan: &ClusterPlan) -> Vec<String> {
+    let clean = |text: &String| text.chars().map(sanitize_char).collect::<String>();
+    let steps = plan.steps.iter().enumerate();
+    let mut lines: Vec<String> =
+        steps.map(|(number, step)| format!("{}. {}", number + 1, clean(step))).collect();
+    lines.extend(plan.warnings.iter().map(|text| format!("! {}", clean(text))));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_api_types::ClusterNode;
+
+    use super::*;
+
+    #[test]
+    fn nodes_are_found_by_host_name_or_first_label() {
+        let node = |id, host: &str| ClusterNode { id, host: host.to_owned(), ..Default::default() };
+        let status = ClusterStatus {
+            nodes: vec![node(1, "n1.a.test"), node(2, "n2.a.test"), node(3, "n2.b.test")],
+            ..Default::default()
+        };
+        assert_eq!(find_node(&status, "N1").unwrap(), 1);
+        assert_eq!(find_node(&status, "n2.b.test").unwrap(), 3);
+        assert!(find_node(&status, "n2").unwrap_err().to_string().contains("[2, 3]"));
+        assert!(find_node(&status, "n4").is_err());
+    }
+
+    #[test]
+    fn plan_steps_are_numbered_and_sanitised() {
+        let plan = ClusterPlan {
+            steps: vec!["Empty it.".to_owned(), "Remove \u{1b}[2Jit.".to_owned()],
+            warnings: vec!["It takes long.".to_owned()],
+            refuses: Vec::new(),
+        };
+        let lines = plan_lines(&plan);
+        assert_eq!(lines, ["1. Empty it.", "2. Remove \u{fffd}[2Jit.", "! It takes long."]);
+    }
+}

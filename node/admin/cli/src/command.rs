@@ -1,0 +1,203 @@
+//! The top-level commands of this crate and their dispatch.
+
+use std::path::Path;
+
+use anyhow::Result;
+use clap::Subcommand;
+use posthouse_datadir::notice::SetupNotice;
+
+use crate::{
+    CliSession, accounts, appearance, archive, calendars, certificate, cluster, contacts,
+    directory, export, mail, migration, named, recover, recoverable_items, relay, resources,
+    retained_mailboxes, retention, selfcheck, setup_notice, sharing, stores, system, user_import,
+};
+
+// The binary flattens these into its own commands, where a doc comment would become its help text.
+#[derive(Debug, Subcommand)]
+pub enum ApiCommand {
+    /// Show the status of the node.
+    Status,
+    /// Test mail delivery, sign-in and the address book with a temporary user.
+    Check,
+    /// Manage domains.
+    #[command(subcommand)]
+    Domain(accounts::DomainCommand),
+    /// Manage users.
+    #[command(subcommand)]
+    User(accounts::UserCommand),
+    /// Open, transfer or erase the retained mailboxes of removed users.
+    #[command(subcommand)]
+    Kept(retained_mailboxes::RetainedMailboxCommand),
+    /// Manage retention: how long deleted items are recoverable, and when old mail is deleted.
+    #[command(subcommand)]
+    Keeping(retention::RetentionCommand),
+    /// Export a mailbox or a domain as mbox or Maildir, with .ics and .vcf files.
+    #[command(subcommand)]
+    Export(export::ExportCommand),
+    /// Manage templates for new users.
+    #[command(subcommand)]
+    Template(user_import::TemplateCommand),
+    /// Manage groups.
+    #[command(subcommand)]
+    Group(accounts::GroupCommand),
+    /// Manage aliases.
+    #[command(subcommand)]
+    Alias(accounts::AliasCommand),
+    /// Manage external contacts in the address book.
+    #[command(subcommand)]
+    Contact(contacts::ContactCommand),
+    /// Import, export and publish users' calendars, task lists, notebooks and address books.
+    #[command(subcommand)]
+    Calendar(calendars::CalendarCommand),
+    /// List and recover the deleted items of a mailbox, and see who deleted them.
+    #[command(subcommand)]
+    Bin(recoverable_items::RecoverableItemsCommand),
+    /// Share mail folders, calendars and address books with other users.
+    #[command(subcommand)]
+    Folder(sharing::FolderCommand),
+    /// Manage delegates of users and members of shared mailboxes.
+    #[command(subcommand)]
+    #[command(name = "deputy")]
+    Delegate(sharing::DelegateCommand),
+    /// Manage shared mailboxes, such as info@, whose members read and answer the mail.
+    #[command(subcommand)]
+    SharedMailbox(sharing::SharedMailboxCommand),
+    /// Manage the public mail folders, calendars and address books of a domain.
+    PublicFolder(sharing::PublicFolderArguments),
+    /// Manage rooms and equipment.
+    #[command(subcommand)]
+    Resource(resources::ResourceCommand),
+    /// Show where mail for an address is delivered, and why.
+    Resolve {
+        /// The address to resolve.
+        address: String,
+    },
+    /// Manage the external directories that accounts are synchronised from.
+    #[command(subcommand)]
+    Source(system::SourceCommand),
+    /// Join or leave a directory domain, and manage its keys and service principal names.
+    #[command(subcommand)]
+    Directory(directory::DirectoryCommand),
+    /// Diagnose sign-in failures, and manage credentials, access rules and the keytab.
+    #[command(subcommand)]
+    Auth(system::AuthCommand),
+    /// Manage the TLS certificate that clients see.
+    #[command(subcommand)]
+    Certificate(certificate::CertificateCommand),
+    /// Manage the outbound mail queue.
+    #[command(subcommand)]
+    Queue(system::QueueCommand),
+    /// Track messages: show what happened to them, and why.
+    Message(mail::MessageArguments),
+    /// Compare the DNS records that a domain needs with the published ones.
+    Dns {
+        /// The domain. Defaults to the primary domain.
+        domain: Option<String>,
+    },
+    /// Manage the sender allow list and block list.
+    #[command(subcommand)]
+    Sender(mail::SenderCommand),
+    /// Manage the global or per-domain Sieve script, which runs before the users' own rules.
+    #[command(subcommand)]
+    Script(mail::ScriptCommand),
+    /// Manage the mail rules and the out-of-office reply of a user.
+    #[command(subcommand)]
+    Rules(mail::RulesCommand),
+    /// Migrate from another server or from files.
+    #[command(subcommand)]
+    Migration(migration::MigrationCommand),
+    /// Poll other servers for queued mail (ETRN).
+    #[command(subcommand)]
+    Pickup(named::EtrnCommand),
+    /// Manage named network groups. Write @name wherever a network is expected.
+    #[command(subcommand)]
+    Network(named::NamedListCommand),
+    /// Manage named time ranges, which restrict tasks to certain hours.
+    #[command(subcommand)]
+    Time(named::NamedListCommand),
+    /// Manage the relay host (smart host) for outbound mail.
+    #[command(subcommand)]
+    Relay(relay::RelayCommand),
+    /// Configure the appearance of the webmail and the features that users may use.
+    #[command(subcommand)]
+    Appearance(appearance::AppearanceCommand),
+    /// Manage cluster-wide settings.
+    #[command(subcommand)]
+    Setting(system::SettingCommand),
+    /// Show the cluster status, and add, remove or replace nodes.
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCommand),
+    /// Manage the stores of the cluster, and move mailboxes between them.
+    #[command(subcommand)]
+    Store(stores::StoreCommand),
+    /// Manage the archive: rules, holds, search, export and integrity checks.
+    #[command(subcommand)]
+    Archive(archive::ArchiveCommand),
+    /// Show the audit log.
+    Audit {
+        /// Show only entries that contain this text or were made by this address.
+        #[arg(default_value = "")]
+        search: String,
+        /// Maximum number of entries.
+        #[arg(long, default_value_t = 50)]
+        limit: usize,
+    },
+    /// Create demo data for evaluation.
+    #[command(subcommand)]
+    Demo(system::DemoCommand),
+}
+
+/// Runs a command against the node whose data directory is `data`. With `json`, the command prints
+/// the response of the API instead of a table.
+pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()> {
+    let session = || CliSession::new(data, json);
+    match command {
+        ApiCommand::Status => match SetupNotice::for_data_directory(data) {
+            Some(notice) => setup_notice::print(&notice, json),
+            None => system::status(&session()?).await,
+        },
+        ApiCommand::Check => selfcheck::check(&session()?, data).await,
+        ApiCommand::Domain(command) => accounts::domain(&session()?, command).await,
+        ApiCommand::User(command) => accounts::user(&session()?, command).await,
+        ApiCommand::Kept(command) => retained_mailboxes::run(&session()?, command).await,
+        ApiCommand::Keeping(command) => retention::run_command(&session()?, command).await,
+        ApiCommand::Export(command) => export::export(&session()?, command).await,
+        ApiCommand::Template(command) => user_import::template(&session()?, command).await,
+        ApiCommand::Group(command) => accounts::group(&session()?, command).await,
+        ApiCommand::Alias(command) => accounts::alias(&session()?, command).await,
+        ApiCommand::Contact(command) => contacts::contact(&session()?, command).await,
+        ApiCommand::Calendar(command) => calendars::calendar(&session()?, command).await,
+        ApiCommand::Bin(command) => recoverable_items::run(&session()?, command).await,
+        ApiCommand::Folder(command) => sharing::folder(&session()?, command).await,
+        ApiCommand::Delegate(command) => sharing::delegate(&session()?, command).await,
+        ApiCommand::SharedMailbox(command) => sharing::shared_mailbox(&session()?, command).await,
+        ApiCommand::PublicFolder(command) => sharing::public_folder(&session()?, command).await,
+        ApiCommand::Resource(command) => resources::resource(&session()?, command).await,
+        ApiCommand::Resolve { address } => system::resolve(&session()?, &address).await,
+        ApiCommand::Source(command) => system::source(&session()?, command).await,
+        ApiCommand::Directory(command) => directory::directory(&session()?, command).await,
+        ApiCommand::Auth(command) => system::auth(&session()?, command).await,
+        ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
+        ApiCommand::Queue(command) => system::queue(&session()?, command).await,
+        ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
+        ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
+        ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
+        ApiCommand::Rules(command) => mail::rules(&session()?, command).await,
+        ApiCommand::Script(command) => mail::script(&session()?, command).await,
+        ApiCommand::Migration(command) => migration::migration(&session()?, command).await,
+        ApiCommand::Pickup(command) => named::etrn(&session()?, command).await,
+        ApiCommand::Network(command) => named::network(&session()?, command).await,
+        ApiCommand::Time(command) => named::time(&session()?, command).await,
+        ApiCommand::Appearance(command) => appearance::appearance(&session()?, command).await,
+        ApiCommand::Relay(command) => relay::relay(&session()?, command).await,
+        ApiCommand::Setting(command) => system::setting(&session()?, command).await,
+        ApiCommand::Cluster(cluster::ClusterCommand::Recover(order)) => {
+            recover::recover(&session()?, data, order).await
+        }
+        ApiCommand::Cluster(command) => cluster::cluster(&session()?, command).await,
+        ApiCommand::Store(command) => stores::store(&session()?, command).await,
+        ApiCommand::Archive(command) => archive::archive(data, command, json).await,
+        ApiCommand::Audit { search, limit } => system::audit(&session()?, &search, limit).await,
+        ApiCommand::Demo(command) => system::demo(&session()?, command).await,
+    }
+}

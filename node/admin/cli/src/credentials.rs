@@ -1,0 +1,226 @@
+//! `posthouse auth …`: app passwords, two-factor authentication, lockouts and access rules.
+
+use anyhow::{Result, bail};
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::{CliSession, accounts::set_fields, output::sanitize_char};
+
+#[derive(Debug, Subcommand)]
+pub enum CredentialCommand {
+    /// Manage app passwords, for clients that cannot prompt for a second factor.
+    #[command(subcommand, name = "app-password")]
+    AppPassword(AppPasswordCommand),
+    /// Manage two-factor authentication for the web UI.
+    #[command(subcommand)]
+    Totp(TotpCommand),
+    /// Clear the lockout of a user or an IP address on all nodes.
+    #[command(after_help = "Examples:
+  posthouse auth unlock anna
+  posthouse auth unlock 192.0.2.7 --json")]
+    Unlock {
+        /// A user name or an IP address.
+        name: String,
+    },
+    /// End all web and mail client sessions of a user on all nodes.
+    #[command(
+        name = "sign-out",
+        after_help = "Examples:
+  posthouse auth sign-out anna"
+    )]
+    SignOut {
+        /// The user.
+        user: String,
+    },
+    /// Restrict the networks from which services may be used.
+    #[command(subcommand)]
+    Access(AccessCommand),
+}
+
+#[derive(Debug, Subcommand)]
+#[command(after_help = "Examples:
+  posthouse auth app-password list anna
+  posthouse auth app-password add anna 'scanner in the hall' --service smtp
+  posthouse auth app-password revoke anna 'scanner in the hall'")]
+pub enum AppPasswordCommand {
+    /// List a user's app passwords.
+    List {
+        /// The user.
+        user: String,
+    },
+    /// Create an app password. It is shown only once.
+    Add {
+        /// The user.
+        user: String,
+        /// A name for the app password.
+        name: String,
+        /// Restrict it to this service: imap, pop3, smtp, ldap, dav, jmap or http. Access to http
+        /// must be granted explicitly. Can be repeated.
+        #[arg(long = "service")]
+        services: Vec<String>,
+    },
+    /// Revoke an app password and end the sessions that use it.
+    Revoke {
+        /// The user.
+        user: String,
+        /// Name or id of the app password.
+        name: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+#[command(after_help = "Examples:
+  posthouse auth totp status anna
+  posthouse auth totp off anna        the telephone is lost")]
+pub enum TotpCommand {
+    /// Show whether a user has two-factor authentication enabled.
+    Status {
+        /// The user.
+        user: String,
+    },
+    /// Disable a user's two-factor authentication.
+    Off {
+        /// The user.
+        user: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+#[command(after_help = "Examples:
+  posthouse auth access list
+  posthouse auth access add 'IMAP from the office' --service imap --network 10.0.0.0/8
+  posthouse auth access add 'travellers' --service imap --group travel --network 0.0.0.0/0 --network ::/0
+  posthouse auth access set 'IMAP from the office' disabled=true
+  posthouse auth access remove 'IMAP from the office'")]
+pub enum AccessCommand {
+    /// List the access rules.
+    List,
+    /// Add a rule that allows a group, or all users, to use a service only from the given networks.
+    Add {
+        /// A name for the rule.
+        name: String,
+        /// imap, pop3, smtp, ldap, dav, jmap or http. Defaults to all services. Can be repeated.
+        #[arg(long = "service")]
+        services: Vec<String>,
+        /// Apply the rule only to members of this group.
+        #[arg(long)]
+        group: Option<String>,
+        /// An allowed network. Without any, access is denied from all networks. Can be repeated.
+        #[arg(long = "network")]
+        networks: Vec<String>,
+    },
+    /// Change fields of a rule: `disabled=true 'networks=["10.0.0.0/8"]'`. Open sessions that the
+    /// rule forbids are closed.
+    Set {
+        /// Name or id of the rule.
+        name: String,
+        /// Fields as `name=value`, named as in the output of `list`. A value that is valid JSON is
+        /// parsed as JSON.
+        #[arg(required = true)]
+        fields: Vec<String>,
+    },
+    /// Remove a rule.
+    Remove {
+        /// Name or id of the rule.
+        name: String,
+    },
+}
+
+/// Returns the id of the only list item that has this name or id.
+fn find_id(list: &Value, name: &str) -> Result<String> {
+    let is_match = |one: &&Value| one["name"] == name || one["id"] == name;
+    let mut found = list.as_array().into_iter().flatten().filter(is_match);
+    match (found.next(), found.next()) {
+        (Some(one), None) => Ok(one["id"].as_str().unwrap_or_default().to_owned()),
+        (None, _) => bail!("there is no {name:?}"),
+        (Some(_), Some(_)) => bail!("there are several {name:?}; use the id"),
+    }
+}
+
+pub(super) async fn credentials(session: &CliSession, command: CredentialCommand) -> Result<()> {
+    match command {
+        CredentialCommand::AppPassword(command) => app_password(session, command).await,
+        CredentialCommand::Totp(command) => totp(session, command).await,
+        CredentialCommand::Unlock { name } => {
+            session.post("unlock", &json!({"name": name})).await?;
+            session.print_success(&format!("{name} is not locked out."), &Value::Null)
+        }
+        CredentialCommand::SignOut { user } => {
+            let id = session.id("users", &user).await?;
+            session.post(&format!("users/{id}/sign-out"), &json!({})).await?;
+            session.print_success(&format!("All sessions of {user} are ended."), &Value::Null)
+        }
+        CredentialCommand::Access(command) => access(session, command).await,
+    }
+}
+
+async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Result<()> {
+    match command {
+        AppPasswordCommand::List { user } => {
+            let id = session.id("users", &user).await?;
+            let all = session.get(&format!("users/{id}/credentials")).await?;
+            session.print_object(&all["app_passwords"])
+        }
+        AppPasswordCommand::Add { user, name, services } => {
+            let id = session.id("users", &user).await?;
+            let body = json!({"name": name, "services": services});
+            let created = session.post(&format!("users/{id}/app-passwords"), &body).await?;
+            let password = created["password"].as_str().unwrap_or_default();
+            let password: String = password.chars().map(sanitize_char).collect();
+            session.print_success(&format!("{password}\nIt is shown this once."), &created)
+        }
+        AppPasswordCommand::Revoke { user, name } => {
+            let id = session.id("users", &user).await?;
+            let all = session.get(&format!("users/{id}/credentials")).await?;
+            let credential = find_id(&all["app_passwords"], &name)?;
+            session.delete(&format!("users/{id}/app-passwords/{credential}")).await?;
+            session.print_success(&format!("{name} works no more."), &Value::Null)
+        }
+    }
+}
+
+async fn totp(session: &CliSession, command: TotpCommand) -> Result<()> {
+    match command {
+        TotpCommand::Status { user } => {
+            let id = session.id("users", &user).await?;
+            let all = session.get(&format!("users/{id}/credentials")).await?;
+            let state = json!({"totp": all["totp"], "recovery_codes": all["recovery_codes"]});
+            session.print_object(&state)
+        }
+        TotpCommand::Off { user } => {
+            let id = session.id("users", &user).await?;
+            session.delete(&format!("users/{id}/totp")).await?;
+            session.print_success(&format!("{user} has no second factor now."), &Value::Null)
+        }
+    }
+}
+
+async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
+    match command {
+        AccessCommand::List => session.print_object(&session.get("access-rules").await?),
+        AccessCommand::Add { name, services, group, networks } => {
+            let group = match group {
+                Some(group) => Some(session.id("groups", &group).await?),
+                None => None,
+            };
+            let body =
+                json!({"name": name, "services": services, "group": group, "networks": networks});
+            let created = session.post("access-rules", &body).await?;
+            session.print_success("The rule holds on all nodes.", &created)
+        }
+        AccessCommand::Set { name, fields } => {
+            let rules = session.get("access-rules").await?;
+            let id = find_id(&rules, &name)?;
+            let rule = rules.as_array().into_iter().flatten().find(|rule| rule["id"] == id);
+            let mut rule = rule.cloned().unwrap_or_default();
+            set_fields(&mut rule, &fields)?;
+            let created = session.put(&format!("access-rules/{id}"), &rule).await?;
+            session.print_success("The rule is changed on all nodes.", &created)
+        }
+        AccessCommand::Remove { name } => {
+            let id = find_id(&session.get("access-rules").await?, &name)?;
+            session.delete(&format!("access-rules/{id}")).await?;
+            session.print_success("The rule is removed.", &Value::Null)
+        }
+    }
+}

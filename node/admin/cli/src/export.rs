@@ -1,0 +1,104 @@
+//! `posthouse export`: exports a mailbox or a domain to files.
+
+use std::{
+    os::unix::fs::DirBuilderExt,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_migration::export::Unpacker;
+
+use super::CliSession;
+
+/// The interval between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Subcommand)]
+pub enum ExportCommand {
+    /// Export the mail, calendars and contacts of one mailbox to a new directory.
+    #[command(
+        after_help = "Example:\n  posthouse export mailbox anna@example.test /srv/anna --format maildir"
+    )]
+    Mailbox {
+        /// A user's name or address, or the id of any mailbox, such as a room mailbox or a retained
+        /// mailbox.
+        name: String,
+        #[command(flatten)]
+        to: ExportTarget,
+    },
+    /// Export all mailboxes of a domain to a new directory.
+    Domain {
+        /// Domain name.
+        name: String,
+        #[command(flatten)]
+        to: ExportTarget,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct ExportTarget {
+    /// The output directory. It gets this name only when the export is complete.
+    folder: PathBuf,
+    /// The format for mail.
+    #[arg(long, default_value = "mbox", value_parser = ["mbox", "maildir"])]
+    format: String,
+}
+
+pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Result<()> {
+    let (path, ExportTarget { folder, format }) = match command {
+        ExportCommand::Mailbox { name, to } if name.parse::<uuid::Uuid>().is_ok() => {
+            (format!("mailboxes/{name}"), to)
+        }
+        ExportCommand::Mailbox { name, to } => {
+            (format!("mailboxes/{}", session.id("users", &name).await?), to)
+        }
+        ExportCommand::Domain { name, to } => {
+            (format!("domains/{}", session.id("domains", &name).await?), to)
+        }
+    };
+    let Some(name) = folder.file_name().filter(|_| folder.symlink_metadata().is_err()) else {
+        bail!("{} is there already: name a new folder", folder.display());
+    };
+    let part = folder.with_file_name(format!("{}.unfinished", name.display()));
+    let created = std::fs::DirBuilder::new().mode(0o700).create(&part);
+    created.with_context(|| {
+        format!("{} cannot be made; if an earlier export has left it, remove it", part.display())
+    })?;
+    let (mut unpacker, mut bytes, mut last_report) = (Unpacker::new(&part), 0, Instant::now());
+    let path = format!("{path}/export?format={format}&packing=pieces");
+    let downloaded = session.client.download(&path, |chunk| {
+        bytes += chunk.len();
+        if last_report.elapsed() > PROGRESS_INTERVAL {
+            eprintln!("{} MB", bytes >> 20);
+            last_report = Instant::now();
+        }
+        unpacker.feed(chunk)
+    });
+    let written = match downloaded.await.and_then(|()| Ok(unpacker.finish()?)) {
+        Ok(written) => written,
+        Err(error) => {
+            // This command created the directory, so it is safe to remove, and removing it frees a
+            // full disk.
+            let _ = std::fs::remove_dir_all(&part);
+            return Err(error.context("nothing was exported"));
+        }
+    };
+    std::fs::rename(&part, &folder)
+        .with_context(|| format!("the export stays in {}", part.display()))?;
+    let text = format!(
+        "Written into {}: {} messages, and {} events, tasks, notes and contacts.",
+        folder.display(),
+        written.messages,
+        written.objects
+    );
+    session.print_success(&text, &serde_json::to_value(written)?)?;
+    if written.missing > 0 {
+        bail!(
+            "{} are damaged here and missing: see \"Not exported.txt\" in the folders",
+            written.missing
+        );
+    }
+    Ok(())
+}

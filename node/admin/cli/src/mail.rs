@@ -1,0 +1,390 @@
+//! `posthouse message`, `dns`, `sender`, `script` and `rules`: message tracking, DNS checks, sender
+//! allow and block lists, Sieve scripts and users' mail rules.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand, ValueEnum};
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::{
+    CliSession,
+    output::{Column, sanitize_char},
+    system::format_timestamp,
+};
+
+const RECORDS: &[Column] =
+    &[("STATE", "state"), ("TYPE", "kind"), ("NAME", "name"), ("VALUE", "value"), ("NOW", "now")];
+
+/// Selects messages.
+#[derive(Debug, Args)]
+pub struct MessageArguments {
+    /// An address, a domain such as @example.com, an IP address, or a message id from the logs. By
+    /// default, the newest messages are shown.
+    #[arg(default_value = "")]
+    text: String,
+    /// Show only rejected messages.
+    #[arg(long)]
+    refused: bool,
+    /// Show only messages that were delivered to Junk.
+    #[arg(long)]
+    junk: bool,
+    /// Maximum number of messages.
+    #[arg(long, default_value_t = 20)]
+    limit: usize,
+    /// Report the message with this id as misclassified, and train the spam filter with the correct
+    /// classification.
+    #[arg(long, value_name = "WHAT", conflicts_with_all = ["refused", "junk"])]
+    is: Option<Classification>,
+    /// With --is wanted: add the author to the allow list, if the author's address was
+    /// authenticated.
+    #[arg(long, requires = "is")]
+    allow: bool,
+}
+
+/// The correct classification of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Classification {
+    /// The message was wrongly classified as spam.
+    Wanted,
+    /// The message is spam that was not detected.
+    Spam,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum RulesCommand {
+    /// Print a user's rules in the format that `set` accepts.
+    Show {
+        /// Login name or address.
+        user: String,
+    },
+    /// Replace a user's rules. A hand-written Sieve script is deactivated but remains stored.
+    Set {
+        /// Login name or address.
+        user: String,
+        /// A JSON file in the format that `show` prints, or `-` for standard input.
+        file: PathBuf,
+    },
+    /// Enable or disable the out-of-office reply. The rules are not changed.
+    Away {
+        /// Login name or address.
+        user: String,
+        /// The text of the reply. If omitted, the reply is disabled.
+        text: Option<String>,
+        /// Last day, such as 2026-12-24.
+        #[arg(long, requires = "text")]
+        until: Option<String>,
+    },
+}
+
+fn read(file: &Path) -> Result<String> {
+    match file.as_os_str() == "-" {
+        true => Ok(std::io::read_to_string(std::io::stdin())?),
+        false => std::fs::read_to_string(file).with_context(|| format!("{}", file.display())),
+    }
+}
+
+pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result<()> {
+    let (RulesCommand::Show { user }
+    | RulesCommand::Set { user, .. }
+    | RulesCommand::Away { user, .. }) = &command;
+    let path = format!("users/{}/rules", session.id("users", user).await?);
+    let now = session.get(&path).await?;
+    let by_hand = text(&now, "by_hand");
+    let wanted = match &command {
+        RulesCommand::Show { .. } if session.json => return session.print_object(&now),
+        RulesCommand::Show { .. } => {
+            if !by_hand.is_empty() {
+                eprintln!("These are not in use: the script {by_hand:?} is, which --json shows.");
+            }
+            let lines = serde_json::to_string_pretty(&now["rules"])?;
+            for line in lines.lines() {
+                say!("{}", line.chars().map(sanitize_char).collect::<String>());
+            }
+            return Ok(());
+        }
+        RulesCommand::Set { file, .. } => {
+            serde_json::from_str(&read(file)?).context("the file is not JSON")?
+        }
+        RulesCommand::Away { .. } if !by_hand.is_empty() => {
+            bail!(
+                "the script {by_hand:?} is in use, which was written by hand: this would turn it off"
+            )
+        }
+        RulesCommand::Away { text, until, .. } => {
+            let mut rules = now["rules"].clone();
+            match text {
+                Some(text) => {
+                    let until = until.as_deref().unwrap_or_default();
+                    let away = &mut rules["away"];
+                    away["enabled"] = json!(true);
+                    away["text"] = json!(text);
+                    away["from"] = json!("");
+                    away["until"] = json!(until);
+                }
+                None => rules["away"]["enabled"] = json!(false),
+            }
+            rules
+        }
+    };
+    session.print_success(
+        &format!("The rules of {user} are set."),
+        &session.put(&path, &wanted).await?,
+    )
+}
+
+fn percent_encode_all(text: &str) -> String {
+    percent::utf8_percent_encode(text, percent::NON_ALPHANUMERIC).to_string()
+}
+
+async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: bool) -> Result<()> {
+    if id.is_empty() || allow && is == Classification::Spam {
+        bail!("name the id of a message; --allow is for one that is wanted");
+    }
+    let path = format!("messages/{}/wrong", percent_encode_all(id));
+    let done = session.post(&path, &json!({ "spam": is == Classification::Spam })).await?;
+    let (problem, author) = (text(&done, "problem"), text(&done, "author"));
+    if !problem.is_empty() && author.is_empty() {
+        bail!("{problem}");
+    }
+    let learnt = if problem.is_empty() { "Its words are learnt." } else { problem };
+    let more = match (author, allow) {
+        ("", true) => " Nothing proves who has written it, so nobody is allowed.".to_owned(),
+        ("", false) => String::new(),
+        (_, false) => format!(" With --allow, mail of {author} is always taken."),
+        (_, true) => {
+            for domain in done["domains"].as_array().into_iter().flatten().filter_map(Value::as_str)
+            {
+                update_sender_lists(
+                    session,
+                    &format!("domains/{domain}/senders"),
+                    SenderAction::Allow,
+                    &[author.to_owned()],
+                )
+                .await?;
+            }
+            format!(" Mail of {author} is always taken, if it is proven to come from there.")
+        }
+    };
+    session.print_success(&format!("{learnt}{more}"), &done)
+}
+
+/// Whether `typed` names the `stored` list entry. `@domain` and `*@domain` are stored as `domain`.
+fn is_same_entry(typed: &str, stored: &str) -> bool {
+    let domain = typed.strip_prefix("*@").or_else(|| typed.strip_prefix('@'));
+    [Some(typed), domain].into_iter().flatten().any(|form| form.eq_ignore_ascii_case(stored))
+}
+
+/// Moves `senders` to the list that `action` selects, or removes them from both lists. Returns the
+/// updated lists.
+async fn update_sender_lists(
+    session: &CliSession,
+    path: &str,
+    action: SenderAction,
+    senders: &[String],
+) -> Result<Value> {
+    let mut lists = session.get(path).await?;
+    for (name, list_action) in [("allow", SenderAction::Allow), ("block", SenderAction::Block)] {
+        let list = lists.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
+        let mut list: Vec<String> =
+            list.iter().filter_map(|one| one.as_str().map(str::to_owned)).collect();
+        list.retain(|one| !senders.iter().any(|sender| is_same_entry(sender, one)));
+        if list_action == action {
+            list.extend(senders.iter().cloned());
+        }
+        lists[name] = json!(list);
+    }
+    session.put(path, &lists).await
+}
+
+/// How mail from a sender is handled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum SenderAction {
+    /// Always accept the mail, if the sender is authenticated.
+    Allow,
+    /// Always reject the mail.
+    Block,
+    /// Remove the sender from both lists, so that the spam score decides.
+    Forget,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum SenderCommand {
+    /// Show the allow list and the block list.
+    List {
+        /// Show the lists of this domain.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Allow or block an address, a domain or a network.
+    Set {
+        /// How to handle the mail.
+        action: SenderAction,
+        /// Senders, such as news@example.com, example.com, 192.0.2.0/24 or the network group
+        /// @partners.
+        senders: Vec<String>,
+        /// Apply only to recipients in this domain.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ScriptCommand {
+    /// Print the script.
+    Show {
+        /// Print the script of this domain.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Validate and activate a script. An empty file removes the script.
+    Set {
+        /// The script file, or `-` for standard input.
+        file: PathBuf,
+        /// Apply the script only to mail for this domain's users.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+}
+
+pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Result<()> {
+    let path = async |domain: Option<String>| -> Result<String> {
+        Ok(match domain {
+            Some(domain) => format!("domains/{}/script", session.id("domains", &domain).await?),
+            None => "script".to_owned(),
+        })
+    };
+    match command {
+        ScriptCommand::Show { domain } => {
+            let script = session.get(&path(domain).await?).await?;
+            if session.json {
+                return session.print_object(&script);
+            }
+            say!("{}", text(&script, "text").trim_end());
+            Ok(())
+        }
+        ScriptCommand::Set { file, domain } => {
+            let text = read(&file)?;
+            let set = session.put(&path(domain).await?, &json!({ "text": text })).await?;
+            let what = if text.trim().is_empty() {
+                "There is no script now."
+            } else {
+                "The script is in use."
+            };
+            session.print_success(what, &set)
+        }
+    }
+}
+
+fn text<'a>(value: &'a Value, key: &str) -> &'a str {
+    value.get(key).and_then(Value::as_str).unwrap_or_default()
+}
+
+fn format_spam_score(value: &Value) -> String {
+    let tenths = value.get("points").and_then(Value::as_i64).unwrap_or(0);
+    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+}
+
+pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -> Result<()> {
+    if let Some(is) = arguments.is {
+        return reclassify(session, &arguments.text, is, arguments.allow).await;
+    }
+    let mut query = format!("messages?limit={}&junk={}", arguments.limit, arguments.junk);
+    if arguments.refused {
+        query += "&what=refused";
+    }
+    let found =
+        session.get(&format!("{query}&text={}", percent_encode_all(&arguments.text))).await?;
+    if session.json {
+        return session.print_object(&found);
+    }
+    let events = found.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
+    let mut last = String::new();
+    for event in &events {
+        let id = text(event, "id");
+        if id != last {
+            let subject = text(event, "subject");
+            let subject = if subject.is_empty() { String::new() } else { format!("  {subject:?}") };
+            say!("{}{id}{subject}", if last.is_empty() { "" } else { "\n" });
+            id.clone_into(&mut last);
+        }
+        let to = event.get("to").and_then(Value::as_array).cloned().unwrap_or_default();
+        let to: Vec<&str> = to.iter().filter_map(Value::as_str).collect();
+        let junk = if event.get("junk") == Some(&json!(true)) { ", into Junk" } else { "" };
+        say!(
+            "  {} {} {} → {}: {}{junk}",
+            format_timestamp(&event["at"]),
+            text(event, "what"),
+            if text(event, "from").is_empty() { "<>" } else { text(event, "from") },
+            to.join(", "),
+            text(event, "text"),
+        );
+        if !text(event, "by").is_empty() {
+            say!("    {} ({} points)", text(event, "by"), format_spam_score(event));
+        }
+        for reason in event.get("because").and_then(Value::as_array).into_iter().flatten() {
+            say!("    {:>5}  {}", format_spam_score(reason), text(reason, "text"));
+        }
+    }
+    if events.is_empty() {
+        say!("(none within the last 30 days)");
+    }
+    for host in found.get("silent").and_then(Value::as_array).into_iter().flatten() {
+        say!("{} does not say what happened there.", host.as_str().unwrap_or_default());
+    }
+    Ok(())
+}
+
+pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<()> {
+    let domain = match domain {
+        Some(domain) => domain,
+        None => {
+            let all = session.get("domains").await?;
+            let all = all.get("items").unwrap_or(&all).as_array().cloned().unwrap_or_default();
+            let primary = all.iter().find(|one| one.get("primary") == Some(&json!(true)));
+            primary.map(|one| text(one, "name").to_owned()).unwrap_or_default()
+        }
+    };
+    let id = session.id("domains", &domain).await?;
+    let mut records = session.get(&format!("domains/{id}/records")).await?;
+    if !session.json {
+        for record in records.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten() {
+            let found = record.get("found").and_then(Value::as_array).cloned().unwrap_or_default();
+            let found: Vec<&str> = found.iter().filter_map(Value::as_str).collect();
+            record["now"] = json!(found.join(", "));
+        }
+    }
+    session.print_list(&records, RECORDS)?;
+    if !session.json {
+        say!("Whole values: posthouse dns {domain} --json");
+    }
+    Ok(())
+}
+
+pub(super) async fn sender(session: &CliSession, command: SenderCommand) -> Result<()> {
+    let path = async |domain: Option<String>| -> Result<String> {
+        Ok(match domain {
+            Some(domain) => format!("domains/{}/senders", session.id("domains", &domain).await?),
+            None => "senders".to_owned(),
+        })
+    };
+    match command {
+        SenderCommand::List { domain } => {
+            session.print_object(&session.get(&path(domain).await?).await?)
+        }
+        SenderCommand::Set { action, senders, domain } => {
+            if senders.is_empty() {
+                bail!("name an address, a domain or a network");
+            }
+            let lists =
+                update_sender_lists(session, &path(domain).await?, action, &senders).await?;
+            let what = match action {
+                SenderAction::Allow => "always taken, if it is proven to come from there",
+                SenderAction::Block => "never taken",
+                SenderAction::Forget => "judged as any other",
+            };
+            session.print_success(&format!("Mail of {} is {what}.", senders.join(", ")), &lists)
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! `posthouse relay`: the relay host (smart host) for outbound mail.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use clap::{Args, Subcommand, ValueEnum};
+use serde_json::{Value, json};
+
+use super::CliSession;
+
+/// The TLS mode of the connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum TlsMode {
+    /// Require STARTTLS.
+    Starttls,
+    /// Use implicit TLS, usually on port 465.
+    Tls,
+    /// Do not use TLS. Suitable for a server on the same network.
+    None,
+}
+
+/// The DKIM signatures that are added to mail sent through a relay host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum DkimSignatures {
+    /// Add the RSA and Ed25519 signatures, as in direct delivery.
+    Both,
+    /// Add one RSA signature that does not cover Date and Message-ID, as Amazon SES requires.
+    Rsa,
+    /// Add no signature, because the relay host signs the mail itself.
+    None,
+}
+
+/// An SMTP server and the credentials for it.
+#[derive(Debug, Args)]
+pub struct SmtpServerArguments {
+    /// Host name, followed by :PORT if the port is not the default.
+    host: String,
+    /// TLS mode of the connection.
+    #[arg(long, value_enum, default_value = "starttls")]
+    tls: TlsMode,
+    /// User name for authentication. The password is prompted for.
+    #[arg(long)]
+    user: Option<String>,
+    /// Read the password from standard input.
+    #[arg(long, requires = "user")]
+    password_stdin: bool,
+    /// CA certificates for verifying the server, if they are not in the system trust store.
+    #[arg(long)]
+    ca_file: Option<PathBuf>,
+}
+
+impl SmtpServerArguments {
+    /// Returns the server in the API's format. Prompts for the password.
+    pub(super) fn into_request_body(self) -> Result<Value> {
+        let Self { host, tls, user, password_stdin, ca_file } = self;
+        let (name, port) = host_and_port(&host)?;
+        let password = match &user {
+            Some(user) => Some(password(user, password_stdin)?),
+            None => None,
+        };
+        let ca = match &ca_file {
+            Some(file) => {
+                std::fs::read_to_string(file).with_context(|| format!("{}", file.display()))?
+            }
+            None => String::new(),
+        };
+        let tls = tls.to_possible_value().map(|value| value.get_name().to_owned());
+        Ok(json!({
+            "host": name, "port": port, "tls": tls, "user": user.unwrap_or_default(),
+            "password": password, "ca": ca,
+        }))
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct RelayScope {
+    /// Apply only to mail from senders in this domain.
+    #[arg(long)]
+    domain: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum RelayCommand {
+    /// Show the relay host.
+    Show(RelayScope),
+    /// Send outbound mail through a relay host, such as your provider's server or an existing
+    /// company gateway.
+    #[command(
+        after_help = "Examples:\n  posthouse relay set smtp.provider.example --user company\n  posthouse relay set gateway.example.com:25 --tls none --domain example.com"
+    )]
+    Set {
+        #[command(flatten)]
+        server: SmtpServerArguments,
+        /// The DKIM signatures to add. Without this option the stored value is kept; a new relay host starts with rsa.
+        #[arg(long, value_enum)]
+        dkim: Option<DkimSignatures>,
+        #[command(flatten)]
+        whose: RelayScope,
+    },
+    /// Authenticate to the relay host and check that it accepts a recipient, without sending mail.
+    /// Shows the SMTP transcript.
+    Test {
+        /// An external recipient address.
+        recipient: String,
+        #[command(flatten)]
+        whose: RelayScope,
+    },
+    /// Remove the relay host and deliver directly to the MX hosts of the recipient domains.
+    Remove(RelayScope),
+}
+
+pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result<()> {
+    match command {
+        RelayCommand::Show(whose) => {
+            session.print_object(&session.get(&path(session, &whose).await?).await?)
+        }
+        RelayCommand::Set { server, dkim, whose } => {
+            let mut body = server.into_request_body()?;
+            if let Some(dkim) = dkim.and_then(|dkim| dkim.to_possible_value()) {
+                body["dkim"] = json!(dkim.get_name());
+            }
+            let name = body["host"].as_str().unwrap_or_default().to_owned();
+            let relay = session.put(&path(session, &whose).await?, &body).await?;
+            let port = relay.get("port").and_then(Value::as_u64).unwrap_or_default();
+            session.print_success(&format!("Mail for outside goes by {name}:{port}."), &relay)
+        }
+        RelayCommand::Test { recipient, whose } => {
+            let domain = match &whose.domain {
+                Some(domain) => Some(session.id("domains", domain).await?),
+                None => None,
+            };
+            let body = json!({ "domain": domain, "recipient": recipient });
+            let result = session.post("relay/test", &body).await?;
+            print_transcript(session, &result, &format!("It takes mail for {recipient}."))
+        }
+        RelayCommand::Remove(whose) => {
+            let relay = session.put(&path(session, &whose).await?, &json!({ "host": "" })).await?;
+            session.print_success("Mail for outside goes to the mail hosts of its domains.", &relay)
+        }
+    }
+}
+
+/// Prints the SMTP transcript of a connection test, followed by its result.
+pub(super) fn print_transcript(session: &CliSession, result: &Value, good: &str) -> Result<()> {
+    if session.json {
+        return session.print_object(result);
+    }
+    for line in result.get("talk").and_then(Value::as_array).into_iter().flatten() {
+        say!("{}", line.as_str().unwrap_or_default());
+    }
+    match result.get("problem").and_then(Value::as_str).unwrap_or_default() {
+        "" => say!("{good}"),
+        problem => anyhow::bail!("it does not do it: {problem}"),
+    }
+    Ok(())
+}
+
+async fn path(session: &CliSession, whose: &RelayScope) -> Result<String> {
+    Ok(match &whose.domain {
+        Some(domain) => format!("domains/{}/relay", session.id("domains", domain).await?),
+        None => "relay".to_owned(),
+    })
+}
+
+pub(super) fn password(user: &str, from_stdin: bool) -> Result<String> {
+    if from_stdin {
+        let mut line = String::new();
+        std::io::stdin().read_line(&mut line)?;
+        return Ok(line.trim_end_matches(['\r', '\n']).to_owned());
+    }
+    rpassword::prompt_password(format!("Password of {user}: "))
+        .context("no terminal to ask for the password: use --password-stdin")
+}
+
+/// Parses `host`, `host:port` or `[address]:port`.
+pub(super) fn host_and_port(text: &str) -> Result<(String, Option<u16>)> {
+    match text.rsplit_once(':').filter(|(host, _)| !host.contains(':') || host.ends_with(']')) {
+        Some((host, port)) => {
+            Ok((host.to_owned(), Some(port.parse().with_context(|| format!("{port} is no port"))?)))
+        }
+        None => Ok((text.to_owned(), None)),
+    }
+}

@@ -1,0 +1,132 @@
+//! `posthouse resource`: rooms and equipment.
+
+use anyhow::{Context, Result};
+use clap::Subcommand;
+use serde_json::json;
+
+use super::{
+    CliSession,
+    accounts::{ListArguments, SetArguments},
+    output::Column,
+};
+
+const RESOURCES: &[Column] = &[
+    ("RESOURCE", "name"),
+    ("DISPLAY NAME", "display_name"),
+    ("ADDRESS", "mail"),
+    ("PLACE", "place"),
+    ("CAPACITY", "capacity"),
+    ("MANAGERS", "manager_names"),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum ResourceCommand {
+    /// List rooms and equipment.
+    List(ListArguments),
+    /// Show a resource.
+    Show {
+        /// Name of the resource.
+        name: String,
+    },
+    /// Add a room or a piece of equipment. Resources from an external directory are added
+    /// automatically.
+    #[command(after_help = "\
+Examples:
+  posthouse resource add 'room 12' reception --address room12 --capacity 8 --place '2nd floor'
+  posthouse resource add projector anna --equipment")]
+    Add {
+        /// Name of the resource.
+        name: String,
+        /// Users and groups who manage the resource and receive its mail.
+        managers: Vec<String>,
+        /// Local part of the resource's address. A resource without an address receives no mail.
+        #[arg(long)]
+        address: Option<String>,
+        /// Display name.
+        #[arg(long, default_value = "")]
+        display_name: String,
+        /// Create equipment instead of a room.
+        #[arg(long, conflicts_with = "capacity")]
+        equipment: bool,
+        /// How many people the room holds.
+        #[arg(long)]
+        capacity: Option<u32>,
+        /// Location of the resource.
+        #[arg(long, default_value = "")]
+        place: String,
+    },
+    /// Change fields: `capacity=12 'place=3rd floor' room=true window_days=365 ask_managers=true`.
+    #[command(visible_alias = "edit")]
+    Set(SetArguments),
+    /// Remove a resource. A resource from an external directory is added again automatically.
+    Remove {
+        /// Name of the resource.
+        name: String,
+    },
+    /// Replace the managers of a resource, who also receive its mail.
+    #[command(after_help = "\
+Example:
+  posthouse resource managers 'room 12' anna reception")]
+    Managers {
+        /// Name of the resource.
+        name: String,
+        /// Users and groups. A resource without managers accepts no mail.
+        managers: Vec<String>,
+    },
+    /// Replace the list of users who may book a resource in addition to its managers.
+    #[command(after_help = "Example:\n  posthouse resource bookers boardroom directors")]
+    Bookers {
+        /// Name of the resource.
+        name: String,
+        /// Users and groups. If none are given, all colleagues may book the resource.
+        bookers: Vec<String>,
+    },
+}
+
+pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> Result<()> {
+    match command {
+        ResourceCommand::List(list) => session.list("resources", &list, RESOURCES).await,
+        ResourceCommand::Show { name } => {
+            session.print_object(&session.find("resources", &name).await?)
+        }
+        ResourceCommand::Add {
+            name,
+            managers,
+            address,
+            display_name,
+            equipment,
+            capacity,
+            place,
+        } => {
+            let addresses: Vec<_> = address.into_iter().collect();
+            let managers = session.member_ids(&managers).await?;
+            let body = json!({
+                "name": name, "display_name": display_name, "addresses": addresses, "room": !equipment,
+                "capacity": capacity, "place": place, "managers": managers,
+            });
+            let created = session.post("resources", &body).await?;
+            session.print_success(&format!("{name} was added."), &created)
+        }
+        ResourceCommand::Set(change) => session.set("resources", &change).await,
+        ResourceCommand::Remove { name } => session.remove("resources", &name, "").await,
+        ResourceCommand::Bookers { name, bookers } => {
+            let ids = session.member_ids(&bookers).await?;
+            let change = |room: &mut serde_json::Value| {
+                (room["open_to_all"], room["bookers"]) = (json!(ids.is_empty()), json!(ids));
+                Ok(())
+            };
+            let changed = session.edit("resources", &name, change).await?;
+            let who = if ids.is_empty() { "all colleagues".to_owned() } else { bookers.join(", ") };
+            session.print_success(&format!("{name} is booked by {who}."), &changed)
+        }
+        ResourceCommand::Managers { name, managers } => {
+            let found = session.find("resources", &name).await?;
+            let id = found["id"].as_str().context("the answer has no id")?;
+            let managers = session.member_ids(&managers).await?;
+            let body = json!({ "managers": managers });
+            let created = session.put(&format!("resources/{id}/managers"), &body).await?;
+            session
+                .print_success(&format!("{name} is looked after by {}.", managers.len()), &created)
+        }
+    }
+}

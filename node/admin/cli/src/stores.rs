@@ -1,0 +1,164 @@
+//! `posthouse store`: commands for stores and mailbox moves.
+
+use anyhow::Result;
+use clap::Subcommand;
+use posthouse_api_types::ClusterOrder;
+use serde_json::{Value, json};
+
+use super::{
+    CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
+    system::format_timestamp,
+};
+
+const MOVES: &[Column] = &[
+    ("ID", "id"),
+    ("MAILBOX", "name"),
+    ("FROM", "from"),
+    ("TO", "to"),
+    ("STATE", "state"),
+    ("MESSAGES", "messages_shown"),
+    ("SIZE", "bytes_shown"),
+    ("ASKED FOR", "created"),
+    ("PROBLEM", "problem"),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum StoreCommand {
+    /// List the stores with their location, leader and replication state.
+    List,
+    /// Move a mailbox to another store while it remains online.
+    #[command(after_help = "\
+Examples:
+  posthouse store move anna 2 --dry-run
+  posthouse store move anna@example.test 2
+  posthouse store moves                      how far it is")]
+    Move {
+        /// Login name or address.
+        user: String,
+        /// Number of the store.
+        store: u64,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// List running, queued and recently finished mailbox moves.
+    Moves,
+    /// Cancel a move. The mailbox remains in its original store.
+    Cancel {
+        /// The id shown by `posthouse store moves`.
+        id: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Move all mailboxes, replicas and leadership off a node. The node remains a member of the
+    /// cluster.
+    #[command(after_help = "Example:\n  posthouse store drain n3 --dry-run")]
+    Drain {
+        /// Node number or host name.
+        node: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Return a drained or draining node to service. This also cancels `posthouse cluster leave`.
+    #[command(after_help = "Example:\n  posthouse store undrain n3")]
+    Undrain {
+        /// Node number or host name.
+        node: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Set the number of replicas of a store.
+    #[command(after_help = "Example:\n  posthouse store set-replicas 2 3")]
+    SetReplicas {
+        /// Number of the store.
+        store: u64,
+        /// Number of replicas, from 1 to 5.
+        replicas: u32,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+    /// Transfer the leadership of a store to another node. Leadership later returns to the store's
+    /// home node if that node is healthy.
+    #[command(after_help = "Example:\n  posthouse store transfer 2 n1")]
+    Transfer {
+        /// Number of the store.
+        store: u64,
+        /// Node number or host name.
+        node: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
+}
+
+pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result<()> {
+    match command {
+        StoreCommand::List => list(session).await,
+        StoreCommand::Move { user, store, confirm } => {
+            let account = match session.id("users", &user).await {
+                Ok(id) => id,
+                // Resources also have a mailbox, which holds their calendar.
+                Err(unknown) => session.id("resources", &user).await.map_err(|_| unknown)?,
+            };
+            let account = account.parse()?;
+            let done =
+                format!("The mailbox of {user} is being moved; `posthouse store moves` shows it.");
+            session
+                .run_operation(ClusterOrder::MoveMailbox { account, store }, confirm, &done)
+                .await
+        }
+        StoreCommand::Moves => moves(session).await,
+        StoreCommand::Cancel { id, confirm } => {
+            let done = "The move was stopped; the mailbox is where it was.";
+            session.run_operation(ClusterOrder::CancelMove { id: id.parse()? }, confirm, done).await
+        }
+        StoreCommand::Drain { node, confirm } => {
+            let operation = ClusterOrder::Drain { node: session.node_id(&node).await? };
+            let done = format!("{node} is being emptied; `posthouse store list` shows how far.");
+            session.run_operation(operation, confirm, &done).await
+        }
+        StoreCommand::Undrain { node, confirm } => {
+            let operation = ClusterOrder::Activate { node: session.node_id(&node).await? };
+            session.run_operation(operation, confirm, &format!("{node} is in use again.")).await
+        }
+        StoreCommand::SetReplicas { store, replicas, confirm } => {
+            let done = format!("Store {store} is to have {replicas} replicas.");
+            session
+                .run_operation(ClusterOrder::SetReplicas { store, replicas }, confirm, &done)
+                .await
+        }
+        StoreCommand::Transfer { store, node, confirm } => {
+            let operation = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };
+            session.run_operation(operation, confirm, &format!("{node} leads store {store}.")).await
+        }
+    }
+}
+
+async fn list(session: &CliSession) -> Result<()> {
+    if session.json {
+        let status = session.get("cluster").await?;
+        return session.print_object(&status["stores"]);
+    }
+    for line in cluster_status::stores(&session.cluster_status().await?) {
+        say!("{line}");
+    }
+    Ok(())
+}
+
+async fn moves(session: &CliSession) -> Result<()> {
+    let mut list = session.get("cluster/moves").await?;
+    if !session.json {
+        list.as_array_mut().into_iter().flatten().for_each(format_move_row);
+    }
+    session.print_list(&list, MOVES)
+}
+
+/// Formats the progress and the creation time of a move for display.
+fn format_move_row(row: &mut Value) {
+    let number = |key: &str| row[key].as_u64().unwrap_or(0);
+    let messages = format!("{} of {}", number("messages_done"), number("messages"));
+    let size = |key| cluster_status::format_size(number(key));
+    let bytes = format!("{} of {}", size("bytes_done"), size("bytes"));
+    let created = format_timestamp(&row["created"]);
+    row["messages_shown"] = json!(messages);
+    row["bytes_shown"] = json!(bytes);
+    row["created"] = json!(created);
+}
