@@ -1,0 +1,145 @@
+//! A mailbox as a particular user sees it. All folder names here are the names in the store.
+
+use std::sync::Arc;
+
+use posthouse_directory::{
+    Account, AccountId, Change, Directory, MailboxAccess, Share, ShareAccess,
+};
+use posthouse_store::{
+    Folder, FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, SharedMailboxAuditEntry, Stores,
+};
+
+use crate::{MailboxError, is_descendant, journal};
+
+/// A mailbox, together with one viewer's access to it. The view is a snapshot of the directory, so
+/// it must not outlive the request for which it was created.
+#[derive(Clone)]
+pub struct MailboxView {
+    /// The account that owns the mailbox.
+    pub owner: Arc<Account>,
+    /// The access that has been granted to the viewer, or `None` if the viewer is the owner.
+    pub shared_access: Option<MailboxAccess>,
+    viewer: AccountId,
+}
+
+impl MailboxView {
+    /// Returns the owner's view of the mailbox.
+    pub fn for_owner(owner: Arc<Account>) -> Self {
+        Self { viewer: owner.id, owner, shared_access: None }
+    }
+
+    /// Returns the view of another account's mailbox, if the viewer has access to any part of it.
+    pub fn shared(directory: &Directory, viewer: AccountId, owner: AccountId) -> Option<Self> {
+        Self::from_grants(directory, viewer, directory.mailbox_access(viewer, owner)?)
+    }
+
+    /// Returns the views of all other mailboxes to which the viewer has any access.
+    pub fn all_shared(directory: &Directory, viewer: AccountId) -> Vec<Self> {
+        let all = directory.shared_with(viewer).into_iter();
+        all.filter_map(|grants| Self::from_grants(directory, viewer, grants)).collect()
+    }
+
+    fn from_grants(
+        directory: &Directory,
+        viewer: AccountId,
+        grants: MailboxAccess,
+    ) -> Option<Self> {
+        Some(Self { owner: directory.account(grants.owner)?, shared_access: Some(grants), viewer })
+    }
+
+    pub fn mailbox(&self) -> MailboxId {
+        MailboxId(self.owner.id.0)
+    }
+
+    pub fn is_own(&self) -> bool {
+        self.shared_access.is_none()
+    }
+
+    /// Returns whether the mailbox holds mail. Rooms have only a calendar.
+    pub fn has_mail(&self) -> bool {
+        self.owner.user().is_some() || self.owner.is_public()
+    }
+
+    /// Returns all existing mail folders, including those that are hidden from the viewer.
+    pub async fn all_folders(&self, stores: &Stores) -> Result<Vec<Folder>, MailboxError> {
+        let request = Request::Folders { mailbox: self.mailbox() };
+        match stores.request(request).await.map_err(MailboxError::Failed)? {
+            Response::Folders(all) => Ok(all.into_iter().filter(Folder::is_present).collect()),
+            Response::Refused(refusal) => Err(MailboxError::Refused(refusal)),
+            _ => Err(MailboxError::UnexpectedResponse),
+        }
+    }
+
+    /// Returns the access that the directory grants to a mail folder. Free/busy access counts as
+    /// none. This is an upper bound: [`Self::folder_access`] also applies the restrictions that
+    /// depend on the folder's name.
+    pub fn granted_access(&self, folder: FolderId) -> Option<ShareAccess> {
+        let Some(grants) = &self.shared_access else { return Some(ShareAccess::Own) };
+        grants.access(folder.0).filter(|access| *access >= ShareAccess::Read)
+    }
+
+    /// Returns whether the viewer has been granted all rights to all folders.
+    pub fn has_full_access(&self) -> bool {
+        self.granted_access(FolderId(Share::ALL)) == Some(ShareAccess::Own)
+    }
+
+    /// Returns whether a folder with this name can be visible at all. The mailbox that holds a
+    /// domain's public folders exposes only those below [`PUBLIC_FOLDERS`].
+    pub fn exposes(&self, name: &str) -> bool {
+        !self.owner.is_public() || is_descendant(name, PUBLIC_FOLDERS)
+    }
+
+    /// Returns whether `name` is the journal folder or one of its descendants. These folders are
+    /// read-only for all users, and no user may create them.
+    pub fn is_journal_folder(&self, name: &str) -> bool {
+        let journal_folder = SharedMailboxAuditEntry::FOLDER;
+        journal::is_enabled(&self.owner)
+            && (name == journal_folder || is_descendant(name, journal_folder))
+    }
+
+    /// Returns the viewer's access to a folder. `None` means that the protocol must treat the
+    /// folder as nonexistent.
+    pub fn folder_access(&self, folder: &Folder) -> Option<ShareAccess> {
+        if !folder.is_present() || !self.exposes(&folder.name) {
+            return None;
+        }
+        let granted = self.granted_access(folder.id)?;
+        Some(if self.is_journal_folder(&folder.name) { ShareAccess::Read } else { granted })
+    }
+
+    /// Returns whether the viewer may share and delete a folder.
+    pub fn may_manage(&self, folder: &Folder) -> bool {
+        self.folder_access(folder) == Some(ShareAccess::Own)
+    }
+
+    /// Returns whether the viewer may create a folder in `parent`, or at the top level for `None`
+    /// (RFC 4314 §4). The caller must also check the new name with [`Self::is_journal_folder`].
+    pub fn may_create_in(&self, parent: Option<&Folder>) -> bool {
+        let Some(parent) = parent else { return self.has_full_access() };
+        // The parent need not be visible, because the root of the public folders never is.
+        self.granted_access(parent.id) == Some(ShareAccess::Own)
+            && !self.is_journal_folder(&parent.name)
+    }
+
+    /// Returns whether the viewer manages a folder and its descendants, which a rename moves too.
+    /// `all` must list all folders of the mailbox, including the hidden ones.
+    pub fn may_rename(&self, folder: &Folder, all: &[Folder]) -> bool {
+        let moves = |one: &&Folder| one.id == folder.id || is_descendant(&one.name, &folder.name);
+        all.iter().filter(|one| one.is_present()).filter(moves).all(|one| self.may_manage(one))
+    }
+
+    /// Returns whether the viewer subscribes to a folder. Each user has separate subscriptions, and
+    /// the folders of other accounts are subscribed by default.
+    pub fn is_subscribed(&self, folder: &Folder) -> bool {
+        let grants = self.shared_access.as_ref();
+        grants.map_or(folder.subscribed, |grants| grants.is_subscribed(folder.id.0))
+    }
+
+    /// Returns the directory change, if one is needed, that sets the viewer's subscription to a
+    /// shared folder. The owner's subscriptions are in the store instead.
+    pub fn subscription_change(&self, folder: FolderId, subscribed: bool) -> Option<Change> {
+        let differs = self.shared_access.as_ref()?.is_subscribed(folder.0) != subscribed;
+        let setting = (!subscribed).then_some(false);
+        differs.then(|| Share::subscribe(self.viewer, self.owner.id, folder.0, setting))
+    }
+}
