@@ -1,6 +1,7 @@
 //! Records the actions of the members of a shared mailbox in that mailbox, where the other members
 //! can read them.
 
+use posthouse_mailbox::journal::{self, JournalAction};
 use posthouse_mime::decode_words;
 use posthouse_store::{
     FlagChange, Flags, Item, ItemParts, MailboxId, MessageStructure, SharedMailboxAuditEntry,
@@ -9,53 +10,32 @@ use posthouse_store::{
 use super::{CommandError, ImapSession, SessionBackend};
 use crate::codec::RangeSet;
 
-/// A flag by which a client indicates an action that is recorded.
-#[derive(Clone, Copy)]
-enum AuditedFlag {
-    Answered,
-    Forwarded,
-    Deleted,
-}
-
-impl AuditedFlag {
-    const ALL: [(Self, &str); 3] =
-        [(Self::Answered, "Answered"), (Self::Forwarded, "Forwarded"), (Self::Deleted, "Deleted")];
-
-    fn is_set_in(self, flags: &Flags) -> bool {
-        match self {
-            Self::Answered => flags.system & Flags::ANSWERED != 0,
-            Self::Deleted => flags.system & Flags::DELETED != 0,
-            Self::Forwarded => {
-                flags.keywords.iter().any(|one| one.eq_ignore_ascii_case("$Forwarded"))
-            }
-        }
-    }
-}
-
 fn subject(item: &Item) -> String {
     let structure = item.structure.as_ref();
     let structure =
         structure.and_then(|bytes| postcard::from_bytes::<MessageStructure>(bytes).ok());
     let subject = structure.and_then(|structure| structure.envelope.subject);
-    subject.map_or_else(|| "(no subject)".to_owned(), |text| decode_words(&text).trim().to_owned())
+    subject.map_or_else(
+        || journal::NO_SUBJECT.to_owned(),
+        |text| decode_words(&text).trim().to_owned(),
+    )
 }
 
-fn audit_entry(action: &str, items: &[&Item], count: u64) -> SharedMailboxAuditEntry {
+fn audit_entry(action: JournalAction<'_>, items: &[&Item], count: u64) -> SharedMailboxAuditEntry {
     let subjects = items.iter().map(|item| subject(item)).collect();
-    SharedMailboxAuditEntry {
-        what: action.to_owned(),
-        subjects,
-        count,
-        ..SharedMailboxAuditEntry::default()
-    }
+    SharedMailboxAuditEntry { subjects, count, ..action.entry() }
 }
 
 impl<P: SessionBackend> ImapSession<P> {
+    fn has_journal(&self, mailbox: MailboxId) -> bool {
+        self.owner_of(mailbox).is_some_and(|owner| journal::is_enabled(&owner))
+    }
+
     /// Returns the first few of these messages if the selected folder is in a shared mailbox, and
     /// nothing otherwise.
     async fn items_for_audit(&mut self, uids: &RangeSet) -> Result<Vec<Item>, CommandError> {
         let (mailbox, _) = self.require_selected()?;
-        if uids.is_empty() || !self.is_shared_mailbox(mailbox) {
+        if uids.is_empty() || !self.has_journal(mailbox) {
             return Ok(Vec::new());
         }
         let first = uids.iter().take(SharedMailboxAuditEntry::MAX_SUBJECTS).collect();
@@ -66,7 +46,7 @@ impl<P: SessionBackend> ImapSession<P> {
     pub(super) async fn audit_entry_for_move(
         &mut self,
         uids: &RangeSet,
-        action: &str,
+        action: JournalAction<'_>,
     ) -> Result<Option<SharedMailboxAuditEntry>, CommandError> {
         let items = self.items_for_audit(uids).await?;
         Ok((!items.is_empty())
@@ -81,16 +61,15 @@ impl<P: SessionBackend> ImapSession<P> {
         change: FlagChange,
         flags: &Flags,
     ) -> Result<Vec<SharedMailboxAuditEntry>, CommandError> {
-        let mut audited = AuditedFlag::ALL.to_vec();
-        audited.retain(|(flag, _)| change != FlagChange::Remove && flag.is_set_in(flags));
+        let audited = JournalAction::for_flag_change(change, flags);
         if audited.is_empty() {
             return Ok(Vec::new());
         }
         let items = self.items_for_audit(uids).await?;
         let others = uids.count().saturating_sub(SharedMailboxAuditEntry::MAX_SUBJECTS as u64);
-        let entry_for_flag = |(flag, action): (AuditedFlag, &str)| {
+        let entry_for_flag = |action: JournalAction<'_>| {
             let new: Vec<&Item> =
-                items.iter().filter(|item| !flag.is_set_in(&item.flags)).collect();
+                items.iter().filter(|item| !action.is_flagged_in(&item.flags)).collect();
             let count = new.len() as u64 + others;
             (!items.is_empty() && count > 0).then(|| audit_entry(action, &new, count))
         };
@@ -104,19 +83,10 @@ impl<P: SessionBackend> ImapSession<P> {
         mailbox: MailboxId,
         entry: SharedMailboxAuditEntry,
     ) {
-        let directory = self.backend.directory().filter(|_| self.is_shared_mailbox(mailbox));
+        let directory = self.backend.directory().filter(|_| self.has_journal(mailbox));
         let Some((directory, user)) = directory.zip(self.authenticated_user().ok()) else { return };
         let Some(account) = directory.account(user) else { return };
-        let address = directory.address_of(&account).unwrap_or_default();
-        self.backend
-            .record_audit_entry(
-                mailbox,
-                SharedMailboxAuditEntry {
-                    name: account.display_name_or_login().to_owned(),
-                    address,
-                    ..entry
-                },
-            )
-            .await;
+        let entry = journal::attribute_to(directory, &account, entry);
+        self.backend.record_audit_entry(mailbox, entry).await;
     }
 }

@@ -2,15 +2,13 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Share, ShareAccess};
-use posthouse_store::{
-    FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, SharedMailboxAuditEntry,
-};
+use posthouse_directory::{AccountId, ShareAccess};
+use posthouse_mailbox::{MailboxView, ancestors, journal::JournalAction};
+use posthouse_store::{FolderUse, Message, NewItem, Refusal, Request, Response};
 
 use super::{
     CommandError, INBOX, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    flags,
-    namespaces::{OpenFolder, ancestors},
+    flags, namespaces::OpenFolder,
 };
 use crate::codec::ResponseCode;
 
@@ -47,7 +45,8 @@ impl<P: SessionBackend> ImapSession<P> {
         // Folder ids are never reused, so rights that remain after a failure here grant nothing.
         let shares = self.backend.directory().map(|all| all.unshare(location.owner(), folder.id.0));
         let _ = self.apply_directory_changes(shares.unwrap_or_default()).await;
-        self.audit_folder_action(mailbox, format!("Removed the folder {}", location.name)).await;
+        self.record_audit_entry(mailbox, JournalAction::FolderDeleted(&location.name).entry())
+            .await;
         Ok(OkResponse::ok())
     }
 
@@ -66,22 +65,14 @@ impl<P: SessionBackend> ImapSession<P> {
         if !from.is_own() && from.name.eq_ignore_ascii_case(INBOX) {
             return Err(CommandError::no(ResponseCode::NoPerm, "only its owner renames an INBOX"));
         }
-        let action = format!("Renamed the folder {} to {}", from.name, to.name);
+        let entry = JournalAction::FolderRenamed { from: &from.name, to: &to.name }.entry();
         let mailbox = from.mailbox;
         let parent = self.acl_parent(&to).await?;
         self.call_store(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() })
             .await?;
-        self.audit_folder_action(mailbox, action).await;
+        self.record_audit_entry(mailbox, entry).await;
         // The folder keeps its own rights, but its ancestors may be new.
         self.inherit_acl(&to, ancestors(&to.name).collect(), parent.as_ref()).await
-    }
-
-    async fn audit_folder_action(&self, mailbox: MailboxId, action: String) {
-        self.record_audit_entry(
-            mailbox,
-            SharedMailboxAuditEntry { what: action, ..SharedMailboxAuditEntry::default() },
-        )
-        .await;
     }
 
     /// Changes the subscription to a shared folder. Shared folders are subscribed by default, and
@@ -97,19 +88,10 @@ impl<P: SessionBackend> ImapSession<P> {
             }
             opened => opened?,
         };
-        let (viewer, owner, folder) =
-            (AccountId(self.own_mailbox()?.0), opened.location.owner(), opened.folder.id.0);
-        let shared = self.directory()?.mailbox_access(viewer, owner);
-        if shared.is_some_and(|shared| shared.is_subscribed(folder) != subscribed) {
-            let subscription = (!subscribed).then_some(false);
-            self.apply_directory_changes(vec![Share::subscribe(
-                viewer,
-                owner,
-                folder,
-                subscription,
-            )])
-            .await?;
-        }
+        let viewer = AccountId(self.own_mailbox()?.0);
+        let change = MailboxView::shared(self.directory()?, viewer, opened.location.owner())
+            .and_then(|view| view.subscription_change(opened.folder.id, subscribed));
+        self.apply_directory_changes(Vec::from_iter(change)).await?;
         Ok(OkResponse::ok())
     }
 

@@ -1,5 +1,5 @@
-//! Maps shared and public folders into the user's namespace (RFC 2342) and enforces access rights
-//! to them.
+//! Maps shared and public folders into the user's namespace (RFC 2342) and enforces the rights
+//! that the mailbox service reports for them.
 //!
 //! A folder that the user may not read is treated as nonexistent. If the user has a personal folder
 //! with the same name, the name refers to the personal folder.
@@ -7,10 +7,10 @@
 use std::{collections::HashSet, sync::Arc};
 
 use futures_util::{StreamExt as _, stream};
-use posthouse_directory::{Account, AccountId, Directory, MailboxAccess, Share, ShareAccess};
+use posthouse_directory::{Account, AccountId, Directory, ShareAccess};
+use posthouse_mailbox::{MailboxView, ancestors, is_descendant};
 use posthouse_store::{
     Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
-    SharedMailboxAuditEntry,
 };
 
 use super::{CommandError, ImapSession, SessionBackend};
@@ -23,29 +23,17 @@ pub(super) const PLACEHOLDER_FOLDER_ID: FolderId = FolderId(0);
 /// The number of mailboxes that LIST queries concurrently.
 const LIST_CONCURRENCY: usize = 16;
 
-/// Returns the rest of `name` if it is a descendant of `ancestor`.
-fn strip_ancestor<'a>(name: &'a str, ancestor: &str) -> Option<&'a str> {
-    name.strip_prefix(ancestor)?.strip_prefix('/')
-}
-
-/// Iterates over the ancestors of a name, nearest first.
-pub(super) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
-    name.rmatch_indices('/').filter_map(|(at, _)| name.get(..at))
-}
-
 /// Another account's mailbox as it appears in one user's namespace.
-#[derive(Clone)]
 struct SharedMount {
-    grants: MailboxAccess,
-    owner: Arc<Account>,
+    view: MailboxView,
     /// The prefix of its folder names. It is empty for the public folders of the user's own domain.
     prefix: String,
 }
 
 impl SharedMount {
-    fn new(directory: &Directory, viewer: &Account, grants: MailboxAccess) -> Option<Self> {
+    fn new(directory: &Directory, viewer: &Account, view: MailboxView) -> Option<Self> {
         // Rooms have no mail.
-        let owner = directory.account(grants.owner).filter(|owner| owner.user().is_some())?;
+        let owner = Some(&view.owner).filter(|owner| owner.user().is_some())?;
         let name = owner.name.replace('/', "_");
         let prefix = match owner.domain == viewer.domain {
             true if owner.is_public() => String::new(),
@@ -55,17 +43,7 @@ impl SharedMount {
                 format!("{SHARED_NAMESPACE}/{name}@{}/", domain.name)
             }
         };
-        Some(Self { grants, owner, prefix })
-    }
-
-    fn exposes(&self, stored_name: &str) -> bool {
-        !self.owner.is_public() || strip_ancestor(stored_name, PUBLIC_FOLDERS).is_some()
-    }
-
-    fn access(&self, folder: &Folder) -> Option<ShareAccess> {
-        let access =
-            self.grants.access(folder.id.0).filter(|access| *access >= ShareAccess::Read)?;
-        (folder.is_present() && self.exposes(&folder.name)).then_some(access)
+        Some(Self { view, prefix })
     }
 }
 
@@ -74,28 +52,36 @@ pub(super) struct FolderLocation {
     pub(super) mailbox: MailboxId,
     /// The folder name in the store.
     pub(super) name: String,
-    mount: Option<SharedMount>,
+    /// The user's view of the mailbox. It is `None` only for the session's own mailbox, if there is
+    /// no directory entry for it.
+    view: Option<MailboxView>,
+    /// The prefix that turns a name in the store into the name that the client uses.
+    prefix: String,
 }
 
 impl FolderLocation {
+    /// Returns the user's view of the mailbox if it belongs to another account.
+    fn shared_view(&self) -> Option<&MailboxView> {
+        self.view.as_ref().filter(|view| !view.is_own())
+    }
+
     /// Returns whether the location is in the session's own mailbox.
     pub(super) fn is_own(&self) -> bool {
-        self.mount.is_none()
+        self.shared_view().is_none()
     }
 
     /// Returns whether the location is among the public folders of a domain.
     pub(super) fn is_public(&self) -> bool {
-        self.mount.as_ref().is_some_and(|mount| mount.owner.is_public())
+        self.shared_view().is_some_and(|view| view.owner.is_public())
+    }
+
+    fn is_journal_folder(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| view.is_journal_folder(&self.name))
     }
 
     /// Returns the account that owns the mailbox.
     pub(super) fn owner(&self) -> AccountId {
         AccountId(self.mailbox.0)
-    }
-
-    /// Returns the name by which the client knows a folder of this mailbox.
-    pub(super) fn client_name(&self, stored_name: &str) -> String {
-        format!("{}{stored_name}", self.mount.as_ref().map_or("", |mount| &mount.prefix))
     }
 }
 
@@ -126,9 +112,9 @@ impl<P: SessionBackend> ImapSession<P> {
         let Some((directory, own)) = self.backend.directory().zip(self.mailbox) else {
             return Vec::new();
         };
-        let all = directory.shared_with(AccountId(own.0));
+        let all = MailboxView::all_shared(directory, AccountId(own.0));
         let viewer = (!all.is_empty()).then(|| directory.account(AccountId(own.0))).flatten();
-        let mount = |grants| SharedMount::new(directory, viewer.as_ref()?, grants);
+        let mount = |view| SharedMount::new(directory, viewer.as_ref()?, view);
         all.into_iter().filter_map(mount).collect()
     }
 
@@ -151,21 +137,19 @@ impl<P: SessionBackend> ImapSession<P> {
         raw_name: &str,
         is_new: bool,
     ) -> Result<FolderLocation, CommandError> {
+        let mailbox = self.own_mailbox()?;
         let own = FolderLocation {
-            mailbox: self.own_mailbox()?,
+            mailbox,
             name: self.decode_mailbox_name(raw_name)?,
-            mount: None,
+            view: self.owner_of(mailbox).map(MailboxView::for_owner),
+            prefix: String::new(),
         };
-        if [SHARED_NAMESPACE, PUBLIC_FOLDERS]
-            .iter()
-            .all(|root| strip_ancestor(&own.name, root).is_none())
-        {
+        if ![SHARED_NAMESPACE, PUBLIC_FOLDERS].iter().any(|root| is_descendant(&own.name, root)) {
             return Ok(own);
         }
-        let within = |mount: SharedMount| {
-            let name = own.name.strip_prefix(&mount.prefix).filter(|name| mount.exposes(name))?;
-            let (mailbox, name) = (MailboxId(mount.owner.id.0), name.to_owned());
-            Some(FolderLocation { mailbox, name, mount: Some(mount) })
+        let within = |SharedMount { view, prefix }| {
+            let name = own.name.strip_prefix(&prefix).filter(|name| view.exposes(name))?.to_owned();
+            Some(FolderLocation { mailbox: view.mailbox(), name, view: Some(view), prefix })
         };
         let Some(location) = self.mounts().into_iter().find_map(within) else { return Ok(own) };
         // For a new name, the nearest existing ancestor determines the mailbox.
@@ -190,10 +174,12 @@ impl<P: SessionBackend> ImapSession<P> {
         location: &FolderLocation,
         client_name: &str,
     ) -> Result<bool, CommandError> {
-        let Some(mount) = &location.mount else { return Ok(false) };
-        let Some(stored_name) = client_name.strip_prefix(&mount.prefix) else { return Ok(false) };
+        let Some(view) = location.shared_view() else { return Ok(false) };
+        let Some(stored_name) = client_name.strip_prefix(&location.prefix) else {
+            return Ok(false);
+        };
         let folder = self.find_folder(location.mailbox, stored_name).await?;
-        Ok(folder.is_some_and(|folder| mount.access(&folder).is_some()))
+        Ok(folder.is_some_and(|folder| view.folder_access(&folder).is_some()))
     }
 
     /// Fails unless the user manages all descendants of the folder, because a rename moves them
@@ -202,47 +188,34 @@ impl<P: SessionBackend> ImapSession<P> {
         &self,
         open: &OpenFolder,
     ) -> Result<(), CommandError> {
-        let Some(mount) = &open.location.mount else { return Ok(()) };
+        let Some(view) = open.location.shared_view() else { return Ok(()) };
         let Response::Folders(all) =
             self.call_store(Request::Folders { mailbox: open.location.mailbox }).await?
         else {
             return Err(CommandError::unexpected_response());
         };
-        let is_below = |one: &&Folder| {
-            strip_ancestor(&open.location.client_name(&one.name), &open.folder.name).is_some()
-        };
-        let mut all = all.iter().filter(|one| one.is_present()).filter(is_below);
-        if all.all(|one| mount.access(one) == Some(ShareAccess::Own)) {
-            Ok(())
-        } else {
-            Err(permission_denied())
+        let stored_name = open.folder.name.strip_prefix(&open.location.prefix);
+        let name = stored_name.ok_or_else(permission_denied)?.to_owned();
+        match view.may_rename(&Folder { name, ..open.folder }, &all) {
+            true => Ok(()),
+            false => Err(permission_denied()),
         }
     }
 
-    /// Returns whether the folder is the audit folder of a shared mailbox or one of its
-    /// descendants. Those folders are read-only for everyone.
-    fn is_audit_folder(&self, mailbox: MailboxId, stored_name: &str) -> bool {
-        (stored_name == SharedMailboxAuditEntry::FOLDER
-            || strip_ancestor(stored_name, SharedMailboxAuditEntry::FOLDER).is_some())
-            && self.is_shared_mailbox(mailbox)
-    }
-
-    pub(super) fn is_shared_mailbox(&self, mailbox: MailboxId) -> bool {
-        let account = self.backend.directory().and_then(|all| all.account(AccountId(mailbox.0)));
-        account.is_some_and(|account| account.is_shared_mailbox())
+    /// Returns the account that owns a mailbox.
+    pub(super) fn owner_of(&self, mailbox: MailboxId) -> Option<Arc<Account>> {
+        self.backend.directory()?.account(AccountId(mailbox.0))
     }
 
     async fn open_at(&self, location: FolderLocation) -> Result<OpenFolder, CommandError> {
         let missing = || CommandError::from(Refusal::NoSuchFolder);
         let mut folder =
             self.find_folder(location.mailbox, &location.name).await?.ok_or_else(missing)?;
-        let access =
-            location.mount.as_ref().map_or(Some(ShareAccess::Own), |mount| mount.access(&folder));
-        let mut access = access.ok_or_else(missing)?;
-        if self.is_audit_folder(location.mailbox, &folder.name) {
-            access = ShareAccess::Read;
-        }
-        folder.name = location.client_name(&folder.name);
+        let access = match &location.view {
+            Some(view) => view.folder_access(&folder).ok_or_else(missing)?,
+            None => ShareAccess::Own,
+        };
+        folder.name.insert_str(0, &location.prefix);
         Ok(OpenFolder { location, folder, access })
     }
 
@@ -259,7 +232,7 @@ impl<P: SessionBackend> ImapSession<P> {
         access: ShareAccess,
     ) -> Result<FolderLocation, CommandError> {
         let location = self.locate(raw_name, false).await?;
-        if location.is_own() && !self.is_audit_folder(location.mailbox, &location.name) {
+        if location.is_own() && !location.is_journal_folder() {
             return Ok(location);
         }
         Ok(self.open_at(location).await?.require(access)?.location)
@@ -285,13 +258,11 @@ impl<P: SessionBackend> ImapSession<P> {
         raw_name: &str,
     ) -> Result<FolderLocation, CommandError> {
         let location = self.locate(raw_name, true).await?;
-        if self.is_audit_folder(location.mailbox, &location.name) {
+        if location.is_journal_folder() {
             return Err(permission_denied());
         }
-        let Some(mount) = &location.mount else { return Ok(location) };
-        let parent =
-            self.nearest_ancestor(&location).await?.map_or(Share::ALL, |parent| parent.id.0);
-        if mount.grants.access(parent) == Some(ShareAccess::Own) {
+        let Some(view) = location.shared_view() else { return Ok(location) };
+        if view.may_create_in(self.nearest_ancestor(&location).await?.as_ref()) {
             Ok(location)
         } else {
             Err(permission_denied())
@@ -305,12 +276,12 @@ impl<P: SessionBackend> ImapSession<P> {
         let Some(directory) = self.backend.directory().filter(|_| view.mailbox != own) else {
             return Ok(());
         };
-        let grants = directory.mailbox_access(AccountId(own.0), AccountId(view.mailbox.0));
-        let access = grants.and_then(|grants| grants.access(view.folder.id.0));
+        let shared = MailboxView::shared(directory, AccountId(own.0), AccountId(view.mailbox.0));
+        let access = shared.and_then(|shared| shared.granted_access(view.folder.id));
         view.read_only |= access < Some(ShareAccess::Write);
-        match access >= Some(ShareAccess::Read) {
-            true => Ok(()),
-            false => Err(CommandError::Bye("the selected mailbox is no longer shared with you")),
+        match access {
+            Some(_) => Ok(()),
+            None => Err(CommandError::Bye("the selected mailbox is no longer shared with you")),
         }
     }
 
@@ -318,7 +289,7 @@ impl<P: SessionBackend> ImapSession<P> {
     /// not respond are skipped, so that they cannot block access to the user's own mail.
     pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>) {
         let list_mount = async |mount: SharedMount| {
-            let request = Request::Folders { mailbox: MailboxId(mount.owner.id.0) };
+            let request = Request::Folders { mailbox: mount.view.mailbox() };
             (self.backend.call_with_short_timeout(request).await, mount)
         };
         let requests: Vec<_> = self.mounts().into_iter().map(list_mount).collect();
@@ -327,13 +298,14 @@ impl<P: SessionBackend> ImapSession<P> {
             stream::iter(requests).buffered(LIST_CONCURRENCY).collect::<Vec<_>>().await
         {
             let Ok(Response::Folders(all)) = response else { continue };
-            let visible = all.into_iter().filter(|folder| mount.access(folder).is_some());
+            let visible =
+                all.into_iter().filter(|folder| mount.view.folder_access(folder).is_some());
             mounted.extend(visible.map(|folder| Folder {
                 name: format!("{}{}", mount.prefix, folder.name),
                 // Special uses are hidden, because clients would otherwise store their own drafts
                 // and sent mail in these folders.
                 purpose: FolderUse::None,
-                subscribed: mount.grants.is_subscribed(folder.id.0),
+                subscribed: mount.view.is_subscribed(&folder),
                 ..folder
             }));
         }
