@@ -8,7 +8,6 @@ mod email_create;
 mod email_set;
 mod filter;
 pub(crate) mod ids;
-mod journal;
 mod keywords;
 mod mail_account;
 mod mailbox;
@@ -24,7 +23,7 @@ use axum::{
     middleware::map_response,
     routing::{get, post},
 };
-use posthouse_directory::{Share, ShareAccess, key};
+use posthouse_directory::key;
 use serde_json::{Value, json};
 
 pub(crate) use mail_account::MailAccount;
@@ -80,11 +79,6 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
     },
 };
 
-/// Returns whether the account has mail. Rooms have only a calendar.
-fn has_mail(account: &JmapAccount) -> bool {
-    account.owner.user().is_some() || account.owner.is_public()
-}
-
 /// Returns the maximum size in bytes of a message, which also limits uploads.
 fn max_message_size(context: &JmapContext) -> usize {
     usize::try_from(context.directory.integer(key::SMTP_MAX_MESSAGE)).unwrap_or(usize::MAX)
@@ -102,9 +96,9 @@ fn account_capabilities(
         // Base64 expands 57 bytes to 78, and the message also needs space for its text.
         "maxSizeAttachmentsPerEmail": max_message_size(context) / 100 * 72,
         "emailQuerySortOptions": filter::SORT_PROPERTIES,
-        "mayCreateTopLevelMailbox": account.access(posthouse_store::FolderId(Share::ALL)) == Some(ShareAccess::Own),
+        "mayCreateTopLevelMailbox": account.may_create_in(None),
     });
-    has_mail(account).then_some((MAIL, capability)).into_iter().collect()
+    account.has_mail().then_some((MAIL, capability)).into_iter().collect()
 }
 
 async fn no_query_changes(
@@ -120,7 +114,8 @@ async fn states(
     account: &JmapAccount,
     wants: &(dyn Fn(&str) -> bool + Sync),
 ) -> TypeStatesResult {
-    if !has_mail(account) || !["Mailbox", "Email", "Thread", "EmailDelivery"].into_iter().any(wants)
+    if !account.has_mail()
+        || !["Mailbox", "Email", "Thread", "EmailDelivery"].into_iter().any(wants)
     {
         return Ok(Vec::new());
     }

@@ -14,7 +14,7 @@ mod vacation;
 
 use std::sync::Arc;
 
-use posthouse_directory::{Change, ChangeError, Share, ShareAccess};
+use posthouse_directory::{Change, ChangeError};
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
 use serde_json::{Value, json};
 
@@ -137,10 +137,7 @@ fn may_send_from(context: &JmapContext, viewer: &Viewer, account: &JmapAccount) 
 /// Returns whether the viewer may see the quota. Usage reveals information about all folders, so it
 /// requires full access to the mailbox.
 fn has_quota(account: &JmapAccount) -> bool {
-    account
-        .shared_access
-        .as_ref()
-        .is_none_or(|shared_access| shared_access.access(Share::ALL) == Some(ShareAccess::Own))
+    account.has_full_access()
 }
 
 async fn states(

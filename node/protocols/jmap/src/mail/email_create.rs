@@ -106,7 +106,7 @@ impl EmailSetOperation {
     ) -> Result<NewEmail, SetError> {
         let given = |name: &str| email.get(name).unwrap_or(&Value::Null);
         let folder = parse_single_folder(call, given("mailboxIds"))?;
-        match self.mail.email_access(folder) {
+        match self.mail.rights.access(folder) {
             None => return Err(no_such_folder()),
             Some(access) if access < ShareAccess::Write => {
                 return Err(SetError::forbidden("you may not add to this folder"));

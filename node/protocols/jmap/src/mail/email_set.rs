@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use posthouse_mailbox::journal;
 use posthouse_store::{EditError, Email, EmailEdit, EmailId, FlagChange, Flags, FolderId};
 use serde_json::Value;
 
 use super::{
     email_create::{EmailSetOperation, no_such_folder, parse_single_folder, too_many_folders},
-    ids, journal, keywords,
+    ids, keywords,
+    message::headers::decode_text,
 };
 use crate::{
     codec::{Object, SetError, SetRequest, parse_patch},
@@ -28,7 +30,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let updates = update.iter().map(|(id, patch)| (call.resolve_id(id), Some(patch)));
     let requested: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
 
-    let is_journaled = operation.mail.account.owner.is_shared_mailbox();
+    let is_journaled = journal::is_enabled(&operation.mail.account.owner);
     let mut before = Vec::new();
     if is_journaled
         || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
@@ -47,8 +49,8 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     }
     if !edits.is_empty() {
         let mail = &operation.mail;
-        let edited =
-            mail.emails.edit(edits.clone(), operation.required_state, mail.permissions()).await;
+        let rights = mail.rights.email_rights();
+        let edited = mail.emails.edit(edits.clone(), operation.required_state, rights).await;
         let pending = outcomes.iter_mut().filter(|outcome| outcome.is_ok());
         match operation.escalate_error(edited.map_err(SetError::from))? {
             Err(error) => pending.for_each(|outcome| *outcome = Err(error.clone())),
@@ -57,7 +59,11 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
                     *outcome = done.map(drop).map_err(to_set_error);
                 }
                 if is_journaled {
-                    journal::record_edits(mail, &before, &edits, &edited.value).await;
+                    for entry in
+                        journal::entries_for_edits(&before, &edits, &edited.value, decode_text)
+                    {
+                        mail.record_journal_entry(entry).await;
+                    }
                 }
                 operation.record_change(edited.state);
             }

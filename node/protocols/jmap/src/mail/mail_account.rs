@@ -1,13 +1,13 @@
 //! Access to the mail of an account, restricted to the viewer's rights.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use axum::body::Bytes;
 use posthouse_directory::{Share, ShareAccess, key};
+use posthouse_mailbox::{FolderRights, MailboxError, journal};
 use posthouse_store::{
-    BodyHash, ChangeCursor, Email, EmailError, EmailId, EmailRights, Emails, Folder, FolderId,
-    FolderScope, MailboxId, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
-    SharedMailboxAuditEntry,
+    BodyHash, ChangeCursor, Email, EmailError, EmailId, Emails, FolderId, FolderScope, MailboxId,
+    ModSeq, Refusal, Request, Response, SharedMailboxAuditEntry,
 };
 
 use super::{ids, view::MessageLocation};
@@ -22,9 +22,19 @@ pub(crate) struct MailAccount {
     pub(crate) account: JmapAccount,
     /// The emails in the folders that the viewer may read.
     pub(crate) emails: Emails,
-    /// The viewer's access to each folder. `None` means unrestricted access.
-    rights: Option<BTreeMap<FolderId, ShareAccess>>,
-    visible_folders: FolderScope,
+    pub(super) rights: FolderRights,
+}
+
+impl From<MailboxError> for MethodError {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Refused(refusal) => refusal.into(),
+            MailboxError::Failed(error) => error.into(),
+            MailboxError::UnexpectedResponse => {
+                Self::new("serverFail", "another answer than was asked for")
+            }
+        }
+    }
 }
 
 impl From<EmailError> for MethodError {
@@ -45,11 +55,6 @@ impl From<EmailError> for SetError {
     }
 }
 
-/// Returns whether the folder `name` is a descendant of `ancestor`.
-pub(super) fn is_descendant(name: &str, ancestor: &str) -> bool {
-    name.strip_prefix(ancestor).is_some_and(|rest| rest.starts_with('/'))
-}
-
 impl MailAccount {
     pub(crate) async fn from_call(call: &MethodCall) -> Result<Self, MethodError> {
         Self::open(&call.context, &call.viewer, &call.account).await
@@ -66,7 +71,7 @@ impl MailAccount {
         } else {
             context.account(viewer, id)
         };
-        let account = account.filter(super::has_mail);
+        let account = account.filter(|account| account.has_mail());
         let account = account.ok_or_else(|| MethodError::new("accountNotFound", ""))?;
         Self::open(context, viewer, &account).await
     }
@@ -76,91 +81,26 @@ impl MailAccount {
         viewer: &Viewer,
         account: &JmapAccount,
     ) -> Result<Self, MethodError> {
-        let emails = context.stores.emails(account.mailbox(), FolderScope::All);
+        let rights = FolderRights::load(account, &context.stores).await?;
+        let emails = context.stores.emails(account.mailbox(), rights.read_scope().clone());
         let (context, viewer, account) = (context.clone(), viewer.clone(), account.clone());
-        let mut mail = Self {
-            context,
-            viewer,
-            account,
-            emails,
-            rights: None,
-            visible_folders: FolderScope::All,
-        };
-        if mail.account.is_own() && !mail.account.owner.is_shared_mailbox() {
-            return Ok(mail);
-        }
-        let folders = mail.all_folders().await?;
-        let rights = folders.iter().filter_map(|folder| Some((folder.id, mail.access(folder)?)));
-        let rights: BTreeMap<_, _> = rights.collect();
-        if mail.account.owner.is_public()
-            || mail.account.access(FolderId(Share::ALL)) < Some(ShareAccess::Read)
-        {
-            mail.visible_folders = FolderScope::Only(rights.keys().copied().collect());
-            mail.emails =
-                mail.context.stores.emails(mail.account.mailbox(), mail.visible_folders.clone());
-        }
-        mail.rights = Some(rights);
-        Ok(mail)
+        Ok(Self { context, viewer, account, emails, rights })
     }
 
-    /// Returns all folders, including those that are hidden from the viewer.
-    pub(super) async fn all_folders(&self) -> Result<Vec<Folder>, MethodError> {
-        match self
-            .context
-            .stores
-            .request(Request::Folders { mailbox: self.account.mailbox() })
-            .await?
-        {
-            Response::Folders(all) => Ok(all.into_iter().filter(Folder::is_present).collect()),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(MethodError::new("serverFail", "another answer than was asked for")),
-        }
-    }
-
-    /// Returns the viewer's access to a folder, or `None` if the folder is hidden from the viewer.
-    pub(super) fn access(&self, folder: &Folder) -> Option<ShareAccess> {
-        let access =
-            self.account.access(folder.id).filter(|access| *access >= ShareAccess::Read)?;
-        let is_visible =
-            !self.account.owner.is_public() || is_descendant(&folder.name, PUBLIC_FOLDERS);
-        is_visible.then_some(if self.is_journal_folder(&folder.name) {
-            ShareAccess::Read
-        } else {
-            access
-        })
-    }
-
-    /// Returns whether `name` is the journal folder of a shared mailbox or one of its descendants.
-    /// These folders are read-only for all users.
-    pub(super) fn is_journal_folder(&self, name: &str) -> bool {
-        self.account.owner.is_shared_mailbox()
-            && (name == SharedMailboxAuditEntry::FOLDER
-                || is_descendant(name, SharedMailboxAuditEntry::FOLDER))
-    }
-
-    /// Returns the viewer's access to the emails in a folder, or `None` if the folder is not
-    /// visible.
-    pub(super) fn email_access(&self, folder: FolderId) -> Option<ShareAccess> {
-        self.rights.as_ref().map_or(Some(ShareAccess::Own), |rights| rights.get(&folder).copied())
-    }
-
-    pub(super) fn permissions(&self) -> EmailRights {
-        let Some(rights) = &self.rights else { return EmailRights::default() };
-        let writable = rights.iter().filter(|(_, access)| **access >= ShareAccess::Write);
-        let writable = FolderScope::Only(writable.map(|(id, _)| *id).collect());
-        EmailRights {
-            read: self.visible_folders.clone(),
-            set_seen: writable.clone(),
-            set_flags: writable.clone(),
-            add: writable.clone(),
-            remove: writable,
+    /// Writes a journal entry in the viewer's name if the mailbox has a journal.
+    pub(super) async fn record_journal_entry(&self, entry: SharedMailboxAuditEntry) {
+        if journal::is_enabled(&self.account.owner) {
+            let (context, user) = (&self.context, &self.viewer.identity.account);
+            let entry = journal::attribute_to(&context.directory, user, entry);
+            let now = context.env.clock.now();
+            context.stores.record_audit_entry(self.account.mailbox(), &entry, now).await;
         }
     }
 
     /// Returns a suffix that invalidates state strings when the set of visible folders changes. The
     /// store does not track rights.
     fn state_suffix(&self) -> String {
-        match &self.visible_folders {
+        match self.rights.read_scope() {
             FolderScope::All => String::new(),
             FolderScope::Only(folders) => hash_suffix(&format!("{folders:?}")),
         }
@@ -171,13 +111,14 @@ impl MailAccount {
     fn folders_state_suffix(&self) -> String {
         let shares = self.context.directory.shares_of(self.account.owner.id);
         let is_visible =
-            |share: &&Share| self.email_access(FolderId(share.folder)) == Some(ShareAccess::Own);
+            |share: &&Share| self.rights.access(FolderId(share.folder)) == Some(ShareAccess::Own);
         let shares: Vec<_> = shares.iter().filter(is_visible).collect();
         match self.account.is_own() && shares.is_empty() {
             true => String::new(),
             false => hash_suffix(&format!(
                 "{:?} {:?} {shares:?}",
-                self.visible_folders, self.account.shared_access
+                self.rights.read_scope(),
+                self.account.shared_access
             )),
         }
     }

@@ -3,6 +3,7 @@
 use std::{cmp::Ordering, collections::HashMap};
 
 use posthouse_directory::ShareAccess;
+use posthouse_mailbox::ancestors;
 use posthouse_store::{EmailFolder, Folder, FolderUse};
 use serde_json::{Value, json};
 
@@ -28,14 +29,10 @@ const OTHER_PROPERTIES: [&str; 8] =
 /// The maximum number of operators and conditions in a filter.
 const MAX_CONDITIONS: usize = 200;
 
-/// Returns the names of a folder's ancestors, nearest first.
-pub(super) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
-    name.rmatch_indices('/').map(|(at, _)| &name[..at])
-}
-
 /// Returns a Mailbox record for each folder that the viewer can see.
 pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
-    let visible = all.iter().filter_map(|one| Some((one, mail.access(&one.folder)?)));
+    let visible =
+        all.iter().filter_map(|one| Some((one, mail.account.folder_access(&one.folder)?)));
     let by_name: HashMap<_, _> =
         visible.clone().map(|(one, _)| (one.folder.name.as_str(), one.folder.id)).collect();
     let mut roles = ROLES.to_vec();
@@ -60,7 +57,7 @@ pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
             "totalEmails": counts.emails, "unreadEmails": counts.unread,
             "totalThreads": counts.threads, "unreadThreads": counts.unread_threads,
             "myRights": rights,
-            "isSubscribed": mail.account.shared_access.as_ref().map_or(folder.subscribed, |shared_access| shared_access.is_subscribed(folder.id.0)),
+            "isSubscribed": mail.account.is_subscribed(folder),
             "shareWith": shared.filter(|all| !all.is_empty()),
         })
     };

@@ -1,16 +1,15 @@
-//! `Mailbox/set` (RFC 8621 §2.5). Other users' folders are subject to the same rules as in IMAP.
+//! `Mailbox/set` (RFC 8621 §2.5).
 
-use posthouse_directory::{Change, Share, ShareAccess};
+use posthouse_directory::Change;
+use posthouse_mailbox::{is_descendant, journal::JournalAction};
 use posthouse_store::{
     EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
-    SharedMailboxAuditEntry,
 };
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
 use super::{
-    MailAccount, ids, journal,
-    mail_account::is_descendant,
+    MailAccount, ids,
     mailbox::{ROLES, records},
     sharing,
 };
@@ -80,6 +79,10 @@ fn forbidden() -> SetError {
     SetError::forbidden("you may not do that here: ask whoever manages the folder")
 }
 
+fn require(is_allowed: bool) -> Result<(), SetError> {
+    if is_allowed { Ok(()) } else { Err(forbidden()) }
+}
+
 impl FolderTree {
     async fn load(call: &MethodCall) -> Result<Self, MethodError> {
         let mail = MailAccount::from_call(call).await?;
@@ -103,7 +106,7 @@ impl FolderTree {
         self.folders
             .iter()
             .map(|one| &one.folder)
-            .find(|folder| folder.id == id && self.mail.access(folder).is_some())
+            .find(|folder| folder.id == id && self.mail.account.folder_access(folder).is_some())
     }
 
     fn record(&self, id: FolderId) -> Option<Object> {
@@ -113,22 +116,13 @@ impl FolderTree {
         found?.as_object().cloned()
     }
 
-    fn require_manage_right(&self, folder: &Folder) -> Result<(), SetError> {
-        if self.mail.access(folder) == Some(ShareAccess::Own) { Ok(()) } else { Err(forbidden()) }
-    }
-
     /// Returns the folder that `parentId` specifies, or `None` for the top level. The viewer must
     /// be allowed to create a folder there.
     fn parent(&self, call: &MethodCall, id: &Value) -> Result<Option<&Folder>, SetError> {
-        if id.is_null() {
-            let is_allowed =
-                self.mail.account.access(FolderId(Share::ALL)) == Some(ShareAccess::Own);
-            return if is_allowed { Ok(None) } else { Err(forbidden()) };
-        }
-        let parent = id.as_str().and_then(|id| self.folder(call.resolve_id(id)));
-        let parent = parent
-            .ok_or_else(|| SetError::invalid_property("parentId", "there is no such folder"))?;
-        self.require_manage_right(parent).map(|()| Some(parent))
+        let missing = || SetError::invalid_property("parentId", "there is no such folder");
+        let find = || id.as_str().and_then(|id| self.folder(call.resolve_id(id)));
+        let parent = if id.is_null() { None } else { Some(find().ok_or_else(missing)?) };
+        require(self.mail.account.may_create_in(parent)).map(|()| parent)
     }
 
     /// Validates a folder name and returns the full name for the store. `parent` is the full name
@@ -156,7 +150,7 @@ impl FolderTree {
             Some(one) => {
                 Err(already_exists().with("existingId", json!(ids::folder(one.folder.id))))
             }
-            None if self.mail.is_journal_folder(&name) => Err(forbidden()),
+            None if self.mail.account.is_journal_folder(&name) => Err(forbidden()),
             None => Ok(name),
         }
     }
@@ -194,24 +188,12 @@ impl FolderTree {
         name: String,
         subscribed: bool,
     ) -> Result<(), SetError> {
-        let MailAccount { viewer, account, .. } = &self.mail;
-        match &account.shared_access {
-            None => self
-                .store_request(Request::Subscribe { mailbox: account.mailbox(), name, subscribed })
-                .await
-                .map(drop),
-            Some(shared_access) if shared_access.is_subscribed(folder.0) == subscribed => Ok(()),
-            Some(_) => {
-                let is = (!subscribed).then_some(false);
-                self.change_directory(vec![Share::subscribe(
-                    viewer.id(),
-                    account.owner.id,
-                    folder.0,
-                    is,
-                )])
-                .await
-            }
+        let account = &self.mail.account;
+        if account.is_own() {
+            let request = Request::Subscribe { mailbox: account.mailbox(), name, subscribed };
+            return self.store_request(request).await.map(drop);
         }
+        self.change_directory(Vec::from_iter(account.subscription_change(folder, subscribed))).await
     }
 
     async fn create(&self, call: &MethodCall, new: &Object) -> Result<FolderId, SetError> {
@@ -282,7 +264,7 @@ impl FolderTree {
         let subscribed = parse_subscribed(now("isSubscribed"))?;
         let mut shares = Vec::new();
         if is_changed("shareWith") {
-            self.require_manage_right(folder)?;
+            require(mail.account.may_manage(folder))?;
             let known = mail.context.directory.folder_shares(mail.account.owner.id, folder.id.0);
             shares = sharing::share_changes(
                 mail,
@@ -321,31 +303,21 @@ impl FolderTree {
         }) {
             return Err(SetError::invalid_property("parentId", "a folder cannot lie below itself"));
         }
-        // Descendants move with the folder, so the viewer needs the right to manage them too.
-        let all = self.mail.all_folders().await?;
-        all.iter()
-            .filter(|one| one.id == folder.id || is_descendant(&one.name, &folder.name))
-            .try_for_each(|one| self.require_manage_right(one))?;
+        let MailAccount { account, context, .. } = &self.mail;
+        let all = account.all_folders(&context.stores).await.map_err(MethodError::from)?;
+        require(account.may_rename(folder, &all))?;
         let (from, to) =
             (folder.name.clone(), self.full_name(parent.map(|parent| &*parent.name), name)?);
-        let what = format!("Renamed the folder {from} to {to}");
-        self.store_request(Request::RenameFolder {
-            mailbox: self.mail.account.mailbox(),
-            from,
-            to: to.clone(),
-        })
-        .await?;
-        journal::record(
-            &self.mail,
-            SharedMailboxAuditEntry { what, ..SharedMailboxAuditEntry::default() },
-        )
-        .await;
+        let entry = JournalAction::FolderRenamed { from: &from, to: &to }.entry();
+        let request = Request::RenameFolder { mailbox: account.mailbox(), from, to: to.clone() };
+        self.store_request(request).await?;
+        self.mail.record_journal_entry(entry).await;
         Ok(to)
     }
 
     async fn destroy(&self, id: &str, remove_emails: bool) -> Result<(), SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
-        self.require_manage_right(folder)?;
+        require(mail.account.may_manage(folder))?;
         if folder.purpose == FolderUse::Inbox {
             return Err(SetError::forbidden("the inbox stays where it is"));
         }
@@ -368,14 +340,7 @@ impl FolderTree {
         let _ = self
             .change_directory(mail.context.directory.unshare(mail.account.owner.id, folder.id.0))
             .await;
-        journal::record(
-            mail,
-            SharedMailboxAuditEntry {
-                what: format!("Removed the folder {}", folder.name),
-                ..SharedMailboxAuditEntry::default()
-            },
-        )
-        .await;
+        mail.record_journal_entry(JournalAction::FolderDeleted(&folder.name).entry()).await;
         Ok(())
     }
 }

@@ -253,7 +253,7 @@ async fn moves_to_shared_sent(
         ("mailboxIds".to_owned(), json!({ ids::folder(from): true })),
         ("keywords".to_owned(), json!({})),
     ]);
-    let may_write = |folder| call.account.access(folder) >= Some(ShareAccess::Write);
+    let may_write = |folder| call.account.granted_access(folder) >= Some(ShareAccess::Write);
     if crate::codec::apply_patch(&mut record, patch).is_err()
         || record.len() > 2
         || !may_write(from)

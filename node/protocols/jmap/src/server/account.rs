@@ -1,10 +1,10 @@
 //! The authenticated user of a request, and the accounts that this user can access.
 
-use std::sync::Arc;
+use std::ops::Deref;
 
 use posthouse_auth::Identity;
-use posthouse_directory::{self as directory, AccountId, Actor, MailboxAccess, ShareAccess};
-use posthouse_store::{FolderId, MailboxId};
+use posthouse_directory::{AccountId, Actor};
+use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
 
 use super::{ClientIp, JmapContext};
@@ -29,11 +29,14 @@ impl Viewer {
 
 /// A JMAP account: a mailbox together with the viewer's access to it.
 #[derive(Clone)]
-pub(crate) struct JmapAccount {
-    /// The directory account that owns the mailbox.
-    pub(crate) owner: Arc<directory::Account>,
-    /// The access that has been granted to the viewer, or `None` for the viewer's own account.
-    pub(crate) shared_access: Option<MailboxAccess>,
+pub(crate) struct JmapAccount(MailboxView);
+
+impl Deref for JmapAccount {
+    type Target = MailboxView;
+
+    fn deref(&self) -> &MailboxView {
+        &self.0
+    }
 }
 
 impl JmapAccount {
@@ -52,33 +55,17 @@ impl JmapAccount {
     pub(crate) fn id(&self) -> String {
         Self::format_id(self.owner.id)
     }
-
-    pub(crate) fn mailbox(&self) -> MailboxId {
-        MailboxId(self.owner.id.0)
-    }
-
-    pub(crate) fn is_own(&self) -> bool {
-        self.shared_access.is_none()
-    }
-
-    /// Returns the viewer's access to a folder.
-    pub(crate) fn access(&self, folder: FolderId) -> Option<ShareAccess> {
-        self.shared_access
-            .as_ref()
-            .map_or(Some(ShareAccess::Own), |shared_access| shared_access.access(folder.0))
-    }
 }
 
 impl JmapContext {
     pub(crate) fn own_account(&self, viewer: &Viewer) -> JmapAccount {
-        JmapAccount { owner: viewer.identity.account.clone(), shared_access: None }
+        JmapAccount(MailboxView::for_owner(viewer.identity.account.clone()))
     }
 
     /// Returns the accounts that the viewer can access, starting with the viewer's own.
     pub(crate) fn accessible_accounts(&self, viewer: &Viewer) -> Vec<JmapAccount> {
-        let others = self.directory.shared_with(viewer.id()).into_iter();
-        let others = others.filter(|opened| opened.owner != viewer.id());
-        let others = others.filter_map(|opened| self.shared_account(opened));
+        let others =
+            MailboxView::all_shared(&self.directory, viewer.id()).into_iter().map(JmapAccount);
         std::iter::once(self.own_account(viewer)).chain(others).collect()
     }
 
@@ -86,14 +73,7 @@ impl JmapContext {
     pub(crate) fn account(&self, viewer: &Viewer, id: &str) -> Option<JmapAccount> {
         match JmapAccount::parse_id(id)? {
             own if own == viewer.id() => Some(self.own_account(viewer)),
-            other => self.shared_account(self.directory.mailbox_access(viewer.id(), other)?),
+            other => MailboxView::shared(&self.directory, viewer.id(), other).map(JmapAccount),
         }
-    }
-
-    fn shared_account(&self, shared_access: MailboxAccess) -> Option<JmapAccount> {
-        Some(JmapAccount {
-            owner: self.directory.account(shared_access.owner)?,
-            shared_access: Some(shared_access),
-        })
     }
 }
