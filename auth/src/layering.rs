@@ -14,6 +14,8 @@ const TOP_LAYER: &[&str] = &[
     "membership",
     "Authenticator",
     "Exchange",
+    "SaslDriver",
+    "Base64Driver",
     "Step",
 ];
 

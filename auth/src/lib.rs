@@ -2,7 +2,8 @@
 //! diagnostics.
 //!
 //! Every protocol calls [`Authenticator`] and receives an [`Identity`] or an [`AuthError`]. SASL
-//! exchanges are driven by [`Exchange`], which is independent of the application protocol.
+//! exchanges are run by [`SaslDriver`], or by [`Base64Driver`] if the messages are still encoded.
+//! HTTP uses an [`Exchange`] directly.
 // This is `deny` rather than `forbid` because the GSS-API bindings need unsafe code. Each such
 // module states its reason.
 #![deny(unsafe_code)]
@@ -61,7 +62,9 @@ pub use policy::{
     proxy_authz::ProxyGrant,
     session_monitor::{SessionEndReason, SessionWatch},
 };
-pub use sasl::{Exchange, Step, TokenError, TokenVerifier};
+pub use sasl::{
+    Base64Driver, Base64Step, Exchange, SaslDriver, SaslProfile, Step, TokenError, TokenVerifier,
+};
 pub use state::{
     failures::FailureRecord,
     last_login::LastLogin,

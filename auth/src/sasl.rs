@@ -5,6 +5,7 @@ mod bearer;
 mod cached_login;
 #[cfg(test)]
 mod directory_tests;
+mod driver;
 mod external;
 mod kerberos;
 mod ntlm;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 
 use bearer::BearerExchange;
 pub use bearer::{TokenError, TokenVerifier};
+pub use driver::{Base64Driver, Base64Step, SaslDriver, SaslProfile};
 use kerberos::KerberosExchange;
 use ntlm::NtlmExchange;
 use scram::ScramExchange;
@@ -115,17 +117,11 @@ impl Exchange {
 
     /// Returns the challenge to send if the client gave no initial response. It is a prompt for
     /// LOGIN and empty for other mechanisms.
-    pub fn first_challenge(&mut self) -> Vec<u8> {
+    fn first_challenge(&self) -> Vec<u8> {
         match self.state {
             ExchangeState::LoginName => b"Username:".to_vec(),
             _ => Vec::new(),
         }
-    }
-
-    /// Returns whether a missing initial response counts as an empty one, which is how LDAP clients
-    /// send EXTERNAL (RFC 4513 §5.2.3.1).
-    pub fn treats_missing_response_as_empty(&self) -> bool {
-        matches!(self.state, ExchangeState::External)
     }
 
     /// Processes the client's next message, which the caller has decoded from base64 and limited to

@@ -6,10 +6,9 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use posthouse_auth::{
-    Authenticator, ConnectionLimiter, ConnectionPermit, Identity, LoginOrigin, ServerTls, Service,
-    SessionWatch, Step,
+    Authenticator, Base64Driver, Base64Step, ConnectionLimiter, ConnectionPermit, Identity,
+    LoginOrigin, SaslProfile, ServerTls, Service, SessionWatch,
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
@@ -36,6 +35,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_CHUNK: usize = 8 << 10;
 /// The number of failed logins and invalid commands after which the connection is closed.
 const MAX_FAILURES: u32 = 10;
+/// The SASL profile of ManageSieve (RFC 5804 §2.1). The limit on commands also bounds responses.
+const SASL_PROFILE: SaslProfile =
+    SaslProfile { equals_sign_is_empty: false, has_success_data: true, max_response: usize::MAX };
 
 /// The state shared by all ManageSieve connections.
 pub struct ManageSieveContext {
@@ -239,37 +241,27 @@ impl ManageSieveConnection {
         else {
             return self.reject("say by which mechanism").await;
         };
-        let mut exchange = match self.context.auth.start(&mechanism, self.origin.clone()) {
-            Ok(exchange) => exchange,
-            Err(reason) => return self.reject(reason.client_message()).await,
-        };
-        let mut response = text(tokens.get(2));
-        let mut challenge = exchange.first_challenge();
+        let (origin, initial) = (self.origin.clone(), text(tokens.get(2)));
+        let mut sasl = Base64Driver::new(SASL_PROFILE);
+        let mut step = sasl.start(&self.context.auth, &mechanism, origin, initial.as_deref()).await;
         loop {
-            let line = match response.take() {
-                Some(line) => line,
-                None => {
-                    self.send(&format!("{}\r\n", encode_string(&STANDARD.encode(&challenge))))
-                        .await?;
+            step = match step {
+                Base64Step::Challenge(challenge) => {
+                    self.send(&format!("{}\r\n", encode_string(&challenge))).await?;
                     match self.read_command().await?.as_slice() {
-                        [Token::Text(line)] => line.clone(),
-                        _ => return self.reject("the sign-on was cancelled").await,
+                        [Token::Text(line)] => sasl.step(line).await,
+                        _ => break,
                     }
                 }
-            };
-            let Ok(input) = STANDARD.decode(&line) else {
-                return self.reject("the sign-on was cancelled").await;
-            };
-            match exchange.step(&input).await {
-                Step::Challenge(next) => challenge = next,
-                Step::Failed(reason) => return self.reject(reason.client_message()).await,
-                Step::Done { identity, last } => {
-                    let data = last
-                        .map(|last| format!(" (SASL {})", encode_string(&STANDARD.encode(last))));
-                    return self.complete_login(identity, &data.unwrap_or_default()).await;
+                Base64Step::Done { identity, data } => {
+                    let code = data.map(|data| format!(" (SASL {})", encode_string(&data)));
+                    return self.complete_login(identity, &code.unwrap_or_default()).await;
                 }
-            }
+                Base64Step::Failed(reason) => return self.reject(reason.client_message()).await,
+                Base64Step::Aborted(_) => break,
+            };
         }
+        self.reject("the sign-on was cancelled").await
     }
 
     async fn complete_login(&mut self, identity: Identity, data: &str) -> ConnectionResult<()> {

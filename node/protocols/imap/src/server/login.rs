@@ -1,7 +1,6 @@
 //! LOGIN and AUTHENTICATE: relays the exchange between the client and the authenticator.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use posthouse_auth::{AuthError, Exchange, Identity, Step};
+use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
 use posthouse_directory::key;
 use posthouse_store::{MailboxId, Quota, Refusal, Request, Response};
 use tokio::time::Instant;
@@ -13,15 +12,12 @@ use crate::{
     session::{ClosedError, CommandError, LoginRequest, SessionBackend as _},
 };
 
-/// The outcome of an authentication attempt.
-enum AuthOutcome {
-    Authenticated(Box<Identity>),
-    Failed(AuthError),
-    /// The client cancelled the exchange or sent a malformed response.
-    Aborted(&'static str),
-    /// The connection must be closed.
-    Closed,
-}
+/// The SASL profile of IMAP (RFC 9051 §6.2.2).
+const SASL_PROFILE: SaslProfile = SaslProfile {
+    equals_sign_is_empty: true,
+    has_success_data: false,
+    max_response: limits::MAX_SASL_MESSAGE,
+};
 
 impl ImapConnection {
     /// Authenticates the client and sends the tagged response. Returns whether the connection stays
@@ -32,79 +28,32 @@ impl ImapConnection {
         request: LoginRequest,
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let outcome = match request {
+        let auth = &self.context.services.auth;
+        let mut sasl = Base64Driver::new(SASL_PROFILE);
+        let mut step = match request {
             LoginRequest::Password { user, password } => {
-                let auth = &self.context.services.auth;
-                match auth.verify_password(&user, &password, &self.origin).await {
-                    Ok(identity) => AuthOutcome::Authenticated(Box::new(identity)),
-                    Err(reason) => AuthOutcome::Failed(reason),
-                }
+                auth.verify_password(&user, &password, &self.origin).await.into()
             }
             LoginRequest::Sasl { mechanism, initial } => {
-                match self.context.services.auth.start(&mechanism, self.origin.clone()) {
-                    Ok(exchange) => self.run_sasl_exchange(exchange, initial, stop).await?,
-                    Err(reason) => AuthOutcome::Failed(reason),
-                }
-            }
-        };
-        match outcome {
-            AuthOutcome::Authenticated(identity) => self.complete_login(tag, &identity).await,
-            AuthOutcome::Failed(reason) => Ok(self.reject_login(tag, &reason)),
-            AuthOutcome::Aborted(text) => {
-                self.out.writer.status(tag, "BAD", None, text);
-                Ok(self.count_failure())
-            }
-            AuthOutcome::Closed => Ok(false),
-        }
-    }
-
-    async fn run_sasl_exchange(
-        &mut self,
-        mut exchange: Exchange,
-        initial: Option<Vec<u8>>,
-        stop: &CancellationToken,
-    ) -> Result<AuthOutcome, ClosedError> {
-        let mut line = match initial {
-            // `=` denotes an empty initial response (RFC 4959).
-            Some(initial) if initial == b"=" => Vec::new(),
-            Some(initial) => initial,
-            None => {
-                let challenge = exchange.first_challenge();
-                match self.send_challenge(&challenge, stop).await? {
-                    Some(line) => line,
-                    None => return Ok(AuthOutcome::Closed),
-                }
+                sasl.start(auth, &mechanism, self.origin.clone(), initial.as_deref()).await
             }
         };
         loop {
-            if line == b"*" {
-                return Ok(AuthOutcome::Aborted("cancelled"));
-            }
-            let input = match STANDARD.decode(&line) {
-                Ok(input) if input.len() <= limits::MAX_SASL_MESSAGE => input,
-                _ => return Ok(AuthOutcome::Aborted("no base64, or too long")),
-            };
-            let challenge = match exchange.step(&input).await {
-                Step::Challenge(challenge) => challenge,
-                Step::Failed(reason) => return Ok(AuthOutcome::Failed(reason)),
-                Step::Done { identity, last: None } => {
-                    return Ok(AuthOutcome::Authenticated(Box::new(identity)));
+            step = match step {
+                Base64Step::Challenge(challenge) => {
+                    match self.send_challenge(&challenge, stop).await? {
+                        Some(line) => sasl.step(&line).await,
+                        None => return Ok(false),
+                    }
                 }
-                Step::Done { identity, last: Some(last) } => {
-                    // IMAP cannot send additional data with success, so the data goes in a final
-                    // challenge that requires an empty response.
-                    return Ok(match self.send_challenge(&last, stop).await? {
-                        Some(response) if response.is_empty() => {
-                            AuthOutcome::Authenticated(Box::new(identity))
-                        }
-                        Some(_) => AuthOutcome::Aborted("an empty answer is expected"),
-                        None => AuthOutcome::Closed,
-                    });
+                Base64Step::Done { identity, .. } => {
+                    return self.complete_login(tag, &identity).await;
                 }
-            };
-            line = match self.send_challenge(&challenge, stop).await? {
-                Some(line) => line,
-                None => return Ok(AuthOutcome::Closed),
+                Base64Step::Failed(reason) => return Ok(self.reject_login(tag, &reason)),
+                Base64Step::Aborted(text) => {
+                    self.out.writer.status(tag, "BAD", None, text);
+                    return Ok(self.count_failure());
+                }
             };
         }
     }
@@ -113,10 +62,10 @@ impl ImapConnection {
     /// connection must be closed.
     async fn send_challenge(
         &mut self,
-        challenge: &[u8],
+        challenge: &str,
         stop: &CancellationToken,
     ) -> Result<Option<Vec<u8>>, ClosedError> {
-        self.out.writer.text("+ ").text(STANDARD.encode(challenge)).text("\r\n");
+        self.out.writer.text("+ ").text(challenge).text("\r\n");
         let since = Instant::now();
         loop {
             match self.framer.read_line(limits::MAX_SASL_LINE) {

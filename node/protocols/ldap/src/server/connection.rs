@@ -10,7 +10,7 @@ use std::{
 use bytes::BytesMut;
 use ldap3_proto::proto::{LdapCompareRequest, LdapMsg, LdapResultCode as Code, OID_WHOAMI};
 use posthouse_auth::{
-    AuthError, ConnectionPermit, Exchange, Identity, LoginOrigin, Service, SessionWatch, Step,
+    AuthError, ConnectionPermit, Identity, LoginOrigin, SaslDriver, Service, SessionWatch, Step,
     TlsSessionInfo,
 };
 use posthouse_directory::key;
@@ -90,7 +90,7 @@ pub(super) struct Connection {
     stop: CancellationToken,
     session: LdapSession,
     tls: Option<TlsSessionInfo>,
-    exchange: Option<Exchange>,
+    sasl: SaslDriver,
     /// Signals when the bound user's session is revoked.
     session_watch: Option<SessionWatch>,
     permit: ConnectionPermit,
@@ -116,7 +116,7 @@ impl Connection {
             stop,
             session: LdapSession::new(false),
             tls: None,
-            exchange: None,
+            sasl: SaslDriver::default(),
             session_watch: None,
             permit,
             searches: HashMap::new(),
@@ -372,7 +372,7 @@ impl Connection {
     }
 
     async fn simple_bind(&mut self, name: &str, password: &str) -> BindStep {
-        self.exchange = None;
+        self.sasl.cancel();
         let name = resolve_bind_name(name, &DirectoryTree::new(&self.context.directory));
         let origin = self.origin();
         let verified = self.context.authenticator.verify_password(&name, password, &origin);
@@ -384,27 +384,17 @@ impl Connection {
     }
 
     async fn sasl_bind(&mut self, mechanism: Option<String>, token: &[u8]) -> BindStep {
-        if let Some(mechanism) = mechanism {
-            match self.context.authenticator.start(&mechanism, self.origin()) {
-                Ok(mut exchange)
-                    if token.is_empty() && !exchange.treats_missing_response_as_empty() =>
-                {
-                    let first = exchange.first_challenge();
-                    self.exchange = Some(exchange);
-                    return BindStep::Challenge(first);
-                }
-                Ok(exchange) => self.exchange = Some(exchange),
-                Err(reason) => return BindStep::Failed(reason),
-            }
-        }
-        let Some(mut exchange) = self.exchange.take() else {
-            return BindStep::Failed(AuthError::Malformed("no exchange is under way".into()));
+        let origin = self.origin();
+        let step = async {
+            let Some(mechanism) = mechanism else { return self.sasl.step(token).await };
+            // Empty credentials mean that there is no initial response, except with EXTERNAL
+            // (RFC 4513 §5.2.3.1).
+            let has_initial = !token.is_empty() || mechanism.eq_ignore_ascii_case("EXTERNAL");
+            let initial = has_initial.then_some(token);
+            self.sasl.start(&self.context.authenticator, &mechanism, origin, initial).await
         };
-        match timeout(BIND_TIMEOUT, exchange.step(token)).await {
-            Ok(Step::Challenge(data)) => {
-                self.exchange = Some(exchange);
-                BindStep::Challenge(data)
-            }
+        match timeout(BIND_TIMEOUT, step).await {
+            Ok(Step::Challenge(data)) => BindStep::Challenge(data),
             Ok(Step::Done { identity, last }) => self.complete_bind(identity, last),
             Ok(Step::Failed(reason)) => BindStep::Failed(reason),
             Err(_) => BindStep::Failed(AuthError::DirectoryDown("no answer in time".into())),

@@ -1,9 +1,8 @@
 //! PASS and AUTH: relays the exchange between the client and the authenticator, then locks the
 //! maildrop.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use posthouse_auth::{AuthError, Exchange, Identity, Step};
+use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
 use posthouse_directory::key;
 use posthouse_store::MailboxId;
 use tokio::time::Instant;
@@ -15,15 +14,12 @@ use crate::{
     session::{ClosedError, LoginRequest},
 };
 
-/// The outcome of an authentication attempt.
-enum AuthOutcome {
-    Authenticated(Box<Identity>),
-    Failed(AuthError),
-    /// The client cancelled the exchange or sent a malformed response.
-    Aborted(&'static str),
-    /// The connection must be closed.
-    Closed,
-}
+/// The SASL profile of POP3 (RFC 5034 §4).
+const SASL_PROFILE: SaslProfile = SaslProfile {
+    equals_sign_is_empty: true,
+    has_success_data: false,
+    max_response: limits::MAX_SASL_MESSAGE,
+};
 
 impl Pop3Connection {
     /// Authenticates the client and sends the response. Returns whether the connection stays open.
@@ -32,89 +28,30 @@ impl Pop3Connection {
         request: LoginRequest,
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let auth = self.context.services.auth.clone();
-        let outcome = match request {
+        let auth = &self.context.services.auth;
+        let mut sasl = Base64Driver::new(SASL_PROFILE);
+        let mut step = match request {
             LoginRequest::Password { user, password } => {
-                match auth.verify_password(&user, &password, &self.origin).await {
-                    Ok(identity) => AuthOutcome::Authenticated(Box::new(identity)),
-                    Err(reason) => AuthOutcome::Failed(reason),
-                }
+                auth.verify_password(&user, &password, &self.origin).await.into()
             }
             LoginRequest::Sasl { mechanism, initial } => {
-                match auth.start(&mechanism, self.origin.clone()) {
-                    Ok(exchange) => self.run_sasl_exchange(exchange, initial, stop).await?,
-                    Err(reason) => AuthOutcome::Failed(reason),
-                }
-            }
-        };
-        match outcome {
-            AuthOutcome::Authenticated(identity) => self.complete_login(&identity).await,
-            AuthOutcome::Failed(reason) => {
-                let code = match &reason {
-                    AuthError::NotAvailable(_) | AuthError::Malformed(_) | AuthError::Cancelled => {
-                        None
-                    }
-                    reason if reason.is_temporary() => Some(ResponseCode::SysTemp),
-                    _ => Some(ResponseCode::Auth),
-                };
-                self.out.writer.err(code, reason.client_message());
-                Ok(self.count_failure())
-            }
-            AuthOutcome::Aborted(text) => {
-                self.out.writer.err(None, text);
-                Ok(self.count_failure())
-            }
-            AuthOutcome::Closed => Ok(false),
-        }
-    }
-
-    async fn run_sasl_exchange(
-        &mut self,
-        mut exchange: Exchange,
-        initial: Option<Vec<u8>>,
-        stop: &CancellationToken,
-    ) -> Result<AuthOutcome, ClosedError> {
-        let mut line = match initial {
-            // `=` denotes an empty initial response (RFC 5034 §4).
-            Some(initial) if initial == b"=" => Bytes::new(),
-            Some(initial) => initial.into(),
-            None => {
-                let challenge = exchange.first_challenge();
-                match self.send_challenge(&challenge, stop).await? {
-                    Some(line) => line,
-                    None => return Ok(AuthOutcome::Closed),
-                }
+                sasl.start(auth, &mechanism, self.origin.clone(), initial.as_deref()).await
             }
         };
         loop {
-            if *line == *b"*" {
-                return Ok(AuthOutcome::Aborted("cancelled"));
-            }
-            let input = match STANDARD.decode(&line) {
-                Ok(input) if input.len() <= limits::MAX_SASL_MESSAGE => input,
-                _ => return Ok(AuthOutcome::Aborted("no base64, or too long")),
-            };
-            let challenge = match exchange.step(&input).await {
-                Step::Challenge(challenge) => challenge,
-                Step::Failed(reason) => return Ok(AuthOutcome::Failed(reason)),
-                Step::Done { identity, last: None } => {
-                    return Ok(AuthOutcome::Authenticated(Box::new(identity)));
+            step = match step {
+                Base64Step::Challenge(challenge) => {
+                    match self.send_challenge(&challenge, stop).await? {
+                        Some(line) => sasl.step(&line).await,
+                        None => return Ok(false),
+                    }
                 }
-                Step::Done { identity, last: Some(last) } => {
-                    // POP3 cannot send additional data with success, so the data goes in a final
-                    // challenge that requires an empty response.
-                    return Ok(match self.send_challenge(&last, stop).await? {
-                        Some(response) if response.is_empty() => {
-                            AuthOutcome::Authenticated(Box::new(identity))
-                        }
-                        Some(_) => AuthOutcome::Aborted("an empty answer is expected"),
-                        None => AuthOutcome::Closed,
-                    });
+                Base64Step::Done { identity, .. } => return self.complete_login(&identity).await,
+                Base64Step::Failed(reason) => return Ok(self.reject_login(&reason)),
+                Base64Step::Aborted(text) => {
+                    self.out.writer.err(None, text);
+                    return Ok(self.count_failure());
                 }
-            };
-            line = match self.send_challenge(&challenge, stop).await? {
-                Some(line) => line,
-                None => return Ok(AuthOutcome::Closed),
             };
         }
     }
@@ -123,10 +60,10 @@ impl Pop3Connection {
     /// connection must be closed.
     async fn send_challenge(
         &mut self,
-        challenge: &[u8],
+        challenge: &str,
         stop: &CancellationToken,
     ) -> Result<Option<Bytes>, ClosedError> {
-        self.out.writer.line(format_args!("+ {}", STANDARD.encode(challenge)));
+        self.out.writer.line(format_args!("+ {challenge}"));
         let since = Instant::now();
         loop {
             match self.input.read_line(limits::MAX_SASL_LINE) {
@@ -175,6 +112,16 @@ impl Pop3Connection {
         tracing::info!(target: "security", account = ?account.0, address = %self.origin.address,
             mechanism = ?identity.mechanism, "signed on to POP3");
         Ok(true)
+    }
+
+    fn reject_login(&mut self, reason: &AuthError) -> bool {
+        let code = match reason {
+            AuthError::NotAvailable(_) | AuthError::Malformed(_) | AuthError::Cancelled => None,
+            reason if reason.is_temporary() => Some(ResponseCode::SysTemp),
+            _ => Some(ResponseCode::Auth),
+        };
+        self.out.writer.err(code, reason.client_message());
+        self.count_failure()
     }
 
     fn count_failure(&mut self) -> bool {

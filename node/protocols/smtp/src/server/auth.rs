@@ -1,6 +1,6 @@
 //! Runs the session's SASL exchanges with [`posthouse_auth`].
 
-use posthouse_auth::{AuthError, Exchange, Step};
+use posthouse_auth::{AuthError, Step};
 use posthouse_directory::key;
 use posthouse_smtp_proto::{Auth, Reply};
 
@@ -21,32 +21,19 @@ fn failure_reply(reason: &AuthError) -> Reply {
 
 impl SmtpConnection {
     pub(super) async fn start_auth(&mut self, auth: Auth) -> AuthStep {
-        match self.context.mta.auth().start(&auth.mechanism, self.origin()) {
-            Ok(mut exchange) => match auth.initial {
-                Some(initial) => self.step(exchange, &initial).await,
-                None => {
-                    let challenge = exchange.first_challenge();
-                    self.exchange = Some(exchange);
-                    AuthStep::Challenge(challenge)
-                }
-            },
-            Err(reason) => AuthStep::Failed(failure_reply(&reason)),
-        }
+        let (origin, initial) = (self.origin(), auth.initial.as_deref());
+        let step = self.sasl.start(self.context.mta.auth(), &auth.mechanism, origin, initial).await;
+        self.on_sasl_step(step)
     }
 
     pub(super) async fn continue_auth(&mut self, message: &[u8]) -> AuthStep {
-        match self.exchange.take() {
-            Some(exchange) => self.step(exchange, message).await,
-            None => AuthStep::Failed(Reply::SaslMalformed),
-        }
+        let step = self.sasl.step(message).await;
+        self.on_sasl_step(step)
     }
 
-    async fn step(&mut self, mut exchange: Exchange, message: &[u8]) -> AuthStep {
-        match exchange.step(message).await {
-            Step::Challenge(challenge) => {
-                self.exchange = Some(exchange);
-                AuthStep::Challenge(challenge)
-            }
+    fn on_sasl_step(&mut self, step: Step) -> AuthStep {
+        match step {
+            Step::Challenge(challenge) => AuthStep::Challenge(challenge),
             Step::Done { identity, last } => {
                 let per_user = self.context.mta.directory().integer(key::SESSIONS_PER_ADDRESS);
                 if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {

@@ -4,7 +4,7 @@
 use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{
-    ConnectionPermit, Exchange, LoginOrigin, ServerTls, Service, SessionEndReason, SessionWatch,
+    ConnectionPermit, LoginOrigin, SaslDriver, ServerTls, Service, SessionEndReason, SessionWatch,
     TlsSessionInfo,
 };
 use posthouse_directory::key;
@@ -28,7 +28,7 @@ const READ_SIZE: usize = 32 * 1024;
 
 pub(super) struct SmtpConnection {
     pub(super) context: Arc<SmtpContext>,
-    pub(super) exchange: Option<Exchange>,
+    pub(super) sasl: SaslDriver,
     /// Signals when the authenticated user's access is revoked.
     pub(super) auth_watch: Option<SessionWatch>,
     mode: ListenerMode,
@@ -82,7 +82,7 @@ pub(super) async fn run(
     let session = Session::new(settings);
     let mut connection = SmtpConnection {
         context,
-        exchange: None,
+        sasl: SaslDriver::default(),
         auth_watch: None,
         mode,
         peer,
@@ -232,7 +232,8 @@ impl SmtpConnection {
         let secured = handshake(stream, &self.context, self.peer.address).await?;
         let (stream, tls_description, facts) = secured;
         (self.peer.tls, self.tls) = (Some(tls_description), Some(facts));
-        (self.exchange, self.auth_watch) = (None, None);
+        self.sasl.cancel();
+        self.auth_watch = None;
         self.session.tls_started(Vec::new());
         self.update_mechanisms();
         Ok(stream)
@@ -265,7 +266,7 @@ impl SmtpConnection {
                 }
             }
             SessionAction::CancelAuth => {
-                self.exchange = None;
+                self.sasl.cancel();
                 return;
             }
             SessionAction::StartTls | SessionAction::Close => return,
