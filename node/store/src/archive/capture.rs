@@ -68,80 +68,95 @@ pub(crate) enum MessageOrigin {
     AlreadyAccepted,
 }
 
+/// A message in a request, with its recipients.
+struct RequestMessage<'a> {
+    /// The zero-based index of the message within the request.
+    index: usize,
+    delivery: DeliveryId,
+    sender: &'a str,
+    message: &'a [u8],
+    local: Vec<&'a LocalRecipient>,
+    relay: &'a [RelayRecipient],
+}
+
 impl MessageOrigin {
     /// Returns the messages of a call that must be archived.
     pub(crate) fn captures(&self, call: &Call, locate: &dyn StoreLocator) -> Vec<ArchiveCapture> {
-        let mut captures = Vec::new();
-        let mut capture = |(at, delivery, sender, message): (usize, DeliveryId, &str, &[u8]),
-                           local: &mut dyn Iterator<Item = &LocalRecipient>,
-                           relay: &[RelayRecipient]| {
-            let generated;
+        let capture = |found: RequestMessage<'_>| {
+            let RequestMessage { index, delivery, sender, message, local, relay } = found;
             let provenance = match self {
-                Self::AlreadyAccepted => return,
-                _ if !locate.is_archiving_enabled() => return,
-                Self::Received(provenance) => provenance,
-                Self::Generated => {
-                    generated = provenance(&call.request, local, relay);
-                    &generated
-                }
+                Self::AlreadyAccepted => return None,
+                _ if !locate.is_archiving_enabled() => return None,
+                Self::Received(provenance) => provenance.as_ref(),
+                Self::Generated => &provenance(&call.request, &local, relay),
             };
-            let envelope =
-                locate.archive_envelope(&IncomingMessage { delivery, sender, provenance, message });
-            captures
-                .extend(envelope.map(|envelope| ArchiveCapture { message: at as u32, envelope }));
-        };
-        // A message without its own delivery id uses the request id.
-        let by_request = DeliveryId(call.id.0);
-        match &call.request {
-            Request::Deliver { envelope, local, relay, message } => {
-                capture((0, by_request, &envelope.sender, &message.0), &mut local.iter(), relay);
-            }
-            Request::DeliverOnce { delivery, envelope, local, relay, message } => {
-                capture((0, *delivery, &envelope.sender, &message.0), &mut local.iter(), relay);
-            }
-            Request::DeliverTo { delivery, envelope, local, relay, message } => {
-                let mut local = local.iter().map(|placed| &placed.recipient);
-                capture((0, *delivery, &envelope.sender, &message.0), &mut local, relay);
-            }
-            Request::SpoolUpdate { dsn: Some(report), .. } => {
-                capture(
-                    (0, by_request, "", &report.message.0),
-                    &mut report.local.iter(),
-                    &report.relay,
-                );
-            }
-            Request::ChangeSubmission(SubmissionChange::Add {
-                id,
-                envelope,
-                recipients,
+            let envelope = locate.archive_envelope(&IncomingMessage {
+                delivery,
+                sender,
+                provenance,
                 message,
-                ..
-            }) => capture((0, *id, &envelope.sender, &message.0), &mut [].iter(), recipients),
-            Request::ChangeObjects {
-                change:
-                    change @ (ObjectChange::Put { mail, .. } | ObjectChange::Remove { mail, .. }),
-                ..
-            } => {
-                // The object occupies the first message slot.
-                let first = usize::from(matches!(change, ObjectChange::Put { .. }));
-                for (one, at) in mail.iter().zip(first..) {
-                    let incoming =
-                        (at, one.delivery, one.envelope.sender.as_str(), &one.message.0[..]);
-                    capture(incoming, &mut [].iter(), &one.recipients);
-                }
-            }
-            _ => {}
+            })?;
+            Some(ArchiveCapture { message: index as u32, envelope })
+        };
+        messages(call).into_iter().filter_map(capture).collect()
+    }
+}
+
+/// Returns the messages that a call delivers or queues.
+fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
+    let only =
+        |delivery, sender: &'a str, message: &'a [u8], local, relay: &'a [RelayRecipient]| {
+            vec![RequestMessage { index: 0, delivery, sender, message, local, relay }]
+        };
+    // A message without its own delivery id uses the request id.
+    let by_request = DeliveryId(call.id.0);
+    match &call.request {
+        Request::Deliver { envelope, local, relay, message } => {
+            only(by_request, &envelope.sender, &message.0, local.iter().collect(), relay)
         }
-        captures
+        Request::DeliverOnce { delivery, envelope, local, relay, message } => {
+            only(*delivery, &envelope.sender, &message.0, local.iter().collect(), relay)
+        }
+        Request::DeliverTo { delivery, envelope, local, relay, message } => {
+            let local = local.iter().map(|placed| &placed.recipient).collect();
+            only(*delivery, &envelope.sender, &message.0, local, relay)
+        }
+        Request::SpoolUpdate { dsn: Some(report), .. } => {
+            only(by_request, "", &report.message.0, report.local.iter().collect(), &report.relay)
+        }
+        Request::ChangeSubmission(SubmissionChange::Add {
+            id,
+            envelope,
+            recipients,
+            message,
+            ..
+        }) => only(*id, &envelope.sender, &message.0, Vec::new(), recipients),
+        Request::ChangeObjects {
+            change: change @ (ObjectChange::Put { mail, .. } | ObjectChange::Remove { mail, .. }),
+            ..
+        } => {
+            // The object occupies the first message slot.
+            let first = usize::from(matches!(change, ObjectChange::Put { .. }));
+            let outgoing = mail.iter().zip(first..).map(|(one, index)| RequestMessage {
+                index,
+                delivery: one.delivery,
+                sender: &one.envelope.sender,
+                message: &one.message.0,
+                local: Vec::new(),
+                relay: &one.recipients,
+            });
+            outgoing.collect()
+        }
+        _ => Vec::new(),
     }
 }
 
 fn provenance(
     request: &Request,
-    local: &mut dyn Iterator<Item = &LocalRecipient>,
+    local: &[&LocalRecipient],
     relay: &[RelayRecipient],
 ) -> Provenance {
-    let local = local.map(|to| ResolvedRecipient {
+    let local = local.iter().map(|to| ResolvedRecipient {
         address: to.address.clone(),
         targets: vec![RecipientTarget::Mailbox(to.mailbox)],
     });

@@ -380,6 +380,19 @@ impl ApplyContext<'_> {
             folder.save(self.db)?;
             source = self.object_folder(&mailbox, from)?;
         }
+        let new = self.relocate_object(mailbox, source, moved, to, new_name)?;
+        Ok(stored(&new, is_new))
+    }
+
+    /// Moves an object to a name that is free, and returns its new row.
+    fn relocate_object(
+        &mut self,
+        mut mailbox: MailboxRow,
+        mut source: FolderRow,
+        moved: LiveObject,
+        to: FolderId,
+        new_name: &str,
+    ) -> Result<ObjectRow, OperationError> {
         // Keep the body referenced during the move. `add_item` takes over this reference.
         self.add_references(moved.item.body, 1)?;
         self.remove_item(&mut mailbox, &mut source, &moved.item)?;
@@ -401,12 +414,12 @@ impl ApplyContext<'_> {
         let mut new = ObjectRow { name: new_name.to_owned(), modseq: mailbox.modseq, ..moved.row };
         new.uid = self.add_item(&mut mailbox, &mut target, moved.item)?;
         object::put(self.db, to, &new)?;
-        object::put(self.db, from, &tombstone)?;
+        object::put(self.db, source.folder.id, &tombstone)?;
         target.save(self.db)?;
         mailbox.save(self.db)?;
         self.notify_folder_changed(&mailbox, &source);
         self.notify_folder_changed(&mailbox, &target);
-        Ok(stored(&new, is_new))
+        Ok(new)
     }
 }
 

@@ -228,8 +228,8 @@ impl ApplyContext<'_> {
                 .optional()?
                 .ok_or(Refusal::NotFound)?;
         if status == UndoStatus::Final {
-            let ((envelope, recipients), trailer): (HeldPayload, _) =
-                postcard::take_from_bytes(&payload)?;
+            let (payload, trailer) = postcard::take_from_bytes::<HeldPayload>(&payload)?;
+            let (envelope, recipients) = payload;
             self.archive_released(trailer, body)?;
             self.enqueue(Some(held.id), &envelope, recipients, body)?;
         } else {

@@ -21,6 +21,14 @@ struct EditPlan {
     target: Option<FolderRow>,
 }
 
+/// The folders that the edits of one request have changed.
+#[derive(Default)]
+struct EditedFolders {
+    touched: BTreeMap<FolderId, FolderRow>,
+    /// The names of the folders into which emails were moved.
+    targets: BTreeMap<FolderId, String>,
+}
+
 impl ApplyContext<'_> {
     pub(super) fn edit_emails(
         &mut self,
@@ -36,52 +44,59 @@ impl ApplyContext<'_> {
         }
         let old_state = self.check_state(&mailbox, if_in_state)?;
         mailbox.modseq += 1;
-        let (mut outcomes, mut touched, mut targets) =
-            (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let (mut outcomes, mut folders) = (Vec::new(), EditedFolders::default());
         for (id, edit) in edits {
-            let EditPlan { mut source, mut item, flags, target } =
-                match self.plan_edit(&mailbox, *id, edit, rights)? {
-                    Ok(plan) => plan,
-                    Err(reason) => {
-                        outcomes.push(Err(reason));
-                        continue;
-                    }
-                };
-            let (from, flags_changed) = (source.folder.id, flags.is_some());
-            let mut location = EmailLocation { from, folder: from, uid: item.uid, flags_changed };
-            let is_destroyed = matches!(edit, EmailEdit::Destroy);
-            let leaves = is_destroyed || target.is_some();
-            if let Some(flags) = flags {
-                self.update_flags(&mailbox, &mut source, &mut item, flags)?;
-            }
-            if let Some(target) = &target {
-                (location.folder, location.uid) = (target.folder.id, target.folder.uid_next);
-                self.on_item_moved(&mailbox, (from, item.uid), (location.folder, location.uid))?;
-                // Keep the body referenced during the move. `add_item` takes over this reference.
-                self.add_references(item.body, 1)?;
-            }
-            if leaves {
-                self.record_removal(&source, std::slice::from_ref(&item), target.as_ref())?;
-                self.remove_item(&mut mailbox, &mut source, &item)?;
-                self.add_tombstones(&mailbox, &mut source, &UidSet::from_uids([item.uid]))?;
-            }
-            if let Some(mut target) = target {
-                self.add_item(&mut mailbox, &mut target, item)?;
-                target.save(self.db)?;
-                targets.insert(location.folder, target.folder.name.clone());
-                touched.insert(location.folder, target);
-            }
-            if leaves || flags_changed {
-                source.save(self.db)?;
-                touched.insert(from, source);
-            }
-            outcomes.push(Ok((!is_destroyed).then_some(location)));
+            outcomes.push(match self.plan_edit(&mailbox, *id, edit, rights)? {
+                Ok(plan) => Ok(self.apply_edit(&mut mailbox, edit, plan, &mut folders)?),
+                Err(reason) => Err(reason),
+            });
         }
+        let EditedFolders { touched, targets } = folders;
         if !touched.is_empty() {
             mailbox.save(self.db)?;
         }
         touched.values().for_each(|folder| self.notify_folder_changed(&mailbox, folder));
         Ok(EditResult { old_state, outcomes, targets: targets.into_iter().collect() })
+    }
+
+    /// Applies a validated edit. Returns the email's location, or `None` if it was destroyed.
+    fn apply_edit(
+        &mut self,
+        mailbox: &mut MailboxRow,
+        edit: &EmailEdit,
+        plan: EditPlan,
+        folders: &mut EditedFolders,
+    ) -> Result<Option<EmailLocation>, OperationError> {
+        let EditPlan { mut source, mut item, flags, target } = plan;
+        let (from, flags_changed) = (source.folder.id, flags.is_some());
+        let mut location = EmailLocation { from, folder: from, uid: item.uid, flags_changed };
+        let is_destroyed = matches!(edit, EmailEdit::Destroy);
+        let leaves = is_destroyed || target.is_some();
+        if let Some(flags) = flags {
+            self.update_flags(mailbox, &mut source, &mut item, flags)?;
+        }
+        if let Some(target) = &target {
+            (location.folder, location.uid) = (target.folder.id, target.folder.uid_next);
+            self.on_item_moved(mailbox, (from, item.uid), (location.folder, location.uid))?;
+            // Keep the body referenced during the move. `add_item` takes over this reference.
+            self.add_references(item.body, 1)?;
+        }
+        if leaves {
+            self.record_removal(&source, std::slice::from_ref(&item), target.as_ref())?;
+            self.remove_item(mailbox, &mut source, &item)?;
+            self.add_tombstones(mailbox, &mut source, &UidSet::from_uids([item.uid]))?;
+        }
+        if let Some(mut target) = target {
+            self.add_item(mailbox, &mut target, item)?;
+            target.save(self.db)?;
+            folders.targets.insert(location.folder, target.folder.name.clone());
+            folders.touched.insert(location.folder, target);
+        }
+        if leaves || flags_changed {
+            source.save(self.db)?;
+            folders.touched.insert(from, source);
+        }
+        Ok((!is_destroyed).then_some(location))
     }
 
     fn check_state(
