@@ -39,6 +39,15 @@ pub(super) struct SmtpConnection {
     pub(super) permit: ConnectionPermit,
 }
 
+/// A stream after the TLS handshake.
+struct SecuredStream {
+    stream: Box<dyn Stream>,
+    /// The protocol version and cipher suite, such as `TLS1.3 TLS13_AES_256_GCM_SHA384`.
+    description: String,
+    /// The TLS details that authentication needs.
+    info: TlsSessionInfo,
+}
+
 /// Serves a connection until it ends. An error affects only this connection.
 pub(super) async fn run(
     socket: TcpStream,
@@ -52,34 +61,12 @@ pub(super) async fn run(
     let mut stream: Box<dyn Stream> = Box::new(socket);
     let (mut tls, mut facts) = (None, None);
     if mode == ListenerMode::SubmissionTls {
-        let secured = handshake(stream, &context, address).await;
-        let Ok((secured, tls_description, seen)) = secured else { return };
-        (stream, tls, facts) = (secured, Some(tls_description), Some(seen));
+        let Ok(secured) = handshake(stream, &context, address).await else { return };
+        (stream, tls, facts) = (secured.stream, Some(secured.description), Some(secured.info));
     }
     let peer = Peer { address, local, helo: String::new(), extended: false, tls };
-    let limit = |name| context.mta.directory().integer(name);
-    let settings = SessionConfig {
-        host: context.mta.host().to_owned(),
-        mode,
-        // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
-        // offered to it after a failed handshake.
-        tls_available: mode != ListenerMode::Transfer
-            || !context.mta.tls().is_incompatible_peer(address),
-        tls: peer.tls.is_some(),
-        limits: SessionLimits {
-            max_message_size: limit(key::SMTP_MAX_MESSAGE),
-            max_recipients: usize::try_from(limit(key::SMTP_MAX_RECIPIENTS)).unwrap_or(usize::MAX),
-            max_hops: usize::try_from(limit(key::SMTP_MAX_HOPS)).unwrap_or(usize::MAX),
-        },
-        mechanisms: Vec::new(),
-        default_domain: context.mta.default_domain(&peer),
-        client_literal: match address {
-            IpAddr::V4(address) => format!("[{address}]"),
-            IpAddr::V6(address) => format!("[IPv6:{address}]"),
-        },
-    };
     let reservation = MemoryReservation::new(context.budget.clone());
-    let session = Session::new(settings);
+    let session = Session::new(session_config(&context, mode, &peer));
     let mut connection = SmtpConnection {
         context,
         sasl: SaslDriver::default(),
@@ -97,11 +84,35 @@ pub(super) async fn run(
     }
 }
 
+fn session_config(context: &SmtpContext, mode: ListenerMode, peer: &Peer) -> SessionConfig {
+    let limit = |name| context.mta.directory().integer(name);
+    SessionConfig {
+        host: context.mta.host().to_owned(),
+        mode,
+        // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
+        // offered to it after a failed handshake.
+        tls_available: mode != ListenerMode::Transfer
+            || !context.mta.tls().is_incompatible_peer(peer.address),
+        tls: peer.tls.is_some(),
+        limits: SessionLimits {
+            max_message_size: limit(key::SMTP_MAX_MESSAGE),
+            max_recipients: usize::try_from(limit(key::SMTP_MAX_RECIPIENTS)).unwrap_or(usize::MAX),
+            max_hops: usize::try_from(limit(key::SMTP_MAX_HOPS)).unwrap_or(usize::MAX),
+        },
+        mechanisms: Vec::new(),
+        default_domain: context.mta.default_domain(peer),
+        client_literal: match peer.address {
+            IpAddr::V4(address) => format!("[{address}]"),
+            IpAddr::V6(address) => format!("[IPv6:{address}]"),
+        },
+    }
+}
+
 async fn handshake(
     stream: Box<dyn Stream>,
     context: &SmtpContext,
     address: IpAddr,
-) -> io::Result<(Box<dyn Stream>, String, TlsSessionInfo)> {
+) -> io::Result<SecuredStream> {
     let accept = accept_tls(stream, context.mta.tls(), address);
     let result = timeout(context.timeouts.handshake, accept).await.map_err(io::Error::from);
     result.flatten().inspect_err(|error| {
@@ -229,9 +240,9 @@ impl SmtpConnection {
     }
 
     async fn start_tls(&mut self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        let secured = handshake(stream, &self.context, self.peer.address).await?;
-        let (stream, tls_description, facts) = secured;
-        (self.peer.tls, self.tls) = (Some(tls_description), Some(facts));
+        let SecuredStream { stream, description, info } =
+            handshake(stream, &self.context, self.peer.address).await?;
+        (self.peer.tls, self.tls) = (Some(description), Some(info));
         self.sasl.cancel();
         self.auth_watch = None;
         self.session.tls_started(Vec::new());
@@ -306,14 +317,13 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
     }
 }
 
-/// Performs the server's TLS handshake. Returns the stream, a description such as
-/// `TLS1.3 TLS13_AES_256_GCM_SHA384`, and the TLS details that authentication needs.
+/// Performs the server's TLS handshake.
 async fn accept_tls(
     stream: Box<dyn Stream>,
     tls: &ServerTls,
     from: IpAddr,
-) -> io::Result<(Box<dyn Stream>, String, TlsSessionInfo)> {
-    let (stream, facts) = tls.accept(stream, from).await?;
+) -> io::Result<SecuredStream> {
+    let (stream, info) = tls.accept(stream, from).await?;
     let description = posthouse_net::tls::describe(stream.get_ref().1);
-    Ok((Box::new(stream), description, facts))
+    Ok(SecuredStream { stream: Box::new(stream), description, info })
 }
