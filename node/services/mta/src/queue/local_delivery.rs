@@ -2,20 +2,21 @@
 //! stores, mailboxes that were over quota, recipients that need a success DSN, and domains that
 //! became local after the message was queued.
 
+mod store_delivery;
+
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
 };
 
-use futures_util::{StreamExt, future::join_all, stream};
+use futures_util::future::join_all;
 use posthouse_cluster::GroupId;
-use posthouse_directory::{AccountId, DeliveryTarget, QueuedRecipientFlags, Resolution};
-use posthouse_filter::rules::has_rules;
+use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    DeliveryFolder, DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
-    Refusal, RelayRecipient, Request, Response, SpoolEntry, SpoolRecipient, StoreError,
+    DeliveryId, MailboxId, Message, RelayRecipient, Request, Response, SpoolEntry, SpoolRecipient,
+    StoreError,
 };
 
 use super::{
@@ -23,20 +24,13 @@ use super::{
     active::RecipientOutcomes,
     imip::{BookingResult, Invitation, ItipContent},
     retry::{DeliveryFailure, DeliveryOutcome},
-    sieve::IncomingMessage,
 };
 use crate::{
-    folder_selector::FolderSelector,
-    mailboxes::{create_mailboxes, parse_remote},
+    mailboxes::parse_remote,
     message::with_delivered_to,
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY},
 };
 
-/// Maximum number of calendars that process an invitation concurrently.
-const MAX_CONCURRENT_CALENDARS: usize = 16;
-/// Maximum number of rounds of creating mailboxes and excluding those that cannot accept the
-/// message at the moment.
-const MAX_ROUNDS: u32 = 6;
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
 /// Above this size the field is omitted.
 const MAX_COPY_BYTES: usize = 256 << 20;
@@ -45,6 +39,15 @@ const MAX_COPY_BYTES: usize = 256 << 20;
 const MIN_LEVEL_SHARED_LOG_ID: u32 = 7;
 /// The timeout for a request to another store. It can be short because the entry is retried soon.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A message from the spool of `store`.
+#[derive(Clone, Copy)]
+struct SpooledMessage<'a> {
+    store: GroupId,
+    delivery: DeliveryId,
+    entry: &'a SpoolEntry,
+    message: &'a Message,
+}
 
 /// The resolved destinations of a recipient.
 struct LocalRoute<'a> {
@@ -61,7 +64,11 @@ struct LocalRoute<'a> {
 
 /// An invitation and the mailboxes whose calendars it updates. Other mailboxes only receive the
 /// message.
-type InvitationTargets<'a> = Option<(&'a Arc<Invitation>, &'a BTreeSet<MailboxId>)>;
+#[derive(Clone, Copy)]
+struct InvitationTargets<'a> {
+    invitation: &'a Arc<Invitation>,
+    attendees: &'a BTreeSet<MailboxId>,
+}
 
 /// Mailboxes grouped by the value of their `Delivered-To` field.
 type MailboxesByAddress = BTreeMap<Option<String>, BTreeMap<MailboxId, String>>;
@@ -80,56 +87,75 @@ impl QueueContext {
         states: Vec<&'a SpoolRecipient>,
         message: &Message,
     ) -> RecipientOutcomes<'a> {
-        let delivery = delivery(store, entry);
+        let spooled = SpooledMessage { store, delivery: delivery(store, entry), entry, message };
+        let itip = self.parse_invitation(message).await;
         let (mut routes, mut results) = (Vec::new(), Vec::new());
-        let mut by_store: BTreeMap<GroupId, MailboxesByAddress> = BTreeMap::new();
-        let (invitation, unusable_note) = match self.parse_invitation(message).await {
-            ItipContent::Invitation(invitation) => (Some(invitation), None),
-            ItipContent::Unusable(reason) => (None, Some(reason)),
-            ItipContent::Absent => (None, None),
-        };
-        let mut attendees = BTreeSet::new();
         for state in states {
-            if state.recipient.notify & FLAG_SENT_COPY != 0 {
-                results.push((
-                    state,
-                    self.save_sent_copy((delivery, entry), &state.recipient, message).await,
-                ));
-                continue;
-            }
-            let mut note = unusable_note.clone();
-            if let Some(invitation) = &invitation
-                && let Some(room) = self.room_for_address(&state.recipient.address)
-            {
-                match self.book(room, (store, entry), invitation).await {
-                    BookingResult::Done(outcome) => {
-                        results.push((state, outcome));
-                        continue;
-                    }
-                    BookingResult::ForManagers(reason) => note = Some(reason),
-                }
-            }
-            match self.route(state) {
-                Ok(route) => {
-                    attendees.extend(route.mailboxes.iter().filter(|_| note.is_none()));
-                    routes.push(LocalRoute { note, ..route });
-                }
-                Err(failure) => results.push((state, DeliveryOutcome::Failed(failure))),
+            match self.route_or_complete(spooled, state, &itip).await {
+                Ok(route) => routes.push(route),
+                Err(outcome) => results.push((state, outcome)),
             }
         }
+        let attending = routes.iter().filter(|route| route.note.is_none());
+        let attendees = attending.flat_map(|route| &route.mailboxes).copied().collect();
+        let invitation = match &itip {
+            ItipContent::Invitation(invitation) => Some(invitation),
+            ItipContent::Unusable(_) | ItipContent::Absent => None,
+        };
+        let by_store = self.group_by_store(&mut routes, invitation).await;
+        let targets =
+            invitation.map(|invitation| InvitationTargets { invitation, attendees: &attendees });
+        let outcomes = self.deliver_copies(spooled, by_store, targets).await;
+        for route in routes {
+            results.push((route.state, self.complete_route(spooled, route, &outcomes).await));
+        }
+        results
+    }
+
+    /// Returns the route of a recipient, or its final result if it needs none. That is the case for
+    /// a sent copy, for a room that handles the invitation itself, and for an invalid address.
+    async fn route_or_complete<'a>(
+        &self,
+        spooled: SpooledMessage<'_>,
+        state: &'a SpoolRecipient,
+        itip: &ItipContent,
+    ) -> Result<LocalRoute<'a>, DeliveryOutcome> {
+        let SpooledMessage { store, delivery, entry, message } = spooled;
+        if state.recipient.notify & FLAG_SENT_COPY != 0 {
+            return Err(self.save_sent_copy((delivery, entry), &state.recipient, message).await);
+        }
+        let note = match itip {
+            ItipContent::Invitation(invitation) => {
+                match self.room_for_address(&state.recipient.address) {
+                    Some(room) => match self.book(room, (store, entry), invitation).await {
+                        BookingResult::Done(outcome) => return Err(outcome),
+                        BookingResult::ForManagers(reason) => Some(reason),
+                    },
+                    None => None,
+                }
+            }
+            ItipContent::Unusable(reason) => Some(reason.clone()),
+            ItipContent::Absent => None,
+        };
+        Ok(LocalRoute { note, ..self.route(state).map_err(DeliveryOutcome::Failed)? })
+    }
+
+    /// Adds the delegates to the routes of an invitation, and groups all mailboxes by store.
+    async fn group_by_store(
+        &self,
+        routes: &mut [LocalRoute<'_>],
+        invitation: Option<&Arc<Invitation>>,
+    ) -> BTreeMap<GroupId, MailboxesByAddress> {
+        let mut by_store: BTreeMap<GroupId, MailboxesByAddress> = BTreeMap::new();
         let mut reached: BTreeSet<MailboxId> =
             routes.iter().flat_map(|route| &route.mailboxes).copied().collect();
-        for route in &mut routes {
-            if let Some(invitation) = invitation.as_ref().filter(|_| route.note.is_none()) {
+        for route in routes {
+            if let Some(invitation) = invitation.filter(|_| route.note.is_none()) {
                 let mut all = Vec::new();
                 for own in &route.mailboxes {
                     match self.delegates(*own, invitation).await {
                         Ok(delegates) => all.extend(delegates),
-                        Err(error) => {
-                            route.delegate_error = Some(DeliveryOutcome::StoreUnavailable(
-                                DeliveryFailure::local("4.3.0", error),
-                            ));
-                        }
+                        Err(error) => route.delegate_error = Some(store_unavailable(error)),
                     }
                 }
                 route.delegates =
@@ -142,44 +168,57 @@ impl QueueContext {
                 same.insert(*mailbox, recipient.address.clone());
             }
         }
+        by_store
+    }
+
+    /// Delivers to all stores concurrently, with one copy for each `Delivered-To` address.
+    async fn deliver_copies(
+        &self,
+        spooled: SpooledMessage<'_>,
+        by_store: BTreeMap<GroupId, MailboxesByAddress>,
+        invitation: Option<InvitationTargets<'_>>,
+    ) -> MailboxOutcomes {
+        let message = spooled.message;
         let copies = by_store.values().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>().len();
-        let own = copies.saturating_mul(message.0.len()) <= MAX_COPY_BYTES;
-        let invitation = invitation.as_ref().map(|invitation| (invitation, &attendees));
-        let deliveries = by_store.into_iter().map(async |(target, by_address)| {
+        let adds_field = copies.saturating_mul(message.0.len()) <= MAX_COPY_BYTES;
+        let deliveries = by_store.into_iter().map(|(target, by_address)| async move {
             let mut outcomes = MailboxOutcomes::new();
             for (address, mailboxes) in by_address {
-                let address = address.filter(|_| own);
+                let address = address.filter(|_| adds_field);
                 let copy = with_delivered_to(&message.0, address.as_deref());
                 let copy = copy.map_or_else(|| message.clone(), |copy| Message(copy.into()));
-                let copy = (&copy, invitation);
-                outcomes.extend(
-                    self.deliver_to_store(target, (delivery, entry), mailboxes, copy).await,
-                );
+                let copy = SpooledMessage { message: &copy, ..spooled };
+                outcomes.extend(self.deliver_to_store(target, copy, mailboxes, invitation).await);
             }
             outcomes
         });
-        let outcomes: MailboxOutcomes = join_all(deliveries).await.into_iter().flatten().collect();
-        for route in routes {
-            let own = || route.mailboxes.iter().filter_map(|mailbox| outcomes.get(mailbox));
-            let mut copies = route.delegates.iter().filter_map(|mailbox| outcomes.get(mailbox));
-            // A delegate's full mailbox is not reported to the sender.
-            let waiting =
-                copies.find(|outcome| matches!(outcome, DeliveryOutcome::StoreUnavailable(_)));
-            let waiting = waiting.or(route.delegate_error.as_ref()).cloned();
-            let failed = own().find(|one| !matches!(one, DeliveryOutcome::Delivered(_)));
-            let outcome = match failed {
-                Some(outcome) => outcome.clone(),
-                None => match self.forward(store, (delivery, entry), &route, message).await {
-                    DeliveryOutcome::Delivered(_) => {
-                        let note = route.note.or_else(|| calendar_notes(own()));
-                        waiting.unwrap_or(DeliveryOutcome::Delivered(note))
-                    }
-                    other => other,
-                },
-            };
-            results.push((route.state, outcome));
+        join_all(deliveries).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the result of a route. Its remote targets get the message only after all its
+    /// mailboxes have received it.
+    async fn complete_route(
+        &self,
+        spooled: SpooledMessage<'_>,
+        route: LocalRoute<'_>,
+        outcomes: &MailboxOutcomes,
+    ) -> DeliveryOutcome {
+        let own = || route.mailboxes.iter().filter_map(|mailbox| outcomes.get(mailbox));
+        let mut copies = route.delegates.iter().filter_map(|mailbox| outcomes.get(mailbox));
+        // A delegate's full mailbox is not reported to the sender.
+        let waiting =
+            copies.find(|outcome| matches!(outcome, DeliveryOutcome::StoreUnavailable(_)));
+        let waiting = waiting.or(route.delegate_error.as_ref()).cloned();
+        if let Some(failed) = own().find(|one| !matches!(one, DeliveryOutcome::Delivered(_))) {
+            return failed.clone();
         }
-        results
+        match self.forward(spooled, &route).await {
+            DeliveryOutcome::Delivered(_) => {
+                let note = route.note.or_else(|| calendar_notes(own()));
+                waiting.unwrap_or(DeliveryOutcome::Delivered(note))
+            }
+            other => other,
+        }
     }
 
     fn route<'a>(&self, state: &'a SpoolRecipient) -> Result<LocalRoute<'a>, DeliveryFailure> {
@@ -232,133 +271,6 @@ impl QueueContext {
         self.directory.resolve_user(&recipient.address, waiting)
     }
 
-    /// Delivers to the mailboxes of one store.
-    async fn deliver_to_store(
-        &self,
-        target: GroupId,
-        (delivery, entry): (DeliveryId, &SpoolEntry),
-        mut mailboxes: BTreeMap<MailboxId, String>,
-        (message, invitation): (&Message, InvitationTargets<'_>),
-    ) -> MailboxOutcomes {
-        let mut outcomes = MailboxOutcomes::new();
-        let stores = self.stores.with_timeout(STORE_TIMEOUT).without_archiving();
-        let selector = FolderSelector::new(&message.0);
-        let mut placements: HashMap<MailboxId, Vec<FolderDelivery>> = HashMap::new();
-        if let Some(tracker) = &self.tracker {
-            let delivery_ref = (delivery, &entry.envelope, self.env.clock.now());
-            tracker.record_list_matches(&self.directory, &selector, mailboxes.keys(), delivery_ref);
-        }
-        for (mailbox, address) in mailboxes.clone() {
-            if !has_rules(&self.directory, AccountId(mailbox.0)) {
-                let folder = selector.folder(&self.directory, mailbox);
-                let recipient = LocalRecipient { mailbox, address };
-                placements.insert(mailbox, vec![FolderDelivery::without_flags(recipient, folder)]);
-                continue;
-            }
-            let incoming = IncomingMessage {
-                store: target,
-                delivery,
-                entry,
-                mailbox,
-                address: &address,
-                message,
-            };
-            match self.run_sieve(&incoming).await {
-                Ok(placed) if placed.is_empty() => {
-                    mailboxes.remove(&mailbox);
-                }
-                Ok(placed) => {
-                    placements.insert(mailbox, placed);
-                }
-                Err(error) => {
-                    mailboxes.remove(&mailbox);
-                    outcomes.insert(
-                        mailbox,
-                        DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", error)),
-                    );
-                }
-            }
-        }
-        if let Some((invitation, attendees)) = invitation {
-            let is_junk = |placed: &FolderDelivery| {
-                placed.destination == DeliveryFolder::SpecialUse(FolderUse::Junk)
-            };
-            let wanted = mailboxes.keys().copied().filter(|mailbox| attendees.contains(mailbox));
-            let wanted: Vec<MailboxId> = wanted.collect();
-            let schedule = async |mailbox| {
-                let is_junk = placements.get(&mailbox).is_some_and(|all| all.iter().all(is_junk));
-                (mailbox, self.apply_to_calendar(mailbox, invitation, is_junk).await)
-            };
-            let mut scheduled = stream::iter(wanted.into_iter().map(schedule))
-                .buffer_unordered(MAX_CONCURRENT_CALENDARS);
-            while let Some((mailbox, outcome)) = scheduled.next().await {
-                let outcome = outcome.map(DeliveryOutcome::Delivered).unwrap_or_else(|error| {
-                    mailboxes.remove(&mailbox);
-                    DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", error))
-                });
-                outcomes.insert(mailbox, outcome);
-            }
-        }
-        for _ in 0..MAX_ROUNDS {
-            if mailboxes.is_empty() {
-                return outcomes;
-            }
-            let local = mailboxes.keys().filter_map(|mailbox| placements.get(mailbox));
-            let local = local.flatten().cloned().collect();
-            let request = Request::DeliverTo {
-                delivery,
-                envelope: entry.envelope.clone(),
-                local,
-                relay: Vec::new(),
-                message: message.clone(),
-            };
-            let mut exclude = |mailbox: MailboxId, outcome: DeliveryOutcome| {
-                mailboxes.remove(&mailbox);
-                outcomes.insert(mailbox, outcome);
-            };
-            match stores.request_in(target, request).await {
-                Ok(Response::Accepted { .. }) => return outcomes,
-                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
-                    let all = mailboxes.keys().copied();
-                    if let Err(error) = create_mailboxes(&stores, &self.directory, all).await {
-                        outcomes.extend(
-                            mailboxes.into_keys().map(|m| (m, store_error_outcome(&error))),
-                        );
-                        return outcomes;
-                    }
-                }
-                Ok(Response::Refused(Refusal::OverQuota(full))) => {
-                    let failure = DeliveryFailure::local("4.2.2", "the mailbox is full");
-                    for mailbox in full {
-                        exclude(mailbox, DeliveryOutcome::Deferred(failure.clone()));
-                    }
-                }
-                Ok(Response::Refused(
-                    refusal @ (Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }),
-                )) => {
-                    let failure = DeliveryFailure::local("4.3.0", refusal.to_string());
-                    exclude(mailbox, DeliveryOutcome::StoreUnavailable(failure));
-                }
-                Ok(other) => {
-                    tracing::error!(target: "error", ?other, "the store refused a message");
-                    let failure = DeliveryFailure::local("4.3.0", "the store refused the message");
-                    let outcome = DeliveryOutcome::Deferred(failure);
-                    outcomes.extend(mailboxes.into_keys().map(|m| (m, outcome.clone())));
-                    return outcomes;
-                }
-                Err(error) => {
-                    outcomes
-                        .extend(mailboxes.into_keys().map(|m| (m, store_error_outcome(&error))));
-                    return outcomes;
-                }
-            }
-        }
-        let failure = DeliveryFailure::local("4.3.0", "the mailbox cannot be made");
-        outcomes
-            .extend(mailboxes.into_keys().map(|m| (m, DeliveryOutcome::Deferred(failure.clone()))));
-        outcomes
-    }
-
     /// Returns the delivery id for a message forwarded by a local address. It differs from the
     /// original id but has the same log id.
     fn forward_id(&self, delivery: DeliveryId, address: &str) -> DeliveryId {
@@ -374,11 +286,10 @@ impl QueueContext {
     /// Forwards to the remote targets of a local address by adding an entry to the same spool.
     async fn forward(
         &self,
-        store: GroupId,
-        (delivery, entry): (DeliveryId, &SpoolEntry),
+        spooled: SpooledMessage<'_>,
         route: &LocalRoute<'_>,
-        message: &Message,
     ) -> DeliveryOutcome {
+        let SpooledMessage { store, delivery, entry, message } = spooled;
         if route.relay.is_empty() {
             return DeliveryOutcome::Delivered(None);
         }
@@ -426,6 +337,10 @@ fn delivered_to_address(recipient: &RelayRecipient) -> Option<String> {
 /// Returns the delivery id of an entry.
 pub(super) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
     entry.delivery.unwrap_or_else(|| derive_id(&format!("{} {}", store.0, entry.id.0)))
+}
+
+fn store_unavailable(text: String) -> DeliveryOutcome {
+    DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", text))
 }
 
 pub(super) fn store_error_outcome(error: &StoreError) -> DeliveryOutcome {

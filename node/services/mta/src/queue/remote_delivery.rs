@@ -70,6 +70,81 @@ impl BestFailure {
     }
 }
 
+/// The progress of one delivery attempt across the hosts of a domain.
+struct Attempt<'a> {
+    hosts: &'a [String],
+    relay: Option<&'a RelayTarget>,
+    candidates: Candidates<'a>,
+    cause: BestFailure,
+    /// The count for [`MAX_ADDRESSES`].
+    tried: usize,
+    /// The count for [`MAX_SESSIONS`].
+    sessions: usize,
+    /// The count for [`MAX_REFUSED_SESSIONS`].
+    refused: usize,
+    /// The count for [`MAX_RECONNECTS`].
+    reconnects: usize,
+    /// At least one host was reachable.
+    reached: bool,
+}
+
+impl<'a> Attempt<'a> {
+    fn new(context: &'a QueueContext, hosts: &'a [String], relay: Option<&'a RelayTarget>) -> Self {
+        let failure = DeliveryFailure::local("4.4.1", "no host could be tried");
+        Self {
+            hosts,
+            relay,
+            candidates: Candidates::new(context, hosts, relay.map(|relay| relay.port)),
+            cause: BestFailure(FailureRank::NoRoute, failure),
+            tried: 0,
+            sessions: 0,
+            refused: 0,
+            reconnects: 0,
+            reached: false,
+        }
+    }
+
+    fn is_within_limits(&self) -> bool {
+        self.tried < MAX_ADDRESSES
+            && self.sessions < MAX_SESSIONS
+            && self.refused < MAX_REFUSED_SESSIONS
+    }
+
+    /// Records an SMTP session. `is_resumable` means that it made progress but left recipients
+    /// without a reply.
+    fn record_session(
+        &mut self,
+        candidate: Candidate,
+        result: Result<(), DeliveryFailure>,
+        is_resumable: bool,
+    ) {
+        self.reached = true;
+        if result.is_err() && is_resumable && self.reconnects < MAX_RECONNECTS {
+            // The host disconnects clients that name too many unknown recipients, so the session is
+            // resumed on a new connection.
+            self.candidates.push_front(candidate);
+            self.reconnects += 1;
+        } else {
+            self.candidates.mark_responded();
+            self.tried += 1;
+            self.sessions += 1;
+        }
+        if let Err(failure) = result {
+            self.cause.add(FailureRank::Broken, failure);
+        }
+    }
+
+    fn record_connect_error(&mut self, candidate: &Candidate, error: &ClientError) {
+        // The host is reachable, and messages that have been tried before may still get through in
+        // plaintext.
+        self.reached |= matches!(error, ClientError::Handshake(_));
+        let rank = FailureRank::from_error(error);
+        self.tried += usize::from(rank > FailureRank::NoRoute);
+        self.refused += usize::from(rank > FailureRank::Unreachable);
+        self.cause.add(rank, connect_failure(candidate, error));
+    }
+}
+
 impl QueueContext {
     /// Tries the domain's hosts in order and records the result for each recipient.
     pub(super) async fn deliver_remote(&self, job: &DomainDelivery<'_>) {
@@ -122,7 +197,8 @@ impl QueueContext {
                 // Internal header fields must not leave this server.
                 let own = auth_results::strip_internal(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
-                self.try_hosts((&hosts, relay.as_ref()), job, &message, statuses).await
+                let attempt = Attempt::new(self, &hosts, relay.as_ref());
+                self.try_hosts(attempt, job, &message, statuses).await
             }
             Err(error) => error.into(),
         }
@@ -130,22 +206,15 @@ impl QueueContext {
 
     async fn try_hosts(
         &self,
-        (hosts, relay): (&[String], Option<&RelayTarget>),
+        mut attempt: Attempt<'_>,
         job: &DomainDelivery<'_>,
         message: &[u8],
         statuses: &mut RecipientStatuses,
     ) -> DeliveryOutcome {
-        let mut candidates = Candidates::new(self, hosts, relay.map(|relay| relay.port));
-        let mut cause = BestFailure(
-            FailureRank::NoRoute,
-            DeliveryFailure::local("4.4.1", "no host could be tried"),
-        );
-        let (mut tried, mut sessions, mut refused) = (0, 0, 0);
-        let (mut reconnects, mut reached) = (0, false);
-        while tried < MAX_ADDRESSES && sessions < MAX_SESSIONS && refused < MAX_REFUSED_SESSIONS {
-            let Some(candidate) = candidates.next().await else { break };
+        while attempt.is_within_limits() {
+            let Some(candidate) = attempt.candidates.next().await else { break };
             let host = candidate.host.clone();
-            let connected = match relay {
+            let connected = match attempt.relay {
                 Some(relay) => {
                     SmtpClient::connect_relay(candidate.address, &self.host, relay, &self.stop)
                         .await
@@ -154,62 +223,50 @@ impl QueueContext {
                     TlsPolicy::Opportunistic => self.connect(&candidate, job).await,
                     TlsPolicy::Verified(tls) => self.connect_verified(&candidate, tls).await,
                     TlsPolicy::Defer(failure) => {
-                        tried += 1;
-                        cause.add(FailureRank::Reply, failure);
+                        attempt.tried += 1;
+                        attempt.cause.add(FailureRank::Reply, failure);
                         continue;
                     }
                 },
             };
             match connected {
                 Ok(client) => {
-                    reached = true;
                     let progress = statuses.progress();
                     let result = run_transactions(client, &host, job, message, statuses).await;
-                    let progressed = statuses.progress() > progress;
-                    let reconnect =
-                        progressed && statuses.any_awaiting_reply() && reconnects < MAX_RECONNECTS;
-                    if result.is_err() && reconnect {
-                        // The host disconnects clients that name too many unknown recipients, so
-                        // the session is resumed on a new connection.
-                        candidates.push_front(candidate);
-                        reconnects += 1;
-                    } else {
-                        candidates.mark_responded();
-                        (tried, sessions) = (tried + 1, sessions + 1);
-                    }
-                    if let Err(failure) = result {
-                        cause.add(FailureRank::Broken, failure);
-                    }
+                    let is_resumable =
+                        statuses.progress() > progress && statuses.any_awaiting_reply();
+                    attempt.record_session(candidate, result, is_resumable);
                 }
                 // This host is a backup MX, and the preferred hosts do not accept the message at
                 // the moment.
-                Err(ClientError::Loop) if hosts.first().is_none_or(|best| **best != *host) => {
+                Err(ClientError::Loop)
+                    if attempt.hosts.first().is_none_or(|best| **best != *host) =>
+                {
                     break;
                 }
                 Err(ClientError::Loop) => {
                     let text = "mail for this domain comes back to this host";
                     return DeliveryOutcome::Failed(DeliveryFailure::local("5.4.6", text));
                 }
-                Err(error) => {
-                    // The host is reachable, and messages that have been tried before may still get
-                    // through in plaintext.
-                    reached |= matches!(error, ClientError::Handshake(_));
-                    let rank = FailureRank::from_error(&error);
-                    tried += usize::from(rank > FailureRank::NoRoute);
-                    refused += usize::from(rank > FailureRank::Unreachable);
-                    cause.add(rank, connect_failure(&candidate, &error));
-                }
+                Err(error) => attempt.record_connect_error(&candidate, &error),
             }
             if statuses.all_decided() || !job.active.may_continue() {
                 break;
             }
         }
-        if reached {
+        if attempt.reached {
             self.destinations.mark_alive(job.domain);
         }
         if statuses.all_decided() || !job.active.may_continue() {
             return DeliveryOutcome::NotAttempted;
         }
+        self.failure_outcome(attempt, job.domain)
+    }
+
+    /// Returns the result for the recipients that no host has decided, and marks the destination as
+    /// dead if no host was reachable.
+    fn failure_outcome(&self, attempt: Attempt<'_>, domain: &str) -> DeliveryOutcome {
+        let Attempt { hosts, relay, candidates, mut cause, reached, .. } = attempt;
         if candidates.without_address.len() == hosts.len() {
             let hosts = hosts.join(", ");
             // This is a local configuration error, which an administrator can fix while the mail is
@@ -227,7 +284,7 @@ impl QueueContext {
             cause.add(FailureRank::NoRoute, DeliveryFailure::local("4.4.3", text));
         }
         if !reached {
-            self.destinations.mark_dead(job.domain, self.env.clock.monotonic(), &cause.1);
+            self.destinations.mark_dead(domain, self.env.clock.monotonic(), &cause.1);
         }
         DeliveryOutcome::Deferred(cause.1)
     }

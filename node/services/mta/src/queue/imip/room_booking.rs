@@ -54,6 +54,18 @@ struct BookingRequest {
     id: u128,
 }
 
+/// A [`BookingRequest`] whose calendar objects are parsed.
+#[derive(Clone, Copy)]
+struct ParsedBooking<'a> {
+    request: &'a BookingRequest,
+    sender: &'a str,
+    room: Room<'a>,
+    /// The room's addresses that the meeting names as participants.
+    own: &'a [String],
+    incoming: &'a Calendar<'a>,
+    stored: Option<&'a Calendar<'a>>,
+}
+
 /// The next step in processing a booking.
 enum BookingStep {
     /// No further action is needed.
@@ -65,6 +77,10 @@ enum BookingStep {
     Store(CalendarUpdate, BookingResult),
 }
 
+fn parse(text: &[u8]) -> Result<Calendar<'_>, String> {
+    Calendar::parse(text).map_err(|error| error.to_string())
+}
+
 impl ItipProcessor {
     /// Computes the next step. `others` holds the room's bookings once they are loaded. The error
     /// explains why the room cannot process the message.
@@ -73,7 +89,6 @@ impl ItipProcessor {
         request: &BookingRequest,
         others: Option<&[Object]>,
     ) -> Result<BookingStep, String> {
-        let parse = |text| Calendar::parse(text).map_err(|error| error.to_string());
         let incoming = request.invitation.event()?;
         let sender = request
             .invitation
@@ -111,17 +126,35 @@ impl ItipProcessor {
                 BookingResult::handled("Its calendar has it."),
             ));
         }
-        let open = parse(&merged.0)?;
+        let parsed = ParsedBooking {
+            request,
+            sender,
+            room,
+            own: &own,
+            incoming: &incoming,
+            stored: stored.as_ref(),
+        };
+        self.answer_request(parsed, &parse(&merged.0)?, others)
+    }
+
+    /// Computes the next step for an iTIP REQUEST. `open` is the meeting without the room's
+    /// response.
+    fn answer_request(
+        &self,
+        parsed: ParsedBooking<'_>,
+        open: &Calendar<'_>,
+        others: Option<&[Object]>,
+    ) -> Result<BookingStep, String> {
+        let ParsedBooking { request, sender, own, incoming, stored, .. } = parsed;
         let previous_stamp = request.existing.as_ref().map(posthouse_calendar::modified);
         let owner = itip::CalendarOwner {
-            addresses: &own,
+            addresses: own,
             zones: &self.zones,
             now: self.now,
             previous_stamp,
         };
-        let respond = |answer| {
-            apply_response(&incoming, &open, owner, answer).ok_or("There is no such date.")
-        };
+        let respond =
+            |answer| apply_response(incoming, open, owner, answer).ok_or("There is no such date.");
         // The conflict check uses the object that would be stored, whatever the message claims.
         let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted)?);
         let requested = parse(&requested)?;
@@ -132,11 +165,10 @@ impl ItipProcessor {
                 self.now,
             )));
         };
-        let (answer, reason) =
-            self.decide((request, sender), room, (&requested, stored.as_ref()), others);
+        let (answer, reason) = self.decide(parsed, &requested, others);
         let response = respond(answer)?;
         let explained = booking::with_comment(&response, &reason);
-        let scheduled = itip::on_store(Some(&open), &parse(&explained)?, owner);
+        let scheduled = itip::on_store(Some(open), &parse(&explained)?, owner);
         let mail =
             self.build_replies(&scheduled.map_err(|error| error.to_string())?.messages, request.id);
         let result = match answer {
@@ -146,11 +178,11 @@ impl ItipProcessor {
                 BookingResult::handled(&format!("It declines. {reason}"))
             }
         };
-        let stamp = itip::next_stamp(Some(&open), owner);
+        let stamp = itip::next_stamp(Some(open), owner);
         let mut to_store = if answer == ParticipationStatus::Declined {
             // A meeting whose move is declined does not keep its previous time slot.
-            let cancellation = booking::to_cancel(&incoming);
-            match self.merge(request.room, &parse(&cancellation)?, stored.as_ref(), sender) {
+            let cancellation = booking::to_cancel(incoming);
+            match self.merge(request.room, &parse(&cancellation)?, stored, sender) {
                 Ok(cancellation) => cancellation,
                 Err(_) => return Ok(BookingStep::Reply(mail, result)),
             }
@@ -166,11 +198,11 @@ impl ItipProcessor {
     /// Returns the room's response and the reason for it.
     fn decide(
         &self,
-        (request, sender): (&BookingRequest, &str),
-        room: Room<'_>,
-        (requested, stored): (&Calendar<'_>, Option<&Calendar<'_>>),
+        parsed: ParsedBooking<'_>,
+        requested: &Calendar<'_>,
         others: &[Object],
     ) -> (ParticipationStatus, String) {
+        let ParsedBooking { request, sender, room, stored, .. } = parsed;
         let directory = &self.directory;
         let policy = directory.booking_policy(request.room);
         let has_recipients = |address: &String| !directory.resolve(address).targets.is_empty();
