@@ -107,15 +107,10 @@ impl Mta {
         delivery: DeliveryId,
         message: Vec<u8>,
     ) -> Reply {
-        if plan.len() > MAX_TARGETS {
-            return Reply::TooManyRecipients;
-        }
-        let mut envelope = envelope(transaction, &message);
-        if let Err(reply) = self.adapt_to_level(&mut envelope, &mut plan) {
-            return reply;
-        }
-        plan.is_meeting = posthouse_mime::may_have_calendar(&message)
-            || posthouse_mime::may_have_winmail(&message);
+        let envelope = match self.prepare_delivery(transaction, &mut plan, &message) {
+            Ok(envelope) => envelope,
+            Err(reply) => return reply,
+        };
         let message = Message(Bytes::from(message));
         let selector = FolderSelector::new(&message.0);
         let stores = stores.with_timeout(STORE_TIMEOUT);
@@ -125,52 +120,34 @@ impl Mta {
             let Some(store) = self.choose_store(&plan, &excluded) else { return reply };
             let Some(store_plan) = self.plan_for_store(&plan, store) else { return reply };
             let nothing_relayed = store_plan.relay.is_empty();
-            let place = |recipient: LocalRecipient| {
-                let folder = selector.folder(&self.directory, recipient.mailbox);
-                FolderDelivery::without_flags(recipient, folder)
-            };
             let request = Request::DeliverTo {
                 delivery,
                 envelope: envelope.clone(),
-                local: store_plan.local().into_iter().map(place).collect(),
+                local: self.placements(&store_plan, &selector),
                 relay: store_plan.relay,
                 message: message.clone(),
             };
             match stores.request_in(store, request).await {
                 Ok(Response::Accepted { .. }) => {
                     if let Some(tracker) = &self.tracker {
-                        let of = (delivery, &envelope, self.env.clock.now());
+                        let delivery_ref = (delivery, &envelope, self.env.clock.now());
+                        let local = store_plan.local.keys();
                         tracker.record_list_matches(
                             &self.directory,
                             &selector,
-                            store_plan.local.keys(),
-                            of,
+                            local,
+                            delivery_ref,
                         );
                     }
                     return self.acceptance_reply(&plan, store);
                 }
-                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
-                    let mailboxes = store_plan.local.into_keys();
-                    if let Err(error) = create_mailboxes(&stores, &self.directory, mailboxes).await
+                Ok(response) => {
+                    let local = store_plan.local.into_keys().collect();
+                    if let Err(reply) =
+                        self.prepare_retry(&stores, &mut plan, local, response).await
                     {
-                        return store_error_reply(&error);
+                        return reply;
                     }
-                }
-                Ok(Response::Refused(Refusal::OverQuota(full))) => {
-                    if !self.spool_full_mailboxes(&mut plan, &full) {
-                        return Reply::MailboxFull;
-                    }
-                }
-                Ok(Response::Refused(
-                    Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. },
-                )) => {
-                    if !self.spool_mailbox(&mut plan, mailbox) {
-                        return Reply::StoreUnavailable;
-                    }
-                }
-                Ok(other) => {
-                    tracing::error!(target: "error", ?other, "the store refused a message");
-                    return Reply::StoreUnavailable;
                 }
                 // Another store can be tried if the request certainly had no effect, or if it
                 // covered only mailboxes, which deduplicate deliveries from any route.
@@ -184,6 +161,63 @@ impl Mta {
             }
         }
         reply
+    }
+
+    /// Checks and completes the plan, and returns the envelope to store.
+    fn prepare_delivery(
+        &self,
+        transaction: &Transaction,
+        plan: &mut DeliveryPlan,
+        message: &[u8],
+    ) -> Result<Envelope, Reply> {
+        if plan.len() > MAX_TARGETS {
+            return Err(Reply::TooManyRecipients);
+        }
+        let mut envelope = envelope(transaction, message);
+        self.adapt_to_level(&mut envelope, plan)?;
+        plan.is_meeting =
+            posthouse_mime::may_have_calendar(message) || posthouse_mime::may_have_winmail(message);
+        Ok(envelope)
+    }
+
+    /// Returns the folder for each mailbox that receives the message directly.
+    fn placements(
+        &self,
+        plan: &DeliveryPlan,
+        selector: &FolderSelector<'_>,
+    ) -> Vec<FolderDelivery> {
+        let place = |recipient: LocalRecipient| {
+            let folder = selector.folder(&self.directory, recipient.mailbox);
+            FolderDelivery::without_flags(recipient, folder)
+        };
+        plan.local().into_iter().map(place).collect()
+    }
+
+    /// Removes the cause for which a store refused a delivery to the mailboxes in `local`. An error
+    /// is the reply for a refusal that a retry cannot overcome.
+    async fn prepare_retry(
+        &self,
+        stores: &Stores,
+        plan: &mut DeliveryPlan,
+        local: Vec<MailboxId>,
+        response: Response,
+    ) -> Result<(), Reply> {
+        match response {
+            Response::Refused(Refusal::NoSuchMailbox(_)) => {
+                let created = create_mailboxes(stores, &self.directory, local.into_iter()).await;
+                created.map_err(|error| store_error_reply(&error))
+            }
+            Response::Refused(Refusal::OverQuota(full)) => {
+                self.spool_full_mailboxes(plan, &full).then_some(()).ok_or(Reply::MailboxFull)
+            }
+            Response::Refused(Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }) => {
+                self.spool_mailbox(plan, mailbox).then_some(()).ok_or(Reply::StoreUnavailable)
+            }
+            other => {
+                tracing::error!(target: "error", ?other, "the store refused a message");
+                Err(Reply::StoreUnavailable)
+            }
+        }
     }
 
     /// Rewrites or rejects the addresses that older nodes in the cluster cannot handle.

@@ -167,7 +167,7 @@ impl Mta {
         if user.is_some() || origin.is_none() && is_device() {
             return Ok(self.filter_outbound(peer, user, transaction, message).await);
         }
-        let check = self.inbound_check((peer, origin), transaction, message).await;
+        let check = self.inbound_check(peer, origin, transaction, message).await;
         let message = message.clone();
         // The message is tokenised separately for each domain.
         if message.len().saturating_mul(check.domains.len()) <= MAX_INLINE_BYTES {
@@ -208,7 +208,8 @@ impl Mta {
     /// identified, and the DNS checks are skipped.
     async fn inbound_check(
         &self,
-        (peer, origin): (&Peer, Option<(IpAddr, String)>),
+        peer: &Peer,
+        origin: Option<(IpAddr, String)>,
         transaction: &Transaction,
         message: &[u8],
     ) -> InboundCheck {

@@ -56,6 +56,19 @@ pub fn complete_submission(
     if header.all("Message-ID").next().is_none() {
         out.line("Message-ID", &format!("<{id}@{host}>"));
     }
+    copy_fields(&header, &claims, &mut out)?;
+    let HeaderWriter { mut bytes, .. } = out;
+    bytes.extend_from_slice(b"\r\n");
+    bytes.extend_from_slice(message.get(header.bytes().len()..).unwrap_or_default());
+    Ok(CompletedMessage { originators: claims.addresses(), message: bytes })
+}
+
+/// Copies the header fields, removing or repairing those that need it.
+fn copy_fields(
+    header: &Header<'_>,
+    claims: &originator::Originators<'_>,
+    out: &mut HeaderWriter,
+) -> Result<(), Rejection> {
     // The address fields of a signed message are not repaired.
     let is_signed = header.all("DKIM-Signature").next().is_some();
     for line in header.lines() {
@@ -87,10 +100,7 @@ pub fn complete_submission(
             out.last = LastField::Other;
         }
     }
-    let HeaderWriter { mut bytes, .. } = out;
-    bytes.extend_from_slice(b"\r\n");
-    bytes.extend_from_slice(message.get(header.bytes().len()..).unwrap_or_default());
-    Ok(CompletedMessage { originators: claims.addresses(), message: bytes })
+    Ok(())
 }
 
 /// Returns a valid replacement for a malformed address list whose meaning is unambiguous. Other

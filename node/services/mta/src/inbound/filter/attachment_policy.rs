@@ -1,6 +1,6 @@
 //! The attachment policy, and the filtering of mail from local users and devices.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use posthouse_cluster::Environment;
 use posthouse_directory::{DeliveryTarget, key};
@@ -184,46 +184,57 @@ impl Mta {
         let request =
             ScanRequest { client, helo, sender: &sender, recipients: &recipients, message };
         let (found, scanned) = tokio::join!(found, scanners.scan(&self.filter, &request));
-        let AttachmentVerdict { worst, mut reasons } =
-            policy.decide(found, &rules, &RuleInput::new(message, client, &sender, &recipients));
-        let (mut refused, mut scanner_unavailable) = (None, false);
-        match worst {
-            Some((FilterAction::Reject, name)) => refused = Some(DecidedBy::Attachment(name)),
-            Some((_, name)) => {
-                reasons.push(RuleHit::custom(
-                    "attachment",
-                    0,
-                    format!("It has the attachment {name:?}."),
-                ));
-            }
-            None => {}
-        }
-        match scanned {
-            ScanResult::Infected(name) => {
-                let user = user.map(|user| &user.name);
-                tracing::warn!(target: "security", ?user, from = %client, virus = name, "a computer of yours sends a virus: look at it");
-                refused = Some(DecidedBy::Virus(name));
-            }
-            ScanResult::Deferred(_) => scanner_unavailable = true,
-            ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner has answered.")),
-            ScanResult::Unchecked(_) => {
-                reasons.push(not_scanned("The virus scanner could not look into all of it."));
-            }
-            ScanResult::Clean => {}
-        }
-        if refused.is_none() && reasons.is_empty() && !scanner_unavailable {
-            return None;
-        }
-        let (action, decided_by) = refused
-            .map_or((FilterAction::Accept, DecidedBy::SpamScore), |decided_by| {
-                (FilterAction::Reject, decided_by)
-            });
-        let verdict = Verdict { action, points: 0, reasons, decided_by };
-        Some(FilterResult {
-            fields: verdict.header_field(),
-            verdict,
-            scanner_unavailable,
-            train_as_spam: None,
-        })
+        let input = RuleInput::new(message, client, &sender, &recipients);
+        outbound_result(policy.decide(found, &rules, &input), scanned, client, user)
     }
+}
+
+/// Combines the results of the checks on outbound mail. Returns `None` if there is nothing to
+/// report.
+fn outbound_result(
+    attachments: AttachmentVerdict,
+    scanned: ScanResult,
+    client: IpAddr,
+    user: Option<&AuthenticatedUser>,
+) -> Option<FilterResult> {
+    let AttachmentVerdict { worst, mut reasons } = attachments;
+    let (mut refused, mut scanner_unavailable) = (None, false);
+    match worst {
+        Some((FilterAction::Reject, name)) => refused = Some(DecidedBy::Attachment(name)),
+        Some((_, name)) => {
+            reasons.push(RuleHit::custom(
+                "attachment",
+                0,
+                format!("It has the attachment {name:?}."),
+            ));
+        }
+        None => {}
+    }
+    match scanned {
+        ScanResult::Infected(name) => {
+            let user = user.map(|user| &user.name);
+            tracing::warn!(target: "security", ?user, from = %client, virus = name, "a computer of yours sends a virus: look at it");
+            refused = Some(DecidedBy::Virus(name));
+        }
+        ScanResult::Deferred(_) => scanner_unavailable = true,
+        ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner has answered.")),
+        ScanResult::Unchecked(_) => {
+            reasons.push(not_scanned("The virus scanner could not look into all of it."));
+        }
+        ScanResult::Clean => {}
+    }
+    if refused.is_none() && reasons.is_empty() && !scanner_unavailable {
+        return None;
+    }
+    let (action, decided_by) = refused
+        .map_or((FilterAction::Accept, DecidedBy::SpamScore), |decided_by| {
+            (FilterAction::Reject, decided_by)
+        });
+    let verdict = Verdict { action, points: 0, reasons, decided_by };
+    Some(FilterResult {
+        fields: verdict.header_field(),
+        verdict,
+        scanner_unavailable,
+        train_as_spam: None,
+    })
 }

@@ -65,20 +65,29 @@ pub(super) struct InboundCheck {
     pub(super) only_role_recipients: bool,
 }
 
+/// A message and what the DNS checks found out about its sender.
+#[derive(Clone, Copy)]
+struct CheckedMessage<'a> {
+    message: &'a [u8],
+    connection: &'a ConnectionInfo<'a>,
+    sender: &'a SenderAuth,
+    reputation: &'a ScoreInputs,
+}
+
 impl InboundCheck {
     pub(super) async fn run(self, message: Arc<Vec<u8>>) -> FilterResult {
         let (client, helo, sender) = (self.client, self.helo.as_str(), self.sender.as_str());
         let connection = ConnectionInfo { client, helo, host: &self.host, sender };
         let request =
             ScanRequest { client, helo, sender, recipients: &self.recipients, message: &message };
-        let seen = || RuleInput::new(&message, client, sender, &self.recipients);
-        let ((sender, reputation), rated, scanned, found) = tokio::join!(
+        let (dns_results, rated, scanned, found) = tokio::join!(
             self.run_dns_checks(&connection, &message),
             self.external_score(&request),
             self.scanner_config.scan(&self.filter, &request),
             attachment_policy::unpack(&self.env, &message),
         );
-        let seen = seen();
+        let seen = RuleInput::new(&message, client, sender, &self.recipients);
+        let (sender, reputation) = dns_results;
         let attachments =
             match self.attachment_policy.is_exempt(sender.authenticated_domain(), &self.authors) {
                 true => attachment_policy::AttachmentVerdict::default(),
@@ -102,9 +111,30 @@ impl InboundCheck {
             }
             ScanResult::Clean | ScanResult::Deferred(_) => {}
         }
-        let in_domain = |policy: &DomainPolicy| {
-            self.verdict(policy, (&message, &connection, &sender, &reputation), opinions.clone())
+        let checked = CheckedMessage {
+            message: &message,
+            connection: &connection,
+            sender: &sender,
+            reputation: &reputation,
         };
+        let (verdict, fields) = self.combined_verdict(checked, &opinions);
+        let train_as_spam = match () {
+            () if self.hit_spam_trap || reputation.dnsbl_hits > 1 => Some(true),
+            () if reputation.is_known_correspondent && sender.authenticated_domain().is_some() => {
+                Some(false)
+            }
+            () => None,
+        };
+        FilterResult { verdict, scanner_unavailable, fields, train_as_spam }
+    }
+
+    /// Returns the verdict for all recipient domains and the header fields that record it.
+    fn combined_verdict(
+        &self,
+        checked: CheckedMessage<'_>,
+        opinions: &FilterResults,
+    ) -> (Verdict, String) {
+        let in_domain = |policy: &DomainPolicy| self.verdict(policy, checked, opinions.clone());
         let verdicts: Vec<_> = self.domains.iter().map(|one| (one, in_domain(one))).collect();
         // There is one SMTP reply for all recipients, so the mildest verdict applies. Domains with
         // a stricter verdict file the message as junk.
@@ -112,8 +142,9 @@ impl InboundCheck {
         let mut verdict = mildest.cloned().unwrap_or_else(|| in_domain(&DomainPolicy::default()));
         let mut fields = verdict.header_field();
         if self.dns.is_some() {
-            let results = auth_results::format_fields(&connection, &sender);
-            fields = format!("{results}{}: {client}\r\n{fields}", auth_results::CLIENT_FIELD);
+            let results = auth_results::format_fields(checked.connection, checked.sender);
+            fields =
+                format!("{results}{}: {}\r\n{fields}", auth_results::CLIENT_FIELD, self.client);
         }
         for (policy, own) in verdicts {
             if let Some((id, name)) = &policy.domain
@@ -125,28 +156,17 @@ impl InboundCheck {
                 verdict.reasons.push(RuleHit::custom(format!("junk-in-{name}"), 0, text));
             }
         }
-        let train_as_spam = match () {
-            () if self.hit_spam_trap || reputation.dnsbl_hits > 1 => Some(true),
-            () if reputation.is_known_correspondent && sender.authenticated_domain().is_some() => {
-                Some(false)
-            }
-            () => None,
-        };
-        FilterResult { verdict, scanner_unavailable, fields, train_as_spam }
+        (verdict, fields)
     }
 
     /// Returns the verdict for one domain.
     fn verdict(
         &self,
         policy: &DomainPolicy,
-        (message, connection, sender, reputation): (
-            &[u8],
-            &ConnectionInfo<'_>,
-            &SenderAuth,
-            &ScoreInputs,
-        ),
+        checked: CheckedMessage<'_>,
         mut opinions: FilterResults,
     ) -> Verdict {
+        let CheckedMessage { message, connection, sender, reputation } = checked;
         if self.dns.is_some() {
             let table = policy.bayes.as_ref().zip(policy.domain.as_ref());
             let bayes_probability = table.and_then(|(bayes, (domain, _))| {
