@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, anyhow, bail};
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use hyper::{
     Method, Request, Response, StatusCode,
     body::{Bytes, Incoming},
 };
-use hyper_util::rt::TokioIo;
 use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
+use posthouse_net::http::{self, HttpEndpoint, HttpError};
 use rustls::{
     ClientConfig, DigitallySignedStruct, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -17,7 +17,6 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 use serde_json::Value;
-use tokio::{net::TcpStream, task::JoinHandle};
 
 use crate::{DataDirectory, Port, tls};
 
@@ -74,19 +73,15 @@ impl AdminClient {
         mut on_chunk: impl FnMut(&[u8]) -> std::io::Result<()>,
     ) -> Result<()> {
         let uri = format!("{API_PREFIX}/{path}");
-        let (response, driver) =
+        let response =
             self.start_request(Method::GET, &uri, "application/octet-stream", Vec::new()).await?;
         if !response.status().is_success() {
-            return read_body(response, &driver).await.map(drop);
+            return read_body(response).await.map(drop);
         }
         let mut body = response.into_body();
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| anyhow!("the answer broke off: {error}"))?;
-            if let Ok(chunk) = frame.into_data() {
-                on_chunk(&chunk)?;
-            }
+        while let Some(chunk) = http::next_chunk(&mut body).await.map_err(body_error)? {
+            on_chunk(&chunk)?;
         }
-        driver.abort();
         Ok(())
     }
 
@@ -97,28 +92,17 @@ impl AdminClient {
         content_type: &str,
         body: Vec<u8>,
     ) -> Result<Bytes> {
-        let (response, driver) = self.start_request(method, uri, content_type, body).await?;
-        read_body(response, &driver).await
+        read_body(self.start_request(method, uri, content_type, body).await?).await
     }
 
-    /// Sends a request. Returns the response head and the task that drives the connection while the
-    /// body is read.
+    /// Sends a request and returns the response with its body unread.
     async fn start_request(
         &self,
         method: Method,
         uri: &str,
         content_type: &str,
         body: Vec<u8>,
-    ) -> Result<(Response<Incoming>, JoinHandle<hyper::Result<()>>)> {
-        let stream = TcpStream::connect(self.address).await.with_context(|| {
-            format!("no node answers at {}: start it with `posthouse run`", self.address)
-        })?;
-        let name = ServerName::IpAddress(self.address.ip().into());
-        let stream =
-            tokio_rustls::TlsConnector::from(self.tls.clone()).connect(name, stream).await?;
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let driver = tokio::spawn(connection);
+    ) -> Result<Response<Incoming>> {
         let request = Request::builder()
             .method(method)
             .uri(uri)
@@ -127,19 +111,30 @@ impl AdminClient {
             .header(CSRF_HEADER, "1")
             .header("content-type", content_type)
             .body(Full::new(Bytes::from(body)))?;
-        Ok((sender.send_request(request).await?, driver))
+        let endpoint = HttpEndpoint {
+            addresses: &[self.address],
+            connect_timeout: None,
+            server_name: &self.address.ip().to_string(),
+            tls: Some(self.tls.clone()),
+        };
+        endpoint.send(request).await.map_err(|error| match error {
+            HttpError::Connect(error) => anyhow!(error).context(format!(
+                "no node answers at {}: start it with `posthouse run`",
+                self.address
+            )),
+            other => other.into(),
+        })
     }
 }
 
+fn body_error(error: HttpError) -> anyhow::Error {
+    anyhow!("the answer broke off: {error}")
+}
+
 /// Returns the whole response body, or the error that it describes.
-async fn read_body(
-    answer: Response<Incoming>,
-    driver: &JoinHandle<hyper::Result<()>>,
-) -> Result<Bytes> {
-    let status = answer.status();
-    let body = http_body_util::Limited::new(answer.into_body(), MAX_RESPONSE_BYTES);
-    let bytes = body.collect().await.map_err(|e| anyhow!("the answer broke off: {e}"))?.to_bytes();
-    driver.abort();
+async fn read_body(response: Response<Incoming>) -> Result<Bytes> {
+    let response = http::read_body(response, MAX_RESPONSE_BYTES, None).await.map_err(body_error)?;
+    let (status, bytes) = (response.status(), response.into_body());
     if status.is_success() { Ok(bytes) } else { Err(parse_problem(status, &bytes)) }
 }
 

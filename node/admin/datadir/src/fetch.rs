@@ -6,8 +6,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use http_body_util::{BodyExt, Empty};
+use http_body_util::Empty;
 use hyper::{Request, Response, Uri, body::Bytes, body::Incoming, header};
+use posthouse_net::http;
 use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 
 use crate::web_client::{self, AddressPolicy};
@@ -76,9 +77,9 @@ async fn get(url: &Uri, policy: AddressPolicy) -> Result<Response<Incoming>> {
 
 async fn transfer(mut body: Incoming, chunks: mpsc::Sender<Bytes>) -> Result<()> {
     loop {
-        let frame = timeout(READ_TIMEOUT, body.frame()).await.context("the server fell silent")?;
-        let Some(frame) = frame else { return Ok(()) };
-        let Ok(data) = frame.context("the transfer broke off")?.into_data() else { continue };
+        let chunk = timeout(READ_TIMEOUT, http::next_chunk(&mut body)).await;
+        let chunk = chunk.context("the server fell silent")?.context("the transfer broke off")?;
+        let Some(data) = chunk else { return Ok(()) };
         // The reader has been dropped.
         if chunks.send(data).await.is_err() {
             return Ok(());

@@ -1,17 +1,15 @@
-//! A minimal HTTP client for external servers.
+//! The address policy and the trusted CAs for HTTP requests to external servers.
 
 use std::{net::IpAddr, sync::Arc};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use hyper::{
-    Request, Response, Uri,
+    Request, Response,
     body::{Body, Bytes, Incoming},
-    header,
 };
-use hyper_util::rt::TokioIo;
+use posthouse_net::http::{self, HttpEndpoint, HttpError};
 use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
-use tokio::net::TcpStream;
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
@@ -54,28 +52,19 @@ where
     let unreachable = || format!("{host} cannot be reached");
     let found = tokio::net::lookup_host((bare, port)).await.with_context(unreachable)?;
     let allowed: Vec<_> = found.filter(|address| policy.allows(address.ip())).collect();
-    let stream = TcpStream::connect(&allowed[..]).await.with_context(unreachable)?;
     let authority = url.authority().map_or(host, |authority| authority.as_str());
-    request.headers_mut().insert(header::HOST, authority.parse()?);
-    request.headers_mut().insert(header::USER_AGENT, header::HeaderValue::from_static("posthouse"));
-    *request.uri_mut() = url.path_and_query().map_or("/", |path| path.as_str()).parse::<Uri>()?;
-    if !secure {
-        return send(TokioIo::new(stream), request).await;
-    }
-    let name = ServerName::try_from(bare.to_owned())?;
-    let stream = tokio_rustls::TlsConnector::from(tls()?).connect(name, stream).await;
-    send(TokioIo::new(stream.context("the server cannot be trusted")?), request).await
-}
-
-async fn send<S, B>(stream: S, request: Request<B>) -> Result<Response<Incoming>>
-where
-    S: hyper::rt::Read + hyper::rt::Write + Send + Unpin + 'static,
-    B: Body<Data = Bytes> + Send + Unpin + 'static,
-    B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-{
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
-    tokio::spawn(connection);
-    Ok(sender.send_request(request).await?)
+    http::set_origin_form(&mut request, authority.parse()?);
+    let endpoint = HttpEndpoint {
+        addresses: &allowed,
+        connect_timeout: None,
+        server_name: bare,
+        tls: secure.then(tls).transpose()?,
+    };
+    endpoint.send(request).await.map_err(|error| match error {
+        HttpError::Connect(error) => anyhow!(error).context(unreachable()),
+        HttpError::Tls(error) => anyhow!(error).context("the server cannot be trusted"),
+        other => other.into(),
+    })
 }
 
 /// Returns a TLS configuration that trusts the system's CAs.

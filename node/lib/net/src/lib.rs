@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod dns;
+pub mod http;
 mod listener;
 pub mod percent;
 pub mod tls;

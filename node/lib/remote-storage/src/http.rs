@@ -1,21 +1,21 @@
-//! An HTTP/1.1 client for a single server.
+//! A pool of HTTP connections to a single server.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 pub use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper::{client::conn::http1::SendRequest, header::HeaderValue};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use posthouse_net::{
+    Stream,
+    http::{self, HttpError},
+};
 use tokio::time::timeout;
 
-use crate::{
-    Result, StorageError, StorageErrorKind, guarded,
-    net::{self, Stream},
-};
+use crate::{Result, StorageError, StorageErrorKind, guarded, net};
 
-/// The maximum time between two frames of a response body.
+/// The maximum time between two chunks of a response body.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_IDLE_CONNECTIONS: usize = 8;
 
@@ -64,35 +64,42 @@ impl HttpClient {
     /// request must be idempotent, because it is resent if a pooled connection turns out to be
     /// closed.
     pub async fn send(&self, request: Request<Bytes>, max_size: usize) -> Result<Response<Bytes>> {
+        let storage_error = |error| self.storage_error(error, max_size);
         let pooled = self.idle.lock().pop();
         if let Some(sender) = pooled {
-            match self.exchange(sender, &request, max_size).await {
+            match self.exchange(sender, &request, max_size).await.map_err(storage_error) {
                 Err(error) if error.kind == StorageErrorKind::Unavailable => {
                     self.idle.lock().clear()
                 }
                 other => return other,
             }
         }
-        self.exchange(self.connect().await?, &request, max_size).await
+        let sender = http::handshake(self.connect().await?).await.map_err(storage_error)?;
+        self.exchange(sender, &request, max_size).await.map_err(storage_error)
     }
 
-    async fn connect(&self) -> Result<HttpConnection> {
+    async fn connect(&self) -> Result<Box<dyn Stream>> {
         let plain = net::connect(&self.host, self.port).await?;
-        let stream: Box<dyn Stream> = match self.secure {
+        Ok(match self.secure {
             true => Box::new(net::start_tls(plain, &self.host, self.fingerprint.as_deref()).await?),
             false => Box::new(plain),
-        };
-        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = handshake.map_err(|error| self.connection_error(&error))?;
-        // The task ends when `sender` and its response are dropped.
-        tokio::spawn(connection);
-        Ok(sender)
+        })
     }
 
-    fn connection_error(&self, error: &hyper::Error) -> StorageError {
-        let fault =
-            if error.is_parse() { StorageErrorKind::Failed } else { StorageErrorKind::Unavailable };
-        fault.error(format!("The talk with {} broke off: {error}", self.host))
+    fn storage_error(&self, error: HttpError, max_size: usize) -> StorageError {
+        let host = &self.host;
+        let kind = match &error {
+            HttpError::Timeout(_) => {
+                return StorageErrorKind::Unavailable.error(format!("{host} does not answer"));
+            }
+            HttpError::TooLarge => {
+                let message = format!("{host} answers with more than {max_size} bytes");
+                return StorageErrorKind::TooLarge.error(message);
+            }
+            HttpError::Protocol(error) if error.is_parse() => StorageErrorKind::Failed,
+            _ => StorageErrorKind::Unavailable,
+        };
+        kind.error(format!("The talk with {host} broke off: {error}"))
     }
 
     async fn exchange(
@@ -100,46 +107,25 @@ impl HttpClient {
         mut sender: HttpConnection,
         request: &Request<Bytes>,
         max_size: usize,
-    ) -> Result<Response<Bytes>> {
+    ) -> std::result::Result<Response<Bytes>, HttpError> {
         let mut sent = request.clone().map(Full::new);
-        *sent.uri_mut() =
-            request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
-        sent.headers_mut().insert(header::HOST, self.authority.clone());
-        sent.headers_mut().insert(header::USER_AGENT, HeaderValue::from_static("posthouse"));
+        http::set_origin_form(&mut sent, self.authority.clone());
         if request.method() == Method::PUT {
             // S3 requires the header even for an empty body.
             sent.headers_mut().insert(header::CONTENT_LENGTH, request.body().len().into());
         }
-        let timed_out =
-            |_| StorageErrorKind::Unavailable.error(format!("{} does not answer", self.host));
         let sending = async {
             sender.ready().await?;
             sender.send_request(sent).await
         };
         let response =
-            timeout(guarded::transfer_timeout(request.body().len() as u64), sending).await;
-        let (head, mut body) =
-            response.map_err(timed_out)?.map_err(|e| self.connection_error(&e))?.into_parts();
-        let mut content = Vec::new();
-        let read_body = async {
-            while let Some(frame) = timeout(READ_TIMEOUT, body.frame()).await.map_err(timed_out)? {
-                let data =
-                    frame.map_err(|e| self.connection_error(&e))?.into_data().unwrap_or_default();
-                if data.len() > max_size - content.len() {
-                    let what = format!("{} answers with more than {max_size} bytes", self.host);
-                    return Err(StorageErrorKind::TooLarge.error(what));
-                }
-                content.extend_from_slice(&data);
-            }
-            Ok(())
-        };
-        timeout(guarded::transfer_timeout(max_size as u64), read_body)
-            .await
-            .map_err(timed_out)??;
+            timeout(guarded::transfer_timeout(request.body().len() as u64), sending).await??;
+        let reading = http::read_body(response, max_size, Some(READ_TIMEOUT));
+        let response = timeout(guarded::transfer_timeout(max_size as u64), reading).await??;
         let mut idle = self.idle.lock();
         if idle.len() < MAX_IDLE_CONNECTIONS {
             idle.push(sender);
         }
-        Ok(Response::from_parts(head, content.into()))
+        Ok(response)
     }
 }

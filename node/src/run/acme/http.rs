@@ -10,7 +10,6 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use http_body_util::{BodyExt, Limited};
 use hyper::{
     Request, StatusCode,
     body::{Body, Bytes},
@@ -18,6 +17,7 @@ use hyper::{
 };
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use posthouse_datadir::web_client::{self, AddressPolicy};
+use posthouse_net::http::read_body;
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use tokio::time::timeout;
@@ -65,13 +65,11 @@ impl AcmeHttpClient {
             let response =
                 web_client::send_request(request, AddressPolicy::Any, || Ok(self.tls.clone()))
                     .await?;
-            let (parts, body) = response.into_parts();
-            let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
-            let body = body.map_err(|error| anyhow::anyhow!("the answer broke off: {error}"))?;
-            anyhow::Ok((parts, body.to_bytes()))
+            let response = read_body(response, MAX_RESPONSE_BYTES, None).await;
+            response.map_err(|error| anyhow::anyhow!("the answer broke off: {error}"))
         };
         let response = timeout(REQUEST_TIMEOUT, exchange).await;
-        let (parts, body) = response.context("the authority does not answer")??;
+        let (parts, body) = response.context("the authority does not answer")??.into_parts();
         if matches!(parts.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
             let retry_after = parts
                 .headers

@@ -3,10 +3,8 @@
 use std::{collections::HashMap, time::Duration};
 
 use bytes::BytesMut;
-use posthouse_remote_storage::{
-    StorageErrorKind,
-    net::{self, Stream},
-};
+use posthouse_net::Stream;
+use posthouse_remote_storage::{StorageErrorKind, net};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{sleep, timeout},

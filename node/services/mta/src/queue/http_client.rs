@@ -1,4 +1,4 @@
-//! A minimal HTTP client that connects to an address which the caller has validated.
+//! Sends HTTP GET requests to an address that the caller has validated.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -7,17 +7,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::{Request, Response, Uri, client::conn::http1, header};
-use hyper_util::rt::TokioIo;
-use posthouse_net::{dns::Resolver, tls};
-use rustls_pki_types::ServerName;
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-    time::timeout,
+use hyper::{Request, Response, Uri, header};
+use posthouse_net::{
+    dns::Resolver,
+    http::{self, HttpEndpoint},
+    tls,
 };
-use tokio_rustls::TlsConnector;
 
 /// The connect timeout, after which the host's next address is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -46,22 +41,17 @@ impl HttpClient {
         uri: &Uri,
         max_bytes: usize,
     ) -> Result<Response<Bytes>, String> {
-        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address))
-            .await
-            .map_err(error_text)?
-            .map_err(error_text)?;
-        match uri.scheme_str() {
-            Some("http") => send_get(stream, uri, max_bytes).await,
-            _ => {
-                get_over_tls(
-                    stream,
-                    self.tls.get_or_init(|| tls::verifying("")).clone()?,
-                    uri,
-                    max_bytes,
-                )
-                .await
-            }
-        }
+        let tls = match uri.scheme_str() {
+            Some("http") => None,
+            _ => Some(self.tls.get_or_init(|| tls::verifying("")).clone()?),
+        };
+        let endpoint = HttpEndpoint {
+            addresses: &[address],
+            connect_timeout: Some(CONNECT_TIMEOUT),
+            server_name: uri.host().unwrap_or_default(),
+            tls,
+        };
+        get(endpoint, uri.path_and_query().map_or("/", |path| path.as_str()), max_bytes).await
     }
 }
 
@@ -69,39 +59,18 @@ fn error_text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
-pub(super) async fn get_over_tls(
-    stream: TcpStream,
-    tls: Arc<rustls::ClientConfig>,
-    uri: &Uri,
+/// Requests `path` from a server and reads a body of at most `max_bytes`.
+pub(super) async fn get(
+    endpoint: HttpEndpoint<'_>,
+    path: &str,
     max_bytes: usize,
 ) -> Result<Response<Bytes>, String> {
-    let name =
-        ServerName::try_from(uri.host().unwrap_or_default().to_owned()).map_err(error_text)?;
-    send_get(
-        TlsConnector::from(tls).connect(name, stream).await.map_err(error_text)?,
-        uri,
-        max_bytes,
-    )
-    .await
-}
-
-async fn send_get(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    uri: &Uri,
-    max_bytes: usize,
-) -> Result<Response<Bytes>, String> {
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(stream)).await.map_err(error_text)?;
-    tokio::spawn(connection);
-    let request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
-        .header(header::HOST, uri.host().unwrap_or_default())
+    let request = Request::get(path)
+        .header(header::HOST, endpoint.server_name)
         .header(header::USER_AGENT, "Mozilla/5.0 (compatible; Posthouse)")
         .header(header::ACCEPT, "*/*")
-        .body(Empty::<Bytes>::new())
+        .body(String::new())
         .map_err(error_text)?;
-    let (head, body) = sender.send_request(request).await.map_err(error_text)?.into_parts();
-    Ok(Response::from_parts(
-        head,
-        Limited::new(body, max_bytes).collect().await.map_err(error_text)?.to_bytes(),
-    ))
+    let response = endpoint.send(request).await.map_err(error_text)?;
+    http::read_body(response, max_bytes, None).await.map_err(error_text)
 }

@@ -10,14 +10,14 @@ use std::{
     time::Duration,
 };
 
-use hyper::{StatusCode, Uri};
+use hyper::StatusCode;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
 use posthouse_filter::addresses::is_public;
-use posthouse_net::tls;
+use posthouse_net::{http::HttpEndpoint, tls};
 use serde::{Deserialize, Serialize};
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 
 use super::{QueueContext, http_client};
 
@@ -179,10 +179,13 @@ async fn get(
     host: &str,
     tls: Arc<rustls::ClientConfig>,
 ) -> Result<String, String> {
-    let stream = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
-    let uri = format!("https://{host}/.well-known/mta-sts.txt");
-    let uri = uri.parse::<Uri>().map_err(|error| error.to_string())?;
-    let response = http_client::get_over_tls(stream, tls, &uri, MAX_POLICY_SIZE).await?;
+    let endpoint = HttpEndpoint {
+        addresses: &[address],
+        connect_timeout: None,
+        server_name: host,
+        tls: Some(tls),
+    };
+    let response = http_client::get(endpoint, "/.well-known/mta-sts.txt", MAX_POLICY_SIZE).await?;
     if response.status() != StatusCode::OK {
         return Err(format!("{host} answers with {}", response.status()));
     }
