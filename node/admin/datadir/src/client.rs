@@ -10,12 +10,8 @@ use hyper::{
 };
 use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
 use posthouse_net::http::{self, HttpEndpoint, HttpError};
-use rustls::{
-    ClientConfig, DigitallySignedStruct, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::CryptoProvider,
-};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
+use rustls::ClientConfig;
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 
 use crate::{DataDirectory, Port, tls};
@@ -205,64 +201,12 @@ pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
     if trusted.is_empty() {
         bail!("there is no certificate in {}", folder.display());
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let pinned = Arc::new(PinnedVerifier { trusted, provider: provider.clone() });
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(pinned)
-        .with_no_client_auth();
-    Ok(Arc::new(config))
-}
-
-/// Trusts exactly these certificates, regardless of their names.
-#[derive(Debug)]
-struct PinnedVerifier {
-    trusted: Vec<CertificateDer<'static>>,
-    provider: Arc<CryptoProvider>,
-}
-
-impl ServerCertVerifier for PinnedVerifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        if self.trusted.iter().any(|trusted| trusted.as_ref() == end_entity.as_ref()) {
-            Ok(ServerCertVerified::assertion())
-        } else {
-            Err(rustls::Error::General(
-                "this is not the certificate in the node's folder".to_owned(),
-            ))
+    Ok(posthouse_net::tls::with_verifier(move |server| {
+        if trusted.iter().any(|trusted| trusted.as_ref() == server.end_entity.as_ref()) {
+            return Ok(());
         }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
+        Err(rustls::Error::General("this is not the certificate in the node's folder".to_owned()))
+    })?)
 }
 
 #[cfg(test)]

@@ -5,27 +5,57 @@
 //! would only turn encrypted deliveries into plaintext ones. Handshake signatures are still
 //! verified.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject};
 
-#[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+/// What a server has presented in a TLS handshake, with the context needed to verify it.
+pub struct ServerCertificate<'a> {
+    pub end_entity: &'a CertificateDer<'a>,
+    pub intermediates: &'a [CertificateDer<'a>],
+    /// The name that the client has requested.
+    pub server_name: &'a ServerName<'a>,
+    pub now: UnixTime,
+    pub algorithms: WebPkiSupportedAlgorithms,
+}
 
-impl ServerCertVerifier for AnyCertificate {
+/// Verifies handshake signatures, and leaves the certificate to `verify`.
+struct CustomVerifier<F> {
+    verify: F,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl<F> fmt::Debug for CustomVerifier<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CustomVerifier")
+    }
+}
+
+impl<F> ServerCertVerifier for CustomVerifier<F>
+where
+    F: Fn(ServerCertificate<'_>) -> Result<(), Error> + Send + Sync,
+{
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
         _: &[u8],
-        _: UnixTime,
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        let algorithms = self.algorithms;
+        (self.verify)(ServerCertificate {
+            end_entity,
+            intermediates,
+            server_name,
+            now,
+            algorithms,
+        })?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -35,7 +65,7 @@ impl ServerCertVerifier for AnyCertificate {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, dss, &self.0.signature_verification_algorithms)
+        verify_tls12_signature(message, cert, dss, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -44,11 +74,11 @@ impl ServerCertVerifier for AnyCertificate {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, dss, &self.0.signature_verification_algorithms)
+        verify_tls13_signature(message, cert, dss, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
@@ -73,11 +103,19 @@ pub fn verifying(ca: &str) -> Result<Arc<ClientConfig>, String> {
 
 /// Returns a TLS 1.2 and 1.3 configuration that accepts any certificate.
 pub fn opportunistic() -> Result<Arc<ClientConfig>, Error> {
+    with_verifier(|_| Ok(()))
+}
+
+/// Returns a TLS 1.2 and 1.3 configuration that trusts the certificates that `verify` accepts.
+pub fn with_verifier(
+    verify: impl Fn(ServerCertificate<'_>) -> Result<(), Error> + Send + Sync + 'static,
+) -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider.clone())
+    let algorithms = provider.signature_verification_algorithms;
+    let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyCertificate(provider)))
+        .with_custom_certificate_verifier(Arc::new(CustomVerifier { verify, algorithms }))
         .with_no_client_auth();
     Ok(Arc::new(config))
 }

@@ -7,17 +7,16 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_net::Stream;
+use posthouse_net::{
+    Stream,
+    tls::{self, ServerCertificate},
+};
 use rustls::{
-    ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-    client::{
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_cert_signed_by_trust_anchor, verify_server_name,
-    },
-    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
+    RootCertStore,
+    client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
     server::ParsedCertificate,
 };
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::ServerName;
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
@@ -79,30 +78,26 @@ pub async fn start_tls<S: Stream>(
     host: &str,
     fingerprint: Option<&str>,
 ) -> Result<TlsStream<S>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Arc::new(CertificateVerifier {
-        provider: provider.clone(),
-        pinned: parse_fingerprint(fingerprint)?,
-        rejected: Mutex::default(),
+    let pinned = parse_fingerprint(fingerprint)?;
+    let is_pinned = pinned.is_some();
+    let rejected = Arc::new(Mutex::new(None));
+    let record = rejected.clone();
+    let config = tls::with_verifier(move |server| {
+        verify_certificate(&server, pinned.as_deref())
+            .inspect_err(|_| *record.lock() = Some(self::fingerprint(server.end_entity)))
     });
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?
-        .dangerous()
-        .with_custom_certificate_verifier(verifier.clone())
-        .with_no_client_auth();
+    let config = config.map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?;
     let name = ServerName::try_from(strip_brackets(host).to_owned())
         .map_err(|_| StorageErrorKind::Invalid.error(format!("{host} is no name of a server")))?;
-    let handshake =
-        timeout(CONNECT_TIMEOUT, TlsConnector::from(Arc::new(config)).connect(name, stream));
+    let handshake = timeout(CONNECT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
     let handshake = handshake
         .await
         .map_err(|_| StorageErrorKind::Unavailable.error(format!("{host} does not start TLS")))?;
-    handshake.map_err(|error| match verifier.rejected.lock().take() {
+    handshake.map_err(|error| match rejected.lock().take() {
         Some(fingerprint) => {
-            let reason = match verifier.pinned {
-                Some(_) => "it is not the one that was entered".to_owned(),
-                None => error.to_string(),
+            let reason = match is_pinned {
+                true => "it is not the one that was entered".to_owned(),
+                false => error.to_string(),
             };
             let what = format!(
                 "The certificate of {host} is not trusted ({reason}). Its SHA-256 is {fingerprint}"
@@ -135,59 +130,22 @@ pub fn fingerprint(certificate: &[u8]) -> String {
     hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
 }
 
-/// Verifies the server certificate of one connection.
-#[derive(Debug)]
-struct CertificateVerifier {
-    provider: Arc<CryptoProvider>,
-    pinned: Option<String>,
-    /// The fingerprint of the rejected certificate.
-    rejected: Mutex<Option<String>>,
-}
-
-impl ServerCertVerifier for CertificateVerifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> std::result::Result<ServerCertVerified, rustls::Error> {
-        let presented = fingerprint(certificate);
-        let verdict = match &self.pinned {
-            Some(pinned) if *pinned == presented.replace(':', "") => Ok(()),
-            Some(_) => Err(rustls::CertificateError::ApplicationVerificationFailure.into()),
-            None => ParsedCertificate::try_from(certificate).and_then(|parsed| {
-                let algorithms = self.provider.signature_verification_algorithms.all;
-                verify_server_cert_signed_by_trust_anchor(&parsed, &ROOTS, chain, now, algorithms)?;
-                verify_server_name(&parsed, name)
-            }),
-        };
-        if verdict.is_err() {
-            *self.rejected.lock() = Some(presented);
+/// Verifies a certificate against the pinned fingerprint, or against the system's CAs if there is
+/// none.
+fn verify_certificate(
+    server: &ServerCertificate<'_>,
+    pinned: Option<&str>,
+) -> std::result::Result<(), rustls::Error> {
+    match pinned {
+        Some(pinned) if pinned == fingerprint(server.end_entity).replace(':', "") => Ok(()),
+        Some(_) => Err(rustls::CertificateError::ApplicationVerificationFailure.into()),
+        None => {
+            let parsed = ParsedCertificate::try_from(server.end_entity)?;
+            let (chain, algorithms) = (server.intermediates, server.algorithms.all);
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed, &ROOTS, chain, server.now, algorithms,
+            )?;
+            verify_server_name(&parsed, server.server_name)
         }
-        verdict.map(|()| ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
