@@ -7,6 +7,7 @@ pub mod http;
 mod listener;
 pub mod percent;
 pub mod tls;
+pub mod xml;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 

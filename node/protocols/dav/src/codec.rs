@@ -18,7 +18,6 @@ pub(crate) mod samples;
 mod share;
 mod value;
 mod writer;
-mod xml;
 
 pub use data::{AddressData, CalendarData, RecurrenceMode};
 pub use error::{FailedCondition, RequestError};
@@ -29,10 +28,10 @@ pub use multistatus::{
 };
 pub use name::XmlName;
 pub use path::{DavPath, Home, HomeKind, INBOX, OUTBOX, PathError};
+pub use posthouse_net::xml::{Element, MAX_BODY_SIZE, Node};
 pub use propfind::Propfind;
 pub use proppatch::{CollectionType, Mkcol, PropertyChange, Proppatch};
 pub use report::{ExpandedProperty, PropertySearch, QueryTimeZone, Report, RequestedProperties};
 pub use share::{ShareAccess, ShareChange, SharingRequest};
 pub use value::{Ace, PropertyValue, Sharee, http_date};
 pub use writer::XmlWriter;
-pub use xml::{Element, MAX_BODY_SIZE, Node};

@@ -2,17 +2,19 @@
 
 use std::collections::HashMap;
 
-use super::{ImportedAccounts, ImportedList, ImportedUser, qualify};
-use crate::xml::Element;
+use posthouse_net::xml::Element;
 
-fn values<'a>(item: &'a Element, name: &'a str) -> impl Iterator<Item = &'a str> {
-    let matching = item
-        .children_named("variable")
-        .filter(move |variable| variable.name.eq_ignore_ascii_case(name));
-    matching.map(|variable| variable.text.trim()).filter(|text| !text.is_empty())
+use super::{ImportedAccounts, ImportedList, ImportedUser, qualify};
+use crate::xml;
+
+fn values<'a>(item: &'a Element, name: &'a str) -> impl Iterator<Item = String> {
+    let matching = item.children_named("variable").filter(move |variable| {
+        variable.attribute("name").is_some_and(|n| n.eq_ignore_ascii_case(name))
+    });
+    matching.map(|variable| variable.text().trim().to_owned()).filter(|text| !text.is_empty())
 }
 
-fn value<'a>(item: &'a Element, names: &[&'a str]) -> &'a str {
+fn value(item: &Element, names: &[&str]) -> String {
     names.iter().find_map(|name| values(item, name).next()).unwrap_or_default()
 }
 
@@ -20,16 +22,16 @@ fn value<'a>(item: &'a Element, names: &[&'a str]) -> &'a str {
 fn name_and_addresses(item: &Element) -> (String, Vec<String>) {
     let domain = value(item, &["Domain"]);
     (
-        qualify(value(item, &["Name", "Lhs"]), domain),
-        values(item, "MailAddress").map(|one| qualify(one, domain)).collect(),
+        qualify(&value(item, &["Name", "Lhs"]), &domain),
+        values(item, "MailAddress").map(|one| qualify(&one, &domain)).collect(),
     )
 }
 
 pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
-    let root = Element::parse(text)?;
+    let root = xml::parse(text)?;
     let items = |name: &'static str| {
         root.children_named("list")
-            .filter(move |list| list.name == name)
+            .filter(move |list| list.attribute("name") == Some(name))
             .flat_map(|list| list.children_named("listitem"))
     };
     let mut accounts = ImportedAccounts::default();
@@ -37,11 +39,10 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
     let mut groups = HashMap::new();
     for item in items("Group") {
         let ((name, addresses), domain) = (name_and_addresses(item), value(item, &["Domain"]));
-        for known in [name.clone(), qualify(value(item, &["Guid"]), domain)] {
+        for known in [name.clone(), qualify(&value(item, &["Guid"]), &domain)] {
             groups.insert(known, accounts.lists.len());
         }
-        let (display_name, description) =
-            (value(item, &["Name"]).to_owned(), value(item, &["Description"]).to_owned());
+        let (display_name, description) = (value(item, &["Name"]), value(item, &["Description"]));
         accounts.lists.push(ImportedList {
             is_group: true,
             name,
@@ -56,12 +57,12 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
         addresses.retain(|address| *address != name);
         for group in values(item, "Groups") {
             if let Some(list) =
-                groups.get(&qualify(group, domain)).and_then(|at| accounts.lists.get_mut(*at))
+                groups.get(&qualify(&group, &domain)).and_then(|at| accounts.lists.get_mut(*at))
             {
                 list.members.push(name.clone());
             }
         }
-        if !matches!(value(item, &["ForwardMode"]), "" | "0") {
+        if !matches!(value(item, &["ForwardMode"]).as_str(), "" | "0") {
             accounts
                 .warnings
                 .push(format!("{name} has mail forwarded there: set that again here."));
@@ -69,16 +70,16 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
         accounts.users.push(ImportedUser {
             name,
             addresses,
-            display_name: value(item, &["Fullname"]).to_owned(),
-            description: value(item, &["Description"]).to_owned(),
+            display_name: value(item, &["Fullname"]),
+            description: value(item, &["Description"]),
             is_disabled: value(item, &["Account_enabled"]) == "0",
             ..ImportedUser::default()
         });
     }
     for item in items("Alias") {
         let target =
-            qualify(value(item, &["Rhs", "Target", "MailAddress"]), value(item, &["Domain"]));
-        let description = value(item, &["Description"]).to_owned();
+            qualify(&value(item, &["Rhs", "Target", "MailAddress"]), &value(item, &["Domain"]));
+        let description = value(item, &["Description"]);
         accounts.lists.push(ImportedList {
             name: name_and_addresses(item).0,
             description,

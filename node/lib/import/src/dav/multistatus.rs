@@ -1,8 +1,8 @@
 //! Parses WebDAV multistatus responses (RFC 4918 §13) and the URLs in them.
 
-use posthouse_net::percent;
+use posthouse_net::{percent, xml::Element};
 
-use crate::{FolderRole, xml::Element};
+use crate::{FolderRole, xml};
 
 /// One resource in a multistatus response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,30 +26,35 @@ pub(crate) struct DavResource {
 }
 
 pub(crate) fn parse_multistatus(body: &[u8]) -> Result<Vec<DavResource>, String> {
-    let root = Element::parse(&String::from_utf8_lossy(body))?;
-    if root.tag != "multistatus" {
+    let root = xml::parse(&String::from_utf8_lossy(body))?;
+    if root.name.parts().1 != "multistatus" {
         return Err("the answer is not that of a WebDAV server".into());
     }
     Ok(root.children_named("response").filter_map(parse_resource).collect())
 }
 
 fn parse_resource(response: &Element) -> Option<DavResource> {
-    let is_ok = |one: &&Element| one.child("status").is_none_or(|s| s.text.contains(" 200"));
+    let is_ok =
+        |one: &&Element| one.child_named("status").is_none_or(|s| s.text().contains(" 200"));
     let lists: Vec<_> = response
         .children_named("propstat")
         .filter(is_ok)
-        .filter_map(|one| one.child("prop"))
+        .filter_map(|one| one.child_named("prop"))
         .collect();
-    let property = |tag: &str| lists.iter().find_map(|list| list.child(tag));
-    let text = |tag: &str| Some(property(tag)?.text.trim()).filter(|text| !text.is_empty());
-    let is = |tag: &str| property("resourcetype").is_some_and(|kinds| kinds.child(tag).is_some());
+    let property = |tag: &str| lists.iter().find_map(|list| list.child_named(tag));
+    let text =
+        |tag: &str| Some(property(tag)?.text().trim().to_owned()).filter(|text| !text.is_empty());
+    let is =
+        |tag: &str| property("resourcetype").is_some_and(|kinds| kinds.child_named(tag).is_some());
     let hrefs = |tag: &str| -> Vec<String> {
         let all = property(tag).into_iter().flat_map(|one| one.children_named("href"));
-        all.map(|href| href.text.trim().to_owned()).collect()
+        all.map(|href| href.text().trim().to_owned()).collect()
     };
     let components = property("supported-calendar-component-set");
     let supports = |name: &str| {
-        components.is_some_and(|set| set.children_named("comp").any(|c| c.name == name))
+        components.is_some_and(|set| {
+            set.children_named("comp").any(|c| c.attribute("name") == Some(name))
+        })
     };
     let role = match (is("addressbook"), is("calendar")) {
         (true, _) => Some(FolderRole::Contacts),
@@ -59,18 +64,18 @@ fn parse_resource(response: &Element) -> Option<DavResource> {
         _ => None,
     };
     Some(DavResource {
-        href: response.child("href")?.text.trim().to_owned(),
+        href: response.child_named("href")?.text().trim().to_owned(),
         is_collection: is("collection") || role.is_some(),
         is_principal: is("principal"),
         role,
         is_shared: is("shared"),
-        name: text("displayname").unwrap_or_default().to_owned(),
-        colour: text("calendar-color").and_then(colour),
-        version: text("getetag").or_else(|| text("getlastmodified")).unwrap_or_default().to_owned(),
+        name: text("displayname").unwrap_or_default(),
+        colour: text("calendar-color").as_deref().and_then(colour),
+        version: text("getetag").or_else(|| text("getlastmodified")).unwrap_or_default(),
         size: text("getcontentlength").and_then(|size| size.parse().ok()),
         current_principal: hrefs("current-user-principal").pop(),
         homes: [hrefs("calendar-home-set"), hrefs("addressbook-home-set")].concat(),
-        content: text("calendar-data").or_else(|| text("address-data")).map(|t| format!("{t}\n")),
+        content: text("calendar-data").or_else(|| text("address-data")).map(|t| t + "\n"),
     })
 }
 

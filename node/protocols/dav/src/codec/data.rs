@@ -2,10 +2,10 @@
 
 use posthouse_groupware::{ComponentSelection, filter::TimeRange};
 
+use super::Element;
 use super::error::RequestError;
 use super::filter;
 use super::name::{CALDAV, CARDDAV, cal, card};
-use super::xml::Element;
 
 /// The options for returning events and tasks. By default, they are returned as stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! Request errors and their response bodies.
 
+use posthouse_net::xml::XmlError;
+
 use super::name::{DAV, StaticName, dav};
 use super::writer::XmlWriter;
 
@@ -48,6 +50,15 @@ impl RequestError {
     }
 }
 
+impl From<XmlError> for RequestError {
+    fn from(error: XmlError) -> Self {
+        match error {
+            XmlError::TooLarge(reason) => Self::TooLarge(reason),
+            other => Self::Malformed(other.reason()),
+        }
+    }
+}
+
 impl From<StaticName> for RequestError {
     fn from(name: StaticName) -> Self {
         Self::FailedCondition(FailedCondition::Named(name))
@@ -85,8 +96,8 @@ impl FailedCondition {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Element;
     use super::super::name::cal;
-    use super::super::xml::Element;
     use super::*;
 
     #[test]
@@ -112,11 +123,11 @@ mod tests {
             assert_eq!(inside.len(), 1);
             assert_eq!(inside[0].name, expected);
             if expected == cal::NO_UID_CONFLICT {
-                assert_eq!(inside[0].hrefs(), ["/dav/cal/a&b"]);
+                assert_eq!(inside[0].child_texts(dav::HREF), ["/dav/cal/a&b"]);
             }
             if expected == dav::NEED_PRIVILEGES {
                 let resource = inside[0].child((DAV, "resource")).unwrap();
-                assert_eq!(resource.hrefs(), ["/dav/"]);
+                assert_eq!(resource.child_texts(dav::HREF), ["/dav/"]);
                 let privilege = resource.child((DAV, "privilege")).unwrap();
                 assert!(privilege.child(dav::WRITE_CONTENT).is_some());
             }

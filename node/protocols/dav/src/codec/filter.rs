@@ -5,9 +5,9 @@ use posthouse_groupware::filter::{
 };
 use time::{Date, Month};
 
+use super::Element;
 use super::error::RequestError;
 use super::name::{CALDAV, StaticName, cal, card};
-use super::xml::Element;
 
 /// The maximum number of elements in a filter. Each one is evaluated against every object.
 const MAX_CONDITIONS: usize = 500;

@@ -147,8 +147,8 @@ fn status_line(status: u16) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Element;
     use super::super::name::{APPLE, CS, apple, cal, cs, dav};
-    use super::super::xml::Element;
     use super::super::{Ace, ShareAccess, Sharee, http_date};
     use super::*;
 
@@ -178,14 +178,14 @@ mod tests {
             response.add_properties("/dav/c", &results[..1]);
             let root = Element::parse(&response.finish()).unwrap();
             let responses: Vec<_> = root.children().collect();
-            assert_eq!(responses[0].hrefs(), ["/dav/a%20b"]);
+            assert_eq!(responses[0].child_texts(dav::HREF), ["/dav/a%20b"]);
             let found = propstats_of(responses[0]);
             let shape: Vec<_> =
                 found.iter().map(|(status, inside)| (&status[9..12], inside.len())).collect();
             let expected = [("200", 2), ("403", 1), ("404", 2)];
             assert_eq!(shape, &expected[..if minimal { 2 } else { 3 }]);
             assert_eq!(found[0].1[0].text(), "\"a&b\"");
-            assert_eq!(found[0].1[1].hrefs(), ["/dav/principals/x/"]);
+            assert_eq!(found[0].1[1].child_texts(dav::HREF), ["/dav/principals/x/"]);
             let only = propstats_of(responses[1]);
             assert_eq!(only.len(), 1);
             let expected =
@@ -333,7 +333,10 @@ mod tests {
         let root = Element::parse(&schedule_response(busy)).unwrap();
         let response = root.child((CALDAV, "response")).unwrap();
         assert_eq!(response.child(cal::CALENDAR_DATA).unwrap().text(), "BEGIN:VCALENDAR\r\n");
-        assert_eq!(response.child((CALDAV, "recipient")).unwrap().hrefs(), [busy[0].0]);
+        assert_eq!(
+            response.child((CALDAV, "recipient")).unwrap().child_texts(dav::HREF),
+            [busy[0].0]
+        );
         let root =
             Element::parse(&principal_search_property_set(&[((CS, "first-name"), "First name")]))
                 .unwrap();

@@ -2,8 +2,8 @@
 //!
 //! Known names are constants, which can be used in a `match` on [`XmlName::parts`].
 
-use std::borrow::Cow;
-use std::fmt;
+pub(super) use posthouse_net::xml::XML;
+pub use posthouse_net::xml::{NameRef, XmlName};
 
 /// The namespace of WebDAV and its extensions.
 pub const DAV: &str = "DAV:";
@@ -13,61 +13,9 @@ pub const CARDDAV: &str = "urn:ietf:params:xml:ns:carddav";
 pub const CS: &str = "http://calendarserver.org/ns/";
 /// The namespace of Apple's calendar colour and order properties.
 pub const APPLE: &str = "http://apple.com/ns/ical/";
-/// The namespace of `xml:lang`.
-pub(super) const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
-/// A borrowed namespace and local name.
-pub type NameRef<'a> = (&'a str, &'a str);
 /// A name that is known at compile time.
 pub type StaticName = NameRef<'static>;
-
-/// An owned XML name, known or not.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct XmlName {
-    namespace: Cow<'static, str>,
-    local: Box<str>,
-}
-
-impl XmlName {
-    /// Creates a name. `namespace` is empty for a name without a namespace.
-    pub fn new(namespace: &str, local: &str) -> Self {
-        let known =
-            [DAV, CALDAV, CARDDAV, CS, APPLE, XML, ""].into_iter().find(|one| *one == namespace);
-        let namespace = known.map_or_else(|| Cow::Owned(namespace.to_owned()), Cow::Borrowed);
-        Self { namespace, local: local.into() }
-    }
-
-    /// Returns the namespace and local name, for comparison with the constants.
-    pub fn parts(&self) -> NameRef<'_> {
-        (&self.namespace, &self.local)
-    }
-
-    /// Parses the output of [`fmt::Display`].
-    pub fn parse(text: &str) -> Option<Self> {
-        // A namespace can contain a brace, but a local name cannot.
-        let (namespace, local) = text.strip_prefix('{')?.rsplit_once('}')?;
-        super::xml::is_valid_name(local).then(|| Self::new(namespace, local))
-    }
-}
-
-/// Formats the name as `{DAV:}displayname`, which is its key in the store.
-impl fmt::Display for XmlName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{{{}}}{}", self.namespace, self.local)
-    }
-}
-
-impl From<NameRef<'_>> for XmlName {
-    fn from((namespace, local): NameRef<'_>) -> Self {
-        Self::new(namespace, local)
-    }
-}
-
-impl PartialEq<NameRef<'_>> for XmlName {
-    fn eq(&self, other: &NameRef<'_>) -> bool {
-        self.parts() == *other
-    }
-}
 
 macro_rules! names {
     ($space:ident: $($constant:ident $local:literal)*) => {
@@ -105,6 +53,8 @@ pub mod dav {
         SUPPORTED_PRIVILEGE_SET "supported-privilege-set"
         SUPPORTED_REPORT_SET "supported-report-set"
         SYNC_TOKEN "sync-token"
+        // Property values.
+        HREF "href"
         // Resource types.
         COLLECTION "collection"
         PRINCIPAL "principal"

@@ -1,8 +1,8 @@
 //! Parses PROPFIND requests (RFC 4918 §9.1).
 
+use super::Element;
 use super::error::RequestError;
 use super::name::{DAV, XmlName};
-use super::xml::Element;
 
 /// The maximum number of properties in one request. Each one is looked up for every resource. Apple
 /// clients request about 50.

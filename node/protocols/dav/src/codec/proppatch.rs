@@ -1,9 +1,9 @@
 //! Parses PROPPATCH, MKCOL and MKCALENDAR requests (RFC 4918 §9.2, RFC 5689, RFC 4791 §5.3.1).
 
+use super::Element;
 use super::error::RequestError;
 use super::filter;
 use super::name::{CALDAV, DAV, XML, XmlName, cal, card, dav};
-use super::xml::Element;
 
 /// The property changes of a request, in order. They are applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]

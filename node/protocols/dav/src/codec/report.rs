@@ -2,12 +2,12 @@
 
 use posthouse_groupware::filter::{CardFilter, ComponentFilter, TextMatch, TimeRange};
 
+use super::Element;
 use super::data::{AddressData, CalendarData};
 use super::error::RequestError;
 use super::filter;
 use super::name::{CALDAV, CARDDAV, DAV, XmlName, cal, card, dav};
 use super::propfind::{Propfind, child_names};
-use super::xml::Element;
 
 /// The maximum number of entries in `expand-property` and in a principal search.
 const MAX_ENTRIES: usize = 100;
@@ -133,7 +133,7 @@ impl Report {
             },
             cal::CALENDAR_MULTIGET => Self::CalendarMultiget {
                 requested: RequestedProperties::from_element(root)?,
-                hrefs: root.hrefs(),
+                hrefs: root.child_texts(dav::HREF),
             },
             card::ADDRESSBOOK_QUERY => Self::AddressbookQuery {
                 requested: RequestedProperties::from_element(root)?,
@@ -145,7 +145,7 @@ impl Report {
             },
             card::ADDRESSBOOK_MULTIGET => Self::AddressbookMultiget {
                 requested: RequestedProperties::from_element(root)?,
-                hrefs: root.hrefs(),
+                hrefs: root.child_texts(dav::HREF),
             },
             dav::SYNC_COLLECTION => {
                 let word = |name| root.child((DAV, name)).map(|one| one.text().trim().to_owned());
@@ -256,7 +256,8 @@ fn parse_expanded(
             return Err(RequestError::TooLarge("Too many properties are asked for."));
         }
         let namespace = property.attribute("namespace").unwrap_or(DAV);
-        let local = property.attribute("name").filter(|name| super::xml::is_valid_name(name));
+        let local =
+            property.attribute("name").filter(|name| posthouse_net::xml::is_valid_name(name));
         let local = local.ok_or(RequestError::Malformed("A property has no name."))?;
         found.push(ExpandedProperty {
             name: XmlName::new(namespace, local),

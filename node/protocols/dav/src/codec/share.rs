@@ -1,9 +1,9 @@
 //! Parses the POST requests of Apple's calendar sharing extension, which are sent to a calendar or
 //! a home.
 
+use super::Element;
 use super::error::RequestError;
-use super::name::CS;
-use super::xml::Element;
+use super::name::{CS, dav};
 
 /// The body of a sharing request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ fn parse_set(entry: &Element) -> Result<ShareChange, RequestError> {
 }
 
 fn required_href(parent: &Element) -> Result<String, RequestError> {
-    let href = parent.hrefs().into_iter().next().filter(|href| !href.is_empty());
+    let href = parent.child_texts(dav::HREF).into_iter().next().filter(|href| !href.is_empty());
     href.ok_or(RequestError::Malformed("An address is missing."))
 }
 
