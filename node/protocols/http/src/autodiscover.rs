@@ -10,6 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{any, get},
 };
+use posthouse_net::xml::Element;
 
 /// The IMAP port with implicit TLS.
 pub(crate) const IMAPS_PORT: u16 = 993;
@@ -83,12 +84,12 @@ async fn autoconfig(State(host): State<String>, uri: Uri) -> Response {
     (XML, text).into_response()
 }
 
-/// Returns the text of the first element with this name, whatever its namespace prefix. Clients put
-/// only plain text in it.
-fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
-    let (_, rest) = text.split_once(name)?;
-    let (_, rest) = rest.split_once('>')?;
-    rest.split_once('<').map(|(value, _)| value.trim())
+/// Returns the text of the first `EMailAddress` element, at any depth and in any namespace.
+fn email_address(element: &Element) -> Option<String> {
+    match element.name.parts() {
+        (_, "EMailAddress") => Some(element.text().trim().to_owned()),
+        _ => element.children().find_map(email_address),
+    }
 }
 
 async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Response {
@@ -99,9 +100,9 @@ async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Respon
              <Response><Error Time=\"00:00:00\" Id=\"0\"><ErrorCode>601</ErrorCode><Message>Provider is not available</Message><DebugData/></Error></Response></Autodiscover>\n";
         return (XML, text).into_response();
     }
-    // The address is still XML-escaped, so it can be copied into the response.
-    let address = element(&request_body, "EMailAddress").unwrap_or_default();
-    let address = if address.contains(['"', '>']) { "" } else { address };
+    let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
+    let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
+    let address = escape_xml(&address);
     let protocol = |kind: &str, port: u16| {
         format!(
             "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\
@@ -158,5 +159,19 @@ mod tests {
         let phone = "<AcceptableResponseSchema>http://x/mobilesync/y</AcceptableResponseSchema>";
         let text = send("POST", "/autodiscover/autodiscover.xml", phone).await;
         assert!(text.contains("601") && !text.contains("<Server>"), "{text}");
+    }
+
+    #[tokio::test]
+    async fn login_name_is_the_escaped_address_or_empty() {
+        for (content, expected) in [
+            ("<a:EMailAddress> r&amp;d@example.test </a:EMailAddress>", "r&amp;d@example.test"),
+            ("<EMailAddress><![CDATA[<b]]></EMailAddress>", "&lt;b"),
+            ("<EMailAddress>&lt;b/&gt;</EMailAddress>", ""),
+            ("<EMailAddress>", ""),
+        ] {
+            let request_body = format!("<Autodiscover><Request>{content}</Request></Autodiscover>");
+            let text = send("POST", "/autodiscover/autodiscover.xml", &request_body).await;
+            assert!(text.contains(&format!("<LoginName>{expected}</LoginName>")), "{text}");
+        }
     }
 }

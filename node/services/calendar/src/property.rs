@@ -1,8 +1,9 @@
 //! Folder properties. The store keeps each one as DAV clients send it: an XML element, keyed by its
 //! name.
 
+use posthouse_net::xml::Element;
 use posthouse_store::ObjectFolder;
-use quick_xml::escape::{escape, unescape};
+use quick_xml::escape::escape;
 
 /// A namespace and a local name.
 pub type PropertyName = (&'static str, &'static str);
@@ -32,10 +33,10 @@ pub fn key((namespace, name): PropertyName) -> String {
     format!("{{{namespace}}}{name}")
 }
 
-/// Returns the text of a property that has no child elements.
+/// Returns the text of a property that has no child elements. An empty-element tag counts as unset.
 pub fn text(folder: &ObjectFolder, name: PropertyName) -> Option<String> {
-    let (inner, _) = folder.property(&key(name))?.rsplit_once("</")?;
-    Some(unescape(inner.split_once('>')?.1).ok()?.into_owned())
+    let xml = folder.property(&key(name)).filter(|xml| !xml.ends_with("/>"))?;
+    Some(Element::parse_lenient(xml).ok()?.text().into_owned())
 }
 
 /// Builds the XML element for a text property.
