@@ -3,6 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
+use hyper::Request;
 use posthouse_datadir::{
     DataDirectory, Port,
     client::{addresses, tls_client},
@@ -128,18 +129,17 @@ impl SelfCheck {
 
     async fn check_web_login(&self) -> Result<()> {
         let port = if self.ports.contains_key(&Port::Https) { Port::Https } else { Port::Admin };
-        let mut http = self.connect_tls(port).await?;
+        let mut sender = posthouse_net::http::handshake(self.connect_tls(port).await?.0).await?;
         let body = json!({ "name": self.name, "password": self.password.expose() }).to_string();
-        let request = format!(
-            "POST {}/session HTTP/1.1\r\nhost: localhost\r\n{}: 1\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\nconnection: close\r\n\r\n{body}",
-            posthouse_api_types::API_PREFIX,
-            posthouse_api_types::CSRF_HEADER,
-            body.len()
-        );
-        http.0.write_all(request.as_bytes()).await?;
-        let status = http.read_line().await?;
-        ensure!(status.starts_with("HTTP/1.1 2"), "the sign-on was answered with {status:?}");
+        let request = Request::post(format!("{}/session", posthouse_api_types::API_PREFIX))
+            .header("host", "localhost")
+            .header(posthouse_api_types::CSRF_HEADER, "1")
+            .header("content-type", "application/json")
+            .header("content-length", body.len())
+            .header("connection", "close")
+            .body(body)?;
+        let status = sender.send_request(request).await?.status();
+        ensure!(status.is_success(), "the sign-on was answered with \"HTTP/1.1 {status}\"");
         Ok(())
     }
 }
