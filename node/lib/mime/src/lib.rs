@@ -4,14 +4,18 @@
 //! Parsing is lenient, never fails and never modifies the message. [`TOLERANCES`] lists the
 //! accepted deviations from the RFCs. Output is strictly conformant. The crate performs no I/O and
 //! reads no clock.
+//!
+//! [`html`] sanitises HTML bodies for display.
 #![forbid(unsafe_code)]
 
 mod address;
 mod calendar;
 mod charset;
 mod date;
+mod domain;
 mod encoded;
 pub mod fields;
+pub mod html;
 mod media;
 mod object;
 mod params;
@@ -24,6 +28,7 @@ pub use address::{
 };
 pub use calendar::{calendar_part, is_winmail_meeting, may_have_calendar, may_have_winmail};
 pub use date::{Date, format_date};
+pub use domain::is_same_organisation;
 pub use encoded::{decode_quoted_printable, decode_words};
 pub use fields::{Field, Fields, Header};
 pub use object::{ObjectKind, ObjectMetadata};

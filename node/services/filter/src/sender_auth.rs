@@ -15,6 +15,7 @@ use mail_auth::{
     dkim::{Canonicalization, DkimError},
     dmarc::{Policy as PublishedPolicy, verify::DmarcParameters},
 };
+use posthouse_mime::is_same_organisation;
 use tokio::time::{Instant, timeout_at};
 
 pub use self::spf::Record as SpfRecord;
@@ -158,15 +159,6 @@ impl SenderAuth {
         };
         is_authenticated.then_some(from)
     }
-}
-
-/// Returns whether two hosts have the same organisational domain.
-pub fn is_same_organisation(host: &str, other: &str) -> bool {
-    let organisation = |host: &str| {
-        let host = host.trim_end_matches('.').to_ascii_lowercase();
-        psl::domain_str(&host).map_or_else(|| host.clone(), str::to_owned)
-    };
-    organisation(host) == organisation(other)
 }
 
 /// Evaluates SPF for an IP address and a domain, as a receiving server would.

@@ -5,7 +5,7 @@ use std::{borrow::Cow, net::IpAddr};
 
 use posthouse_mime::{Header, MailAddress, MessageStructure, decode_words};
 
-use crate::sender_auth::{self, AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth};
+use crate::sender_auth::{AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth};
 
 /// A score or weight, in tenths of a point.
 pub type Points = i32;
@@ -233,7 +233,7 @@ fn has_address_in_display_name(from: &MailAddress) -> bool {
 
 /// Returns whether two hosts have the same organisational domain.
 fn is_same_organisation(host: &str, other: Option<&str>) -> bool {
-    other.is_some_and(|other| sender_auth::is_same_organisation(host, other))
+    other.is_some_and(|other| posthouse_mime::is_same_organisation(host, other))
 }
 
 /// Returns up to `limit` distinct registrable domains that the message links to, in the form that

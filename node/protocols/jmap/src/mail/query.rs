@@ -2,6 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
+use posthouse_mime::html::escape_html;
 use posthouse_store::{
     EmailError, EmailFilter, EmailQuery, FullTextQuery, QueryStart, Refusal, SearchField, TextField,
 };
@@ -13,7 +14,7 @@ use super::{
     blocking::run_blocking,
     filter, ids, mailbox,
     message::{ParsedMessage, headers},
-    view::{self, escape_html},
+    view,
 };
 use crate::{
     codec::{MethodError, Object, QueryRequest, limits, parse_arguments},

@@ -1,16 +1,11 @@
 //! Renders mail for display. This is the only rendering path: the server sanitises the message and
 //! serves it from a separate URL with its own Content Security Policy.
 
-mod css;
 mod document;
 mod image_proxy;
 mod images;
-mod links;
-mod plain;
-mod rewrite;
 #[cfg(test)]
 mod tests;
-mod tokenizer;
 
 use std::sync::Arc;
 
@@ -28,7 +23,6 @@ pub(super) use document::{
 pub use image_proxy::RemoteImageClient;
 pub(super) use image_proxy::handle_remote_image;
 pub(super) use images::{ImageReferences, MessageLocation};
-pub(super) use tokenizer::escape_html;
 
 use super::{
     MailAccount,

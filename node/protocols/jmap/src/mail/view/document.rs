@@ -1,18 +1,17 @@
 //! Renders message bodies as an HTML document for a frame, as HTML for the editor, and as plain
 //! text.
 
-use std::{borrow::Cow, collections::HashSet, sync::LazyLock};
+use std::sync::LazyLock;
 
-use ammonia::Builder;
-use posthouse_mime::{BodyPart, MailAddress};
-
-use super::{
-    css::CssOptions,
-    images::{ImageReferences, ImageResolver, MessageLocation},
-    links, plain,
-    rewrite::{self, HtmlFeatures, HtmlRewriter, RewriteOptions},
-    tokenizer::escape_html,
+use posthouse_mime::{
+    BodyPart, MailAddress,
+    html::{
+        HtmlFeatures, HtmlRewriter, HtmlSanitiser, RewriteOptions, css::CssOptions, escape_html,
+        plain,
+    },
 };
+
+use super::images::{ImageReferences, MessageImages, MessageLocation};
 use crate::mail::message::{ParsedMessage, headers};
 
 /// The number of bytes of text that are displayed initially. `FULL_TEXT_LIMIT` applies when the
@@ -20,52 +19,13 @@ use crate::mail::message::{ParsedMessage, headers};
 const INITIAL_TEXT_LIMIT: usize = 500_000;
 pub(super) const FULL_TEXT_LIMIT: usize = 5_000_000;
 
-static VIEW_SANITISER: LazyLock<Builder<'static>> = LazyLock::new(|| {
-    let mut builder = sanitiser();
-    builder.add_tags(["style", "details", "summary"]).add_generic_attributes([
-        "class",
-        "id",
-        "background",
-    ]);
-    builder.add_tag_attributes("a", ["data-real-host"]).link_rel(Some("noopener noreferrer"));
-    builder.set_tag_attribute_value("a", "target", "_blank");
-    builder
-});
+/// The path prefix of the URLs from which images are loaded.
+const IMAGE_PREFIX: &str = "/jmap/";
 
-static EDITOR_SANITISER: LazyLock<Builder<'static>> = LazyLock::new(|| {
-    let mut builder = sanitiser();
-    builder.add_tag_attributes("img", ["data-cid", "data-src"]);
-    builder
-});
-
-fn sanitiser() -> Builder<'static> {
-    let tags = rewrite::INLINE_TAGS
-        .into_iter()
-        .chain(rewrite::BLOCK_TAGS)
-        .chain(rewrite::TABLE_TAGS)
-        .chain(rewrite::VOID_TAGS);
-    let mut builder = Builder::empty();
-    builder
-        .tags(tags.collect())
-        .clean_content_tags(HashSet::from(["script"]))
-        .generic_attributes(
-            rewrite::ALLOWED_ATTRIBUTES.into_iter().chain(["style", "bgcolor", "color"]).collect(),
-        )
-        .tag_attributes([("a", ["href"].into()), ("img", ["src"].into())].into())
-        .url_schemes(links::ALLOWED_SCHEMES.into_iter().chain(["data"]).collect())
-        .link_rel(None)
-        .attribute_filter(|_, name, value| {
-            let is_allowed = match name {
-                "href" => links::parse_target(value).is_some(),
-                "src" | "background" => {
-                    value.starts_with("/jmap/") || value.starts_with("data:image/")
-                }
-                _ => true,
-            };
-            is_allowed.then_some(Cow::Borrowed(value))
-        });
-    builder
-}
+static VIEW_SANITISER: LazyLock<HtmlSanitiser> =
+    LazyLock::new(|| HtmlSanitiser::for_view(IMAGE_PREFIX));
+static EDITOR_SANITISER: LazyLock<HtmlSanitiser> =
+    LazyLock::new(|| HtmlSanitiser::for_editor(IMAGE_PREFIX));
 
 /// Options for rendering a document.
 #[derive(Clone, Copy, Default)]
@@ -134,10 +94,10 @@ impl ViewDocument {
         };
         let mut rewriter = HtmlRewriter::new(
             options,
-            ImageResolver::new(message, location, view_options.remote_images),
+            MessageImages::new(message, location, view_options.remote_images),
             limit,
         );
-        let text = VIEW_SANITISER.clean(&rewrite_body(message, &mut rewriter)).to_string();
+        let text = VIEW_SANITISER.clean(&rewrite_body(message, &mut rewriter));
         if view_options.print {
             self.body += &self.print_header(message, &subject);
         }
@@ -214,7 +174,10 @@ impl ViewDocument {
 }
 
 /// Returns the rewritten HTML of all displayed parts. The result has not been sanitised yet.
-fn rewrite_body(message: &ParsedMessage, rewriter: &mut HtmlRewriter<'_, '_>) -> String {
+fn rewrite_body(
+    message: &ParsedMessage,
+    rewriter: &mut HtmlRewriter<'_, MessageImages<'_>>,
+) -> String {
     let mut out = String::new();
     for leaf in message.part_lists().html {
         let part = leaf.part;
@@ -249,7 +212,7 @@ pub(crate) fn find_image_references(message: &ParsedMessage) -> ImageReferences 
         RewriteOptions { style_sheets: true, ..RewriteOptions::default() },
     );
     let mut rewriter =
-        HtmlRewriter::new(options, ImageResolver::new(message, &location, false), FULL_TEXT_LIMIT);
+        HtmlRewriter::new(options, MessageImages::new(message, &location, false), FULL_TEXT_LIMIT);
     for leaf in message.part_lists().html.iter().filter(|leaf| leaf.part.subtype == "html") {
         rewriter.rewrite_part(&message.text(leaf.part));
     }
@@ -261,8 +224,8 @@ pub(crate) fn quoted_html(message: &ParsedMessage, location: &MessageLocation) -
     let css_options = CssOptions { strip_positioning: true, ..CssOptions::default() };
     let options = RewriteOptions { css_options, for_editor: true, ..RewriteOptions::default() };
     let mut rewriter =
-        HtmlRewriter::new(options, ImageResolver::new(message, location, false), FULL_TEXT_LIMIT);
-    EDITOR_SANITISER.clean(&rewrite_body(message, &mut rewriter)).to_string()
+        HtmlRewriter::new(options, MessageImages::new(message, location, false), FULL_TEXT_LIMIT);
+    EDITOR_SANITISER.clean(&rewrite_body(message, &mut rewriter))
 }
 
 /// Returns the body as plain text with all white space collapsed to single spaces.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use ammonia::Url;
+use posthouse_mime::html::{ImageResolver, ImageSource};
 use posthouse_net::percent;
 
 use crate::mail::message::{LeafPart, ParsedMessage, content_id};
@@ -33,15 +34,7 @@ pub(crate) struct ImageReferences {
     pub(crate) remote: BTreeSet<Url>,
 }
 
-pub(super) enum ImageSource {
-    /// A part of the message, with its Content-ID and download URL.
-    Part(String, String),
-    /// A `data:` URL.
-    Data(String),
-    Remote(Url),
-}
-
-pub(super) struct ImageResolver<'a> {
+pub(super) struct MessageImages<'a> {
     message: &'a ParsedMessage,
     location: &'a MessageLocation,
     parts: HashMap<String, LeafPart<'a>>,
@@ -50,7 +43,7 @@ pub(super) struct ImageResolver<'a> {
     pub(super) references: ImageReferences,
 }
 
-impl<'a> ImageResolver<'a> {
+impl<'a> MessageImages<'a> {
     pub(super) fn new(
         message: &'a ParsedMessage,
         location: &'a MessageLocation,
@@ -63,7 +56,24 @@ impl<'a> ImageResolver<'a> {
         Self { message, location, parts, key, references: ImageReferences::default() }
     }
 
-    pub(super) fn resolve(&mut self, source: &str) -> Option<ImageSource> {
+    fn resolve_remote(&mut self, source: &str) -> Option<ImageSource> {
+        let url = Url::parse(source).ok().filter(|url| url.as_str().len() <= 4096)?;
+        if self.references.remote.len() < MAX_REMOTE_IMAGES {
+            self.references.remote.insert(url.clone());
+        }
+        self.references.remote.contains(&url).then_some(ImageSource::Remote(url))
+    }
+
+    /// Returns the download URL of a part if the part is an image.
+    pub(super) fn part_url(&self, leaf: LeafPart<'_>) -> Option<String> {
+        let (kind, blob) =
+            (self.message.image_type(leaf.part)?, self.location.part_blob_id(leaf.number));
+        Some(format!("/jmap/download/{}/{blob}/picture?type={kind}", self.location.account))
+    }
+}
+
+impl ImageResolver for MessageImages<'_> {
+    fn resolve(&mut self, source: &str) -> Option<ImageSource> {
         let source = source.trim();
         let (scheme, rest) =
             source.split_once(':').filter(|_| !source.starts_with("//")).unwrap_or(("", source));
@@ -91,23 +101,7 @@ impl<'a> ImageResolver<'a> {
         }
     }
 
-    fn resolve_remote(&mut self, source: &str) -> Option<ImageSource> {
-        let url = Url::parse(source).ok().filter(|url| url.as_str().len() <= 4096)?;
-        if self.references.remote.len() < MAX_REMOTE_IMAGES {
-            self.references.remote.insert(url.clone());
-        }
-        self.references.remote.contains(&url).then_some(ImageSource::Remote(url))
-    }
-
-    /// Returns the download URL of a part if the part is an image.
-    pub(super) fn part_url(&self, leaf: LeafPart<'_>) -> Option<String> {
-        let (kind, blob) =
-            (self.message.image_type(leaf.part)?, self.location.part_blob_id(leaf.number));
-        Some(format!("/jmap/download/{}/{blob}/picture?type={kind}", self.location.account))
-    }
-
-    /// Returns the URL that the browser should request, or `None` if the image is blocked.
-    pub(super) fn resolve_url(&mut self, source: &str) -> Option<String> {
+    fn resolve_url(&mut self, source: &str) -> Option<String> {
         match self.resolve(source)? {
             ImageSource::Part(_, local_url) | ImageSource::Data(local_url) => Some(local_url),
             ImageSource::Remote(url) => {

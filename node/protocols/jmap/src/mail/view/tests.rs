@@ -1,10 +1,11 @@
+use posthouse_mime::html::{
+    css::{self, CssOptions},
+    links,
+    tokenizer::{HtmlToken, HtmlTokenizer},
+};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-use super::{
-    css::{self, CssOptions},
-    tokenizer::{HtmlToken, HtmlTokenizer},
-    *,
-};
+use super::*;
 
 fn message(kind: &str, text: &str) -> ParsedMessage {
     ParsedMessage::parse(format!("Subject: Re: x\r\nContent-Type: {kind}\r\n\r\n{text}").into())

@@ -10,7 +10,7 @@ const SKIPPED_ELEMENTS: [&str; 13] = [
 /// The maximum number of attributes that are read from one tag.
 const MAX_ATTRIBUTES: usize = 40;
 
-pub(super) enum HtmlToken<'a> {
+pub enum HtmlToken<'a> {
     /// Text with its character references still encoded.
     Text(&'a str),
     /// A start tag. Names are in lower case and attribute values are decoded.
@@ -19,7 +19,7 @@ pub(super) enum HtmlToken<'a> {
     Style(&'a str),
 }
 
-pub(super) struct HtmlTokenizer<'a> {
+pub struct HtmlTokenizer<'a> {
     html: &'a str,
     /// A lower-case copy of `html`.
     lower: &'a str,
@@ -29,7 +29,7 @@ pub(super) struct HtmlTokenizer<'a> {
 }
 
 impl<'a> HtmlTokenizer<'a> {
-    pub(super) fn new(html: &'a str, lower: &'a str) -> Self {
+    pub fn new(html: &'a str, lower: &'a str) -> Self {
         Self { html, lower, at: 0, unclosed: Vec::new() }
     }
 
@@ -148,6 +148,6 @@ pub(super) fn decode_entities(text: &str) -> String {
 }
 
 /// Escapes `text` for use as HTML text or as a double-quoted attribute value.
-pub(crate) fn escape_html(text: &str) -> String {
+pub fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

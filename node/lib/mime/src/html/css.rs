@@ -54,17 +54,17 @@ const ALLOWED_FUNCTIONS: [&str; 44] = [
 
 /// Transformations that are applied in addition to sanitising.
 #[derive(Clone, Copy, Default)]
-pub(super) struct CssOptions {
+pub struct CssOptions {
     /// Whether rules for the dark colour scheme apply.
-    pub(super) is_dark: bool,
-    pub(super) strip_colours: bool,
+    pub is_dark: bool,
+    pub strip_colours: bool,
     /// Whether positioning properties are removed, so that all elements stay in the normal flow.
-    pub(super) strip_positioning: bool,
+    pub strip_positioning: bool,
 }
 
 /// Sanitises a style sheet or a style attribute. `resolve_image` returns the replacement for a URL,
 /// which must consist of characters that need no quoting.
-pub(super) fn sanitise(
+pub fn sanitise(
     css: &str,
     options: CssOptions,
     resolve_image: &mut dyn FnMut(&str) -> Option<String>,

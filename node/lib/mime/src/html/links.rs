@@ -1,11 +1,12 @@
 //! Validates link targets and detects misleading links.
 
 use ammonia::{Url, url::quirks::domain_to_unicode};
-use posthouse_filter::sender_auth::is_same_organisation;
+
+use crate::is_same_organisation;
 
 pub(super) const ALLOWED_SCHEMES: [&str; 4] = ["http", "https", "mailto", "tel"];
 
-pub(super) fn parse_target(href: &str) -> Option<Url> {
+pub fn parse_target(href: &str) -> Option<Url> {
     Url::parse(href).ok().filter(|url| ALLOWED_SCHEMES.contains(&url.scheme()))
 }
 

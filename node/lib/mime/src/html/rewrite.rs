@@ -6,8 +6,8 @@
 //! and makes the final decision.
 
 use super::{
+    ImageResolver, ImageSource,
     css::{self, CssOptions},
-    images::{ImageResolver, ImageSource},
     links,
     tokenizer::{HtmlToken, HtmlTokenizer, decode_entities, escape_html},
 };
@@ -84,23 +84,23 @@ const TAG_COST: usize = 96;
 const BUDGET_FACTOR: usize = 8;
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct RewriteOptions<'a> {
-    pub(super) css_options: CssOptions,
+pub struct RewriteOptions<'a> {
+    pub css_options: CssOptions,
     /// Whether style sheets, classes and ids are kept.
-    pub(super) style_sheets: bool,
+    pub style_sheets: bool,
     /// Whether images keep their original source in a `data-cid` or `data-src` attribute.
-    pub(super) for_editor: bool,
+    pub for_editor: bool,
     /// If set, quoted text is collapsed under this label.
-    pub(super) collapse_label: Option<&'a str>,
+    pub collapse_label: Option<&'a str>,
 }
 
 /// The properties of the HTML that were detected while it was rewritten.
 #[derive(Clone, Copy, Default)]
-pub(super) struct HtmlFeatures {
-    pub(super) is_truncated: bool,
-    pub(super) has_colours: bool,
-    pub(super) has_dark_styles: bool,
-    pub(super) is_responsive: bool,
+pub struct HtmlFeatures {
+    pub is_truncated: bool,
+    pub has_colours: bool,
+    pub has_dark_styles: bool,
+    pub is_responsive: bool,
 }
 
 struct OpenElement {
@@ -122,10 +122,10 @@ struct QuotedRange {
     is_element: bool,
 }
 
-pub(super) struct HtmlRewriter<'a, 'p> {
+pub struct HtmlRewriter<'a, R> {
     options: RewriteOptions<'a>,
-    pub(super) images: ImageResolver<'p>,
-    pub(super) features: HtmlFeatures,
+    pub images: R,
+    pub features: HtmlFeatures,
     /// The number of source bytes that may still be read.
     remaining_input: usize,
     budget: usize,
@@ -142,12 +142,8 @@ pub(super) struct HtmlRewriter<'a, 'p> {
     body_attributes: Option<String>,
 }
 
-impl<'a, 'p> HtmlRewriter<'a, 'p> {
-    pub(super) fn new(
-        options: RewriteOptions<'a>,
-        images: ImageResolver<'p>,
-        remaining_input: usize,
-    ) -> Self {
+impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
+    pub fn new(options: RewriteOptions<'a>, images: R, remaining_input: usize) -> Self {
         Self {
             options,
             images,
@@ -164,18 +160,18 @@ impl<'a, 'p> HtmlRewriter<'a, 'p> {
         }
     }
 
-    pub(super) fn is_for_editor(&self) -> bool {
+    pub fn is_for_editor(&self) -> bool {
         self.options.for_editor
     }
 
     /// Truncates `text` to the remaining input limit.
-    pub(super) fn truncate<'t>(&mut self, text: &'t str) -> &'t str {
+    pub fn truncate<'t>(&mut self, text: &'t str) -> &'t str {
         self.features.is_truncated |= text.len() > self.remaining_input;
         &text[..text.floor_char_boundary(self.remaining_input)]
     }
 
     /// Rewrites one message part and wraps it in a `div` that replaces its `body` element.
-    pub(super) fn rewrite_part(&mut self, html: &str) -> String {
+    pub fn rewrite_part(&mut self, html: &str) -> String {
         let html = self.truncate(html);
         self.remaining_input -= html.len();
         let lower = html.to_ascii_lowercase();

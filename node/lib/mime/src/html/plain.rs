@@ -7,7 +7,7 @@ const MAX_QUOTE_DEPTH: usize = 12;
 
 /// Converts plain text to HTML. `flowed` is `Some` for `format=flowed` (RFC 3676) and holds the
 /// value of `delsp`.
-pub(super) fn to_html(text: &str, flowed: Option<bool>) -> String {
+pub fn to_html(text: &str, flowed: Option<bool>) -> String {
     let mut out = String::from("<div style=\"white-space:pre-wrap;overflow-wrap:anywhere\">");
     let (mut level, mut lines) = (0, text.trim_end().lines().map(split_quote_prefix).peekable());
     while let Some((depth, first)) = lines.next() {
