@@ -5,7 +5,11 @@
 use std::fmt::Write as _;
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::{MailAddress, encode_words, format_date, write_addresses};
+use posthouse_mime::{
+    MailAddress,
+    compose::{MimeWriter, TransferEncoding},
+    format_date, write_addresses,
+};
 
 use crate::{
     Flags, FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, StoreError, Stores,
@@ -63,14 +67,14 @@ impl SharedMailboxAuditEntry {
             mailbox: Some(sanitise(local)),
             host: Some(sanitise(host)),
         };
-        let message = format!(
-            "From: {}\r\nSubject: {}\r\nDate: {}\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n\
-             Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n{text}",
-            write_addresses(&[from]),
-            encode_words(&subject),
-            format_date(at.seconds()),
-        );
-        message.into_bytes()
+        MimeWriter::new()
+            .field("From", &write_addresses(&[from]))
+            .text_field("Subject", &subject)
+            .field("Date", &format_date(at.seconds()))
+            .field("Auto-Submitted", "auto-generated")
+            .field("MIME-Version", "1.0")
+            .field("Content-Type", "text/plain; charset=utf-8")
+            .body(TransferEncoding::EightBit, text.as_bytes())
     }
 }
 

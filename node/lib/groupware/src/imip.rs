@@ -2,13 +2,16 @@
 
 use std::fmt::Write;
 
-use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_mime::{
+    compose::{MimeWriter, TransferEncoding, format_mailbox},
+    format_date,
+};
 
 use crate::{
     calendar::Calendar,
     calendar_user,
     content_line::{Component, Property},
-    date_time::{TimeReader, format_date_time},
+    date_time::TimeReader,
     describe,
     itip::{ItipMessage, ItipMethod},
     time_zone::TimeZones,
@@ -20,6 +23,8 @@ const MAX_LISTED_ATTENDEES: usize = 50;
 /// The maximum number of characters of the description in the readable text. The calendar part has
 /// the full description.
 const MAX_DESCRIPTION_CHARS: usize = 20_000;
+/// The maximum number of characters of the subject and of a display name.
+const MAX_HEADER_CHARS: usize = 200;
 /// The MIME boundaries cannot occur in the parts, which are Base64-encoded.
 const MIXED_BOUNDARY: &str = "=_posthouse_mixed";
 const ALTERNATIVE_BOUNDARY: &str = "=_posthouse_alternative";
@@ -27,18 +32,6 @@ const ALTERNATIVE_BOUNDARY: &str = "=_posthouse_alternative";
 /// Marks a message that this server generated for one of its users. Such a message is signed, and
 /// the calendars of local users trust it.
 const SENDER_HEADER: &str = "X-Posthouse-Sender: calendar\r\n";
-
-/// Formats the value of a Date header (RFC 5322 §3.3).
-fn format_date(now: i64) -> String {
-    let text = format_date_time(now, false);
-    let part = |from: usize, to: usize| text.get(from..to).unwrap_or_default();
-    let months =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let month =
-        part(4, 6).parse::<usize>().ok().and_then(|month| months.get(month.checked_sub(1)?));
-    let (day, month, year) = (part(6, 8), month.copied().unwrap_or("Jan"), part(0, 4));
-    format!("{day} {month} {year} {}:{}:{} +0000", part(9, 11), part(11, 13), part(13, 15))
-}
 
 /// Builds the complete email. `now` and `id` become its Date and Message-ID. Times without a known
 /// zone are shown in the default zone of `zones`.
@@ -52,9 +45,8 @@ pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str
             people.find(|line| calendar_user::email_address(*line).as_ref() == Some(address));
         line.map(calendar_user::display_name).filter(|name| name != address)
     };
-    let mailbox = |address: &String| match display_name(address) {
-        Some(name) => format!("{} <{address}>", encode_header(&name, true)),
-        None => format!("<{address}>"),
+    let mailbox = |address: &String| {
+        format_mailbox(&header_text(&display_name(address).unwrap_or_default()), address)
     };
     let to = match outgoing.to.len() {
         ..=MAX_LISTED_ATTENDEES => {
@@ -64,66 +56,41 @@ pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str
     };
     let content =
         readable_content(outgoing, item, calendar.as_ref(), zones, display_name(&outgoing.from));
-    let sender = outgoing.sent_by.as_ref().map(|by| format!("Sender: <{}>\r\n", one_line(by)));
-    let sender = sender.unwrap_or_default();
-    let mut mail = format!(
-        "{SENDER_HEADER}Date: {}\r\nFrom: {}\r\n{sender}To: {to}\r\nSubject: {}\r\nMessage-ID: {}\r\nMIME-Version: 1.0\r\n\
-         Content-Type: multipart/mixed; boundary=\"{MIXED_BOUNDARY}\"\r\n\r\n",
-        format_date(now),
-        mailbox(&outgoing.from),
-        encode_header(&content.subject, false),
-        one_line(id),
-    );
-    let object = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
-    let plain = ("text/plain; charset=UTF-8", content.to_plain_text().into_bytes());
-    if outgoing.method == ItipMethod::Reply {
-        // Outlook does not find a reply inside `multipart/alternative`.
-        write_part(&mut mail, MIXED_BOUNDARY, plain.0, "", &plain.1);
-        write_part(&mut mail, MIXED_BOUNDARY, &object, "", &outgoing.object);
-    } else {
-        let _ = write!(
-            mail,
-            "--{MIXED_BOUNDARY}\r\nContent-Type: multipart/alternative; boundary=\"{ALTERNATIVE_BOUNDARY}\"\r\n\r\n"
-        );
-        write_part(&mut mail, ALTERNATIVE_BOUNDARY, plain.0, "", &plain.1);
-        write_part(
-            &mut mail,
-            ALTERNATIVE_BOUNDARY,
-            "text/html; charset=UTF-8",
-            "",
-            content.to_html().as_bytes(),
-        );
-        write_part(&mut mail, ALTERNATIVE_BOUNDARY, &object, "", &outgoing.object);
-        let _ = write!(mail, "--{ALTERNATIVE_BOUNDARY}--\r\n\r\n");
-        let file = "Content-Disposition: attachment; filename=\"invite.ics\"\r\n";
-        write_part(
-            &mut mail,
-            MIXED_BOUNDARY,
-            "application/ics; name=\"invite.ics\"",
-            file,
-            &outgoing.object,
-        );
+    let mut writer = MimeWriter::new()
+        .formatted_fields(SENDER_HEADER)
+        .field("Date", &format_date(u64::try_from(now).unwrap_or(0)))
+        .field("From", &mailbox(&outgoing.from));
+    if let Some(delegate) = &outgoing.sent_by {
+        writer = writer.field("Sender", &format_mailbox("", delegate));
     }
-    let _ = write!(mail, "--{MIXED_BOUNDARY}--\r\n");
-    mail.into_bytes()
+    writer
+        .field("To", &to)
+        .text_field("Subject", &header_text(&content.subject))
+        .field("Message-ID", id)
+        .field("MIME-Version", "1.0")
+        .multipart("multipart/mixed", MIXED_BOUNDARY, body_parts(outgoing, &content))
 }
 
-fn write_part(
-    mail: &mut String,
-    boundary: &str,
-    content_type: &str,
-    extra_headers: &str,
-    body: &[u8],
-) {
-    let _ = write!(
-        mail,
-        "--{boundary}\r\nContent-Type: {content_type}\r\n{extra_headers}Content-Transfer-Encoding: base64\r\n\r\n"
-    );
-    // 57 octets encode to 76 characters.
-    for line in body.chunks(57) {
-        STANDARD.encode_string(line, mail);
-        mail.push_str("\r\n");
+fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> [Vec<u8>; 2] {
+    let part = |content_type: &str, body: &[u8]| {
+        MimeWriter::new().field("Content-Type", content_type).body(TransferEncoding::Base64, body)
+    };
+    let plain = part("text/plain; charset=UTF-8", content.to_plain_text().as_bytes());
+    let calendar_type = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
+    let calendar = part(&calendar_type, &outgoing.object);
+    if outgoing.method == ItipMethod::Reply {
+        // Outlook does not find a reply inside `multipart/alternative`.
+        return [plain, calendar];
     }
+    let html = part("text/html; charset=UTF-8", content.to_html().as_bytes());
+    let alternatives = [plain, html, calendar];
+    [
+        MimeWriter::new().multipart("multipart/alternative", ALTERNATIVE_BOUNDARY, alternatives),
+        MimeWriter::new()
+            .field("Content-Type", "application/ics; name=\"invite.ics\"")
+            .field("Content-Disposition", "attachment; filename=\"invite.ics\"")
+            .body(TransferEncoding::Base64, &outgoing.object),
+    ]
 }
 
 /// The subject and body text of the email.
@@ -235,29 +202,15 @@ fn one_line(text: &str) -> String {
     text.chars().map(|ch| if ch.is_control() { ' ' } else { ch }).collect()
 }
 
-/// Encodes header text as encoded words (RFC 2047), unless it is short and plain. `is_valid_name`
-/// is set for a display name, in which some characters are special.
-fn encode_header(text: &str, is_name: bool) -> String {
-    let text: String = one_line(text.trim()).chars().take(200).collect();
-    let is_plain =
-        |ch: char| ch.is_ascii_alphanumeric() || ch == ' ' || (!is_name && ch.is_ascii_graphic());
-    if text.len() <= 60 && text.chars().all(is_plain) && !text.contains("=?") {
-        return text;
-    }
-    let mut words = vec![String::new()];
-    for ch in text.chars() {
-        match words.last_mut() {
-            // 45 octets encode to 60 characters.
-            Some(word) if word.len() + ch.len_utf8() <= 45 => word.push(ch),
-            _ => words.push(ch.into()),
-        }
-    }
-    let words = words.iter().map(|word| format!("=?UTF-8?B?{}?=", STANDARD.encode(word)));
-    words.collect::<Vec<_>>().join("\r\n ")
+/// Reduces text to one line of bounded length.
+fn header_text(text: &str) -> String {
+    one_line(text.trim()).chars().take(MAX_HEADER_CHARS).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::{Engine, engine::general_purpose::STANDARD};
+
     use super::*;
 
     const TO: &str = "ben@example.org";
@@ -302,8 +255,8 @@ mod tests {
         let outgoing = outgoing(ItipMethod::Request, lines);
         let mail = render(&outgoing);
         assert!(mail.starts_with(
-            "Date: 01 May 2026 00:00:00 +0000\r\nFrom: =?UTF-8?B?QW5uYSBCbMO8bQ==?= <anna@example.org>\r\n\
-             To: =?UTF-8?B?QmVuLCBKci4=?= <ben@example.org>\r\nSubject: Invitation: Tea & <b>cake</b>\r\nMessage-ID: <1@example.org>\r\n"
+            "Date: Fri, 01 May 2026 00:00:00 +0000\r\nFrom: =?utf-8?Q?Anna_Bl=C3=BCm?= <anna@example.org>\r\n\
+             To: \"Ben, Jr.\" <ben@example.org>\r\nSubject: Invitation: Tea & <b>cake</b>\r\nMessage-ID: <1@example.org>\r\n"
         ), "{mail}");
         assert!(
             mail.lines().all(|line| line.len() <= 78) && !mail.replace("\r\n", "").contains('\n')
@@ -351,8 +304,9 @@ mod tests {
         assert!(subject.contains("Subject: Called off: x Bcc: all@example.org\r\n"), "{subject}");
         outgoing.to = (0..100).map(|number| format!("{number}@example.org")).collect();
         assert!(render(&outgoing).contains("To: undisclosed-recipients:;\r\n"));
-        let long = "ä".repeat(300);
-        let text = encode_header(&long, false);
+        let long = format!("SUMMARY:{}", "ä".repeat(300));
+        let mail = render(&self::outgoing(ItipMethod::Cancel, &long));
+        let text = mail.split_once("Subject: ").unwrap().1.split_once("\r\nMessage-ID").unwrap().0;
         assert!(text.split("\r\n ").all(|word| word.len() <= 75 && word.starts_with("=?")));
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod token;
 mod write;
 
 pub use phrase::encode;
+pub(crate) use phrase::format_phrase;
 pub use strict::{address_list, mailbox_list};
 pub use write::write;
 

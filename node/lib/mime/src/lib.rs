@@ -5,12 +5,13 @@
 //! accepted deviations from the RFCs. Output is strictly conformant. The crate performs no I/O and
 //! reads no clock.
 //!
-//! [`html`] sanitises HTML bodies for display.
+//! [`compose`] writes messages, and [`html`] sanitises HTML bodies for display.
 #![forbid(unsafe_code)]
 
 mod address;
 mod calendar;
 mod charset;
+pub mod compose;
 mod date;
 mod domain;
 mod encoded;

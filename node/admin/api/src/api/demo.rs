@@ -15,9 +15,9 @@ use posthouse_directory::{
     Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change, Domain,
     Person, StoreId, User, new_id,
 };
+use posthouse_mime::{compose::MimeWriter, format_date};
 use posthouse_store::{Flags, MailboxId, Message, NewItem, Request, Response as StoreResponse};
 use serde::{Deserialize, Serialize};
-use time::{OffsetDateTime, format_description::well_known::Rfc2822};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
@@ -266,20 +266,15 @@ fn message(
     text: &str,
     now: Timestamp,
 ) -> Bytes {
-    let id = new_id();
-    let date = date(now);
-    Bytes::from(format!(
-        "From: Demo {number} <demo-{number}@{domain}>\r\nTo: {to}\r\nSubject: {subject}\r\nDate: {date}\r\n\
-         Message-ID: <{id}@{domain}>\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n\
-         Hello,\r\n\r\n{text}\r\n\r\nRegards\r\nDemo {number}\r\n"
-    ))
-}
-
-/// Formats a date in UTC (RFC 5322 §3.3).
-fn date(at: Timestamp) -> String {
-    i64::try_from(at.seconds())
-        .ok()
-        .and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok())
-        .and_then(|time| time.format(&Rfc2822).ok())
-        .unwrap_or_default()
+    let body = format!("Hello,\r\n\r\n{text}\r\n\r\nRegards\r\nDemo {number}\r\n");
+    MimeWriter::new()
+        .field("From", &format!("Demo {number} <demo-{number}@{domain}>"))
+        .field("To", to)
+        .text_field("Subject", subject)
+        .field("Date", &format_date(now.seconds()))
+        .field("Message-ID", &format!("<{}@{domain}>", new_id()))
+        .field("MIME-Version", "1.0")
+        .field("Content-Type", "text/plain; charset=utf-8")
+        .verbatim_body(body.as_bytes())
+        .into()
 }

@@ -1,8 +1,10 @@
 //! Automatic replies. The interpreter's output is sanitised here, so that the subject of an
 //! incoming message cannot inject header fields or body text.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use posthouse_mime::Header;
+use posthouse_mime::{
+    Header,
+    compose::{MimeWriter, format_mailbox, format_text},
+};
 
 /// The header fields that an automatic reply may have, each at most once.
 const FIELDS: &[&str] = &[
@@ -18,8 +20,6 @@ const FIELDS: &[&str] = &[
     "Content-Type",
     "Content-Transfer-Encoding",
 ];
-/// The number of bytes in one encoded word, chosen so that its line stays below 76 characters.
-const ENCODED_WORD_BYTES: usize = 42;
 
 /// Returns whether a message may receive an automatic reply (RFC 3834 §2). Automated senders,
 /// mailing lists and spoofed senders receive none.
@@ -52,18 +52,21 @@ pub(super) fn should_reply(message: &[u8], sender: &str) -> bool {
 pub(super) fn sanitize_reply(message: &[u8]) -> Option<Vec<u8>> {
     let header = Header::parse(message);
     let body = message.get(header.bytes().len()..)?;
-    let mut out = String::new();
+    let mut writer = MimeWriter::new();
     for name in FIELDS {
         let mut fields = header.all(name);
-        let Some(field) = fields.next() else { continue };
+        let value = fields.next().map(|field| header.text(&field)).unwrap_or_default();
         if fields.next().is_some() {
             return None;
         }
-        let value = header.text(&field);
-        let value = value.trim();
-        if !value.is_empty() {
-            out += &format!("{name}: {}\r\n", encode_value(value));
-        }
+        writer = match (*name, value.trim()) {
+            ("MIME-Version", "") => writer.field(name, "1.0"),
+            (_, "") => writer,
+            // An ASCII value may already contain encoded words.
+            (_, value) if value.is_ascii() => writer.field(name, value),
+            ("Subject", value) => writer.text_field(name, value),
+            (_, value) => writer.field(name, &encode_value(value)),
+        };
     }
     let known = |name: &str| FIELDS.iter().any(|one| one.eq_ignore_ascii_case(name));
     let is_reply =
@@ -71,35 +74,18 @@ pub(super) fn sanitize_reply(message: &[u8]) -> Option<Vec<u8>> {
     if !is_reply || header.lines().any(|line| line.map_or(true, |field| !known(field.name))) {
         return None;
     }
-    if !out.contains("MIME-Version:") {
-        out += "MIME-Version: 1.0\r\n";
-    }
     let text = String::from_utf8_lossy(body.strip_prefix(b"\r\n").unwrap_or(body)).into_owned();
     let text = text.replace("\r\n", "\n").replace('\n', "\r\n");
     let end = if text.ends_with("\r\n") { "" } else { "\r\n" };
-    Some(format!("{out}\r\n{text}{end}").into_bytes())
+    Some(writer.verbatim_body((text + end).as_bytes()))
 }
 
-/// Applies RFC 2047 encoding if the value needs it. A trailing address is left unencoded.
+/// Applies RFC 2047 encoding to a non-ASCII value. A trailing address is left unencoded.
 fn encode_value(value: &str) -> String {
-    if value.is_ascii() {
-        return value.to_owned();
+    match value.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')) {
+        Some((name, address)) => format_mailbox(name.trim().trim_matches('"'), address),
+        None => format_text(value),
     }
-    let (text, address) = match value.rfind('<') {
-        Some(at) if value.ends_with('>') => value.split_at(at),
-        _ => (value, ""),
-    };
-    let mut words = Vec::new();
-    let mut rest = text.trim().trim_matches('"');
-    while !rest.is_empty() {
-        let (word, left) = rest.split_at(rest.floor_char_boundary(ENCODED_WORD_BYTES));
-        words.push(format!("=?utf-8?b?{}?=", STANDARD.encode(word)));
-        rest = left;
-    }
-    if !address.is_empty() {
-        words.push(address.to_owned());
-    }
-    words.join("\r\n ")
 }
 
 #[cfg(test)]
@@ -117,7 +103,7 @@ mod tests {
             String::from_utf8(sanitize_reply(reply("Grüße").as_bytes()).unwrap()).unwrap();
         assert!(
             sanitized.starts_with(
-                "From: =?utf-8?b?SsO2cmc=?=\r\n <j@x.test>\r\nTo: a@y.test\r\nSubject: =?utf-8?b?"
+                "From: =?utf-8?Q?J=C3=B6rg?= <j@x.test>\r\nTo: a@y.test\r\nSubject: =?utf-8?Q?Gr=C3=BC=C3=9Fe?=\r\n"
             ),
             "{sanitized}"
         );

@@ -1,12 +1,12 @@
 //! Delivery status notifications (RFC 3464, RFC 6522).
-//!
-//! Written out by hand and not by a MIME builder: message/delivery-status and message/rfc822 must not be encoded (RFC 3464 §2.1,
-//! RFC 6522 §3), which a builder that chooses encodings by content does not promise.
 
 use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::Header;
+use posthouse_mime::{
+    Header,
+    compose::{MimeWriter, TransferEncoding},
+};
 
 use super::{date_time, strip_delivery_fields};
 
@@ -101,22 +101,34 @@ const MAX_TEXT: usize = 900;
 /// hop replied.
 pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
     let worst = spec.recipients.iter().map(|r| r.action).min().unwrap_or(DsnAction::Failed);
-    let international = spec.recipients.iter().any(|r| !r.address.is_ascii());
     let DsnSpec { host, to, id, .. } = spec;
     let (subject, _) = worst.subject_and_intro();
-    let boundary = format!("=_{id}");
-    let mut out = format!(
-        "From: Mail Delivery System <mailer-daemon@{host}>\r\nTo: <{to}>\r\nSubject: {subject}: mail delivery report\r\n\
-         Date: {}\r\nMessage-ID: <{id}@{host}>\r\nAuto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n\
-         Content-Type: multipart/report; report-type=delivery-status;\r\n\tboundary=\"{boundary}\"\r\n\r\n",
-        date_time(spec.at),
-    );
-    let _ = write!(out, "--{boundary}\r\nContent-Type: text/plain; charset=utf-8\r\n");
-    let _ = write!(out, "Content-Transfer-Encoding: 8bit\r\n\r\n{}\r\n", human_readable_part(spec));
-    let kind = if international { "global-delivery-status" } else { "delivery-status" };
-    let encoding = if international { "8bit" } else { "7bit" };
-    let _ = write!(out, "--{boundary}\r\nContent-Type: message/{kind}\r\n");
-    let _ = write!(out, "Content-Transfer-Encoding: {encoding}\r\n\r\n{}", status(spec));
+    let text = MimeWriter::new()
+        .field("Content-Type", "text/plain; charset=utf-8")
+        .body(TransferEncoding::EightBit, human_readable_part(spec).as_bytes());
+    let parts = [text, status_part(spec), returned_part(spec, worst)];
+    MimeWriter::new()
+        .field("From", &format!("Mail Delivery System <mailer-daemon@{host}>"))
+        .field("To", &format!("<{to}>"))
+        .text_field("Subject", &format!("{subject}: mail delivery report"))
+        .field("Date", &date_time(spec.at))
+        .field("Message-ID", &format!("<{id}@{host}>"))
+        .field("Auto-Submitted", "auto-replied")
+        .field("MIME-Version", "1.0")
+        .multipart("multipart/report; report-type=delivery-status", &format!("=_{id}"), parts)
+}
+
+/// Builds the machine-readable part, which must not be encoded (RFC 3464 §2.1).
+fn status_part(spec: &DsnSpec<'_>) -> Vec<u8> {
+    let (kind, encoding) = match spec.recipients.iter().all(|r| r.address.is_ascii()) {
+        true => ("message/delivery-status", TransferEncoding::SevenBit),
+        false => ("message/global-delivery-status", TransferEncoding::EightBit),
+    };
+    MimeWriter::new().field("Content-Type", kind).body(encoding, status(spec).as_bytes())
+}
+
+/// Builds the part that returns the original message or its header, unencoded (RFC 6522 §3).
+fn returned_part(spec: &DsnSpec<'_>, worst: DsnAction) -> Vec<u8> {
     let original = strip_delivery_fields(spec.original);
     let full = spec.return_full && worst == DsnAction::Failed && original.len() <= MAX_RETURNED;
     let returned = if full { original } else { returned_header(original) };
@@ -127,11 +139,9 @@ pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
         // RFC 6522 §4 defines this type.
         _ => "text/rfc822-headers",
     };
-    let encoding = if returned.is_ascii() { "7bit" } else { "8bit" };
-    let _ = write!(out, "--{boundary}\r\nContent-Type: {kind}\r\n");
-    let _ = write!(out, "Content-Transfer-Encoding: {encoding}\r\n\r\n");
-    let end = format!("\r\n--{boundary}--\r\n");
-    [out.as_bytes(), returned, end.as_bytes()].concat()
+    MimeWriter::new()
+        .field("Content-Type", kind)
+        .body(TransferEncoding::identity(returned), returned)
 }
 
 /// Returns the header section, truncated at a field boundary if it is too large.
@@ -174,8 +184,9 @@ fn status(spec: &DsnSpec<'_>) -> String {
     if let Some(id) = spec.envelope_id {
         let _ = write!(text, "Original-Envelope-Id: {}\r\n", sanitise(id, false));
     }
-    let _ = write!(text, "Arrival-Date: {}\r\n\r\n", date_time(spec.arrival));
+    let _ = write!(text, "Arrival-Date: {}\r\n", date_time(spec.arrival));
     for recipient in spec.recipients {
+        text.push_str("\r\n");
         let kind = if recipient.address.is_ascii() { "rfc822" } else { "utf-8" };
         if let Some(original) = &recipient.original {
             let _ = write!(text, "Original-Recipient: {}\r\n", sanitise(original, false));
@@ -194,7 +205,6 @@ fn status(spec: &DsnSpec<'_>) -> String {
         if recipient.action == DsnAction::Delayed {
             let _ = write!(text, "Will-Retry-Until: {}\r\n", date_time(spec.expires));
         }
-        text.push_str("\r\n");
     }
     text
 }

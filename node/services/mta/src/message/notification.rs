@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
+use posthouse_mime::compose::{MimeWriter, TransferEncoding};
 
 use super::date_time;
 
@@ -16,15 +17,7 @@ pub(crate) fn build_notification(
     subject: &str,
     text: &str,
 ) -> Vec<u8> {
-    // The subject must be a single ASCII line, whatever names it contains.
-    let plain = |c: char| if c == ' ' || c.is_ascii_graphic() { c } else { '?' };
-    let subject: String = subject.chars().map(plain).take(MAX_LINE).collect();
-    let mut out = format!(
-        "Return-Path: <>\r\nFrom: Posthouse <{from}>\r\nTo: <{to}>\r\nSubject: {subject}\r\nDate: {}\r\n\
-         Message-ID: <{id:032x}@{host}>\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n\
-         Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n",
-        date_time(at),
-    );
+    let mut out = String::new();
     for line in text.lines() {
         let mut rest: String = line.chars().filter(|c| !c.is_control()).collect();
         while rest.len() > MAX_LINE {
@@ -34,5 +27,29 @@ pub(crate) fn build_notification(
         }
         let _ = write!(out, "{rest}\r\n");
     }
-    out.into_bytes()
+    let subject: String = subject.chars().take(MAX_LINE).collect();
+    MimeWriter::new()
+        .field("Return-Path", "<>")
+        .field("From", &format!("Posthouse <{from}>"))
+        .field("To", &format!("<{to}>"))
+        .text_field("Subject", &subject)
+        .field("Date", &date_time(at))
+        .field("Message-ID", &format!("<{id:032x}@{host}>"))
+        .field("Auto-Submitted", "auto-generated")
+        .field("MIME-Version", "1.0")
+        .field("Content-Type", "text/plain; charset=utf-8")
+        .body(TransferEncoding::EightBit, out.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn subject_keeps_non_ascii_names_on_one_line() {
+        let (stamp, addresses) = (("h.test", 1, Timestamp(0)), ("a@x.test", "b@x.test"));
+        let message = build_notification(stamp, addresses, "Jörg\nBcc: x", "text");
+        let message = String::from_utf8(message).unwrap();
+        assert!(message.contains("\r\nSubject: =?utf-8?Q?J=C3=B6rg_Bcc=3A_x?=\r\n"), "{message}");
+    }
 }

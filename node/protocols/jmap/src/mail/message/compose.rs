@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Bytes;
-use mail_builder::{
-    encoders::{Base64Encoder, QuotedPrintableEncoder},
-    headers::{Header as _, content_type::ContentType},
+use posthouse_mime::{
+    MessageStructure,
+    compose::{MimeWriter, TransferEncoding, single_line},
+    format_date,
 };
-use posthouse_mime::{MessageStructure, format_date};
 use serde_json::Value;
 
 use super::{
@@ -155,7 +155,7 @@ impl Draft {
         blobs: &BTreeMap<String, Bytes>,
         defaults: &HeaderDefaults,
     ) -> Vec<u8> {
-        let mut out = self.header.text.clone().into_bytes();
+        let mut writer = MimeWriter::new().formatted_fields(&self.header.text);
         for (name, value) in [
             ("Date", format_date(defaults.seconds)),
             ("Message-ID", format!("<{:032x}@{}>", defaults.random, defaults.domain)),
@@ -165,11 +165,10 @@ impl Draft {
                 .iter()
                 .all(|fields| !fields.names.contains(&name.to_ascii_lowercase()))
             {
-                out.extend(format!("{name}: {value}\r\n").bytes());
+                writer = writer.field(name, &value);
             }
         }
-        self.root.write(&mut out, blobs, &format!("=_{:016x}", defaults.random as u64), 0);
-        out
+        self.root.write(writer, blobs, &format!("=_{:016x}", defaults.random as u64), 0)
     }
 }
 
@@ -280,8 +279,7 @@ impl PartParser<'_> {
         let kind = kind
             .unwrap_or_else(|| if has_parts { "multipart/mixed" } else { default_type }.to_owned());
         let mut parsed = DraftPart { charset, ..DraftPart::new(kind, content) };
-        parsed.name =
-            text("name", |name| name.len() <= 1000)?.map(|name| header_writer::single_line(&name));
+        parsed.name = text("name", |name| name.len() <= 1000)?.map(|name| single_line(&name));
         parsed.disposition =
             text("disposition", is_token)?.map(|disposition| disposition.to_ascii_lowercase());
         parsed.cid = text("cid", |cid| header_writer::is_bracket_safe(cid) && cid.len() < 900)?;
@@ -374,79 +372,63 @@ impl DraftPart {
 
     fn write(
         &self,
-        out: &mut Vec<u8>,
+        writer: MimeWriter,
         blobs: &BTreeMap<String, Bytes>,
         boundary_prefix: &str,
         depth: usize,
-    ) {
-        let mut kind = ContentType::new(self.kind.as_str());
+    ) -> Vec<u8> {
         let boundary = format!("{boundary_prefix}_{depth:02}");
-        let (encoding, body) = match &self.content {
+        let writer = self.write_fields(writer, &boundary);
+        match &self.content {
             PartContent::Parts(parts) => {
-                kind = kind.attribute("boundary", boundary.as_str());
-                if let Some(first) = parts.first().filter(|_| self.kind == "multipart/related") {
-                    kind = kind.attribute("type", first.kind.as_str());
-                }
-                (None, Vec::new())
+                let write =
+                    |part: &Self| part.write(MimeWriter::new(), blobs, boundary_prefix, depth + 1);
+                writer.parts(&boundary, parts.iter().map(write))
             }
             PartContent::Text(text) => {
-                kind = kind.attribute("charset", "utf-8");
-                encode_text(text)
+                let bytes = to_crlf(text.replace('\0', "").as_bytes());
+                match bytes.is_ascii() && is_transport_safe(&bytes) {
+                    true => writer.body(TransferEncoding::SevenBit, &bytes),
+                    false => writer.body(TransferEncoding::QuotedPrintable, &bytes),
+                }
             }
             PartContent::Blob(id) => {
                 let bytes = blobs.get(id).map_or(&[][..], |bytes| bytes);
                 // An attached message is not encoded (RFC 2046 §5.2.1), unless it contains NUL
                 // bytes or overlong lines.
                 match self.kind.starts_with("message/") && is_transport_safe(bytes) {
-                    true => (Some(if bytes.is_ascii() { "7bit" } else { "8bit" }), to_crlf(bytes)),
-                    false => (
-                        Some("base64"),
-                        Base64Encoder::new().wrap_lines().encode(bytes).unwrap_or_default(),
-                    ),
+                    true => writer.body(TransferEncoding::identity(bytes), &to_crlf(bytes)),
+                    false => writer.body(TransferEncoding::Base64, bytes),
                 }
             }
-        };
-        for (name, value) in [("charset", &self.charset), ("name", &self.name)] {
-            kind.attributes.extend(value.as_deref().map(|value| (name.into(), value.into())));
-        }
-        out.extend(b"Content-Type: ");
-        kind.write_header(out, 14);
-        if let Some(disposition) = self
-            .disposition
-            .as_deref()
-            .filter(|_| !self.fields.names.contains("content-disposition"))
-        {
-            let mut disposition = ContentType::new(disposition);
-            disposition
-                .attributes
-                .extend(self.name.as_deref().map(|name| ("filename".into(), name.into())));
-            out.extend(b"Content-Disposition: ");
-            disposition.write_header(out, 21);
-        }
-        out.extend(self.fields.text.bytes());
-        if let Some(encoding) = encoding {
-            out.extend(format!("Content-Transfer-Encoding: {encoding}\r\n").bytes());
-        }
-        out.extend(b"\r\n");
-        out.extend(body);
-        if let PartContent::Parts(parts) = &self.content {
-            for part in parts {
-                out.extend(format!("--{boundary}\r\n").bytes());
-                part.write(out, blobs, boundary_prefix, depth + 1);
-                out.extend(b"\r\n");
-            }
-            out.extend(format!("--{boundary}--\r\n").bytes());
         }
     }
-}
 
-fn encode_text(text: &str) -> (Option<&'static str>, Vec<u8>) {
-    let bytes = to_crlf(text.replace('\0', "").as_bytes());
-    if bytes.is_ascii() && is_transport_safe(&bytes) {
-        return (Some("7bit"), bytes);
+    fn write_fields(&self, writer: MimeWriter, boundary: &str) -> MimeWriter {
+        let mut parameters = Vec::new();
+        match &self.content {
+            PartContent::Parts(parts) => {
+                parameters.push(("boundary", boundary));
+                if let Some(first) = parts.first().filter(|_| self.kind == "multipart/related") {
+                    parameters.push(("type", first.kind.as_str()));
+                }
+            }
+            PartContent::Text(_) => parameters.push(("charset", "utf-8")),
+            PartContent::Blob(_) => {}
+        }
+        for (name, value) in [("charset", &self.charset), ("name", &self.name)] {
+            parameters.extend(value.as_deref().map(|value| (name, value)));
+        }
+        let mut writer = writer.parameter_field("Content-Type", &self.kind, &parameters);
+        if let Some(disposition) = &self.disposition
+            && !self.fields.names.contains("content-disposition")
+        {
+            let filename = self.name.as_deref().map(|name| ("filename", name));
+            writer =
+                writer.parameter_field("Content-Disposition", disposition, filename.as_slice());
+        }
+        writer.formatted_fields(&self.fields.text)
     }
-    let encoded = QuotedPrintableEncoder::new().preserve_line_breaks().encode(&bytes);
-    (Some("quoted-printable"), encoded.unwrap_or_default())
 }
 
 fn is_transport_safe(bytes: &[u8]) -> bool {

@@ -1,6 +1,10 @@
 //! Formats header fields from client input. No input can terminate a field or inject another one.
 
-use posthouse_mime::{MailAddress, MessageStructure, encode_words, write_addresses};
+use posthouse_mime::{
+    MailAddress, MessageStructure,
+    compose::{format_text, single_line},
+    write_addresses,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use time::{
@@ -12,8 +16,6 @@ use super::headers::{HeaderForm, HeaderProperty};
 
 /// The maximum line length (RFC 5322 §2.1.1).
 pub(super) const MAX_LINE_LEN: usize = 998;
-/// The preferred line length, excluding the field name.
-const FOLD_WIDTH: usize = 66;
 
 #[derive(Deserialize)]
 struct EmailAddress {
@@ -68,27 +70,6 @@ fn format_value(form: HeaderForm, value: &Value) -> Option<String> {
             OffsetDateTime::parse(value.as_str()?, &Rfc3339).ok()?.format(&Rfc2822).ok()
         }
     }
-}
-
-pub(super) fn single_line(text: &str) -> String {
-    text.replace("\r\n", " ").replace(char::is_control, " ").trim().to_owned()
-}
-
-fn format_text(value: &str) -> String {
-    let value = single_line(value);
-    if !value.is_ascii() || value.contains("=?") || value.split(' ').any(|word| word.len() > 700) {
-        return encode_words(&value);
-    }
-    let (mut text, mut line) = (String::new(), 0);
-    for (index, word) in value.split(' ').enumerate() {
-        if line + word.len() > FOLD_WIDTH && index > 0 && !word.is_empty() {
-            text += "\r\n";
-            line = 0;
-        }
-        text.extend([if index > 0 { " " } else { "" }, word]);
-        line += word.len() + 1;
-    }
-    text
 }
 
 /// Returns whether `text` can be enclosed in angle brackets.
