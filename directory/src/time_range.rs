@@ -204,13 +204,9 @@ fn parse_date(text: &str) -> Option<(i32, u8, u8)> {
     }
     let (year, month, day): (i32, u8, u8) =
         (year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
-    let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let last = match month {
-        2 => 28 + u8::from(leap),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    ((1..=12).contains(&month) && (1..=last).contains(&day)).then_some((year, month, day))
+    jiff::civil::Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?)
+        .ok()?;
+    Some((year, month, day))
 }
 
 impl TimeRange {

@@ -139,10 +139,8 @@ fn check_port(service: &str, address: SocketAddr) -> PreflightCheck {
 
 fn check_clock() -> PreflightCheck {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    let formatted = time::OffsetDateTime::from_unix_timestamp(now as i64).map_or_else(
-        |_| now.to_string(),
-        |at| format!("{} {:02}:{:02} UTC", at.date(), at.hour(), at.minute()),
-    );
+    let formatted =
+        posthouse_mime::utc::format(now, "%F %R UTC").unwrap_or_else(|| now.to_string());
     if now < MIN_PLAUSIBLE_TIME {
         return PreflightCheck::new(
             "clock",

@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::{NodeId, Timestamp};
 use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
+use posthouse_mime::utc;
 use posthouse_mta::{QueueContext, SRS_SECRET, dkim_secret_name};
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
@@ -114,9 +115,8 @@ async fn store_keys(parts: &NodeState, domain: DomainId, keys: &DkimKeys) -> Res
 }
 
 fn year_and_month(at: Timestamp) -> (i32, i32) {
-    let at = time::OffsetDateTime::from_unix_timestamp(at.seconds() as i64);
-    let at = at.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
-    (at.year(), i32::from(u8::from(at.month())))
+    let at = utc::date_time(at.seconds()).unwrap_or(utc::EPOCH);
+    (at.year().into(), at.month().into())
 }
 
 /// Returns a selector that encodes the year and month, so that the age of a key is visible.

@@ -70,13 +70,10 @@ pub struct Month(pub u16);
 impl Month {
     /// Returns the month that contains `at`.
     pub fn from_timestamp(at: Timestamp) -> Self {
-        // Years are counted from March, which puts the leap day last. 400 years have 146,097 days.
-        let days = at.0 / 86_400_000 + 719_468;
-        let (era, day) = (days / 146_097, days % 146_097);
-        let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-        let from_march = (5 * (day - (365 * year + year / 4 - year / 100)) + 2) / 153;
-        let months = (era * 400 + year) * 12 + from_march + 2 - 1970 * 12;
-        Self(u16::try_from(months).unwrap_or(u16::MAX))
+        // Civil arithmetic uses no time zone data, so every replica gets the same result.
+        let months = posthouse_mime::utc::date_time(at.seconds())
+            .map(|at| (i32::from(at.year()) - 1970) * 12 + i32::from(at.month()) - 1);
+        Self(months.and_then(|months| u16::try_from(months).ok()).unwrap_or(u16::MAX))
     }
 }
 

@@ -1,6 +1,8 @@
 //! Rules in the mapping table, which identify disabled accounts and resources, and time formats.
 
+use jiff::civil::{Date, DateTime};
 use posthouse_cluster::Timestamp;
+use posthouse_mime::utc;
 
 use crate::ad::LdapEntry;
 
@@ -123,30 +125,17 @@ pub(crate) fn parse_generalized_time(text: &str) -> Option<u64> {
     let part = |from: usize, to: usize| digits.get(from..to)?.parse::<i64>().ok();
     let (year, month, day) = (part(0, 4)?, part(4, 6)?, part(6, 8)?);
     let (hour, minute, second) = (part(8, 10)?, part(10, 12)?, part(12, 14)?);
-    if !(1..=12).contains(&month) || !(1..=31).contains(&day) || hour > 23 || minute > 59 {
+    if !(1..=31).contains(&day) || hour > 23 || minute > 59 {
         return None;
     }
-    // This is the days-from-civil algorithm. Years start in March, so that the leap day comes last.
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let days = era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + day_of_year - 719_468;
-    let seconds = ((days * 24 + hour) * 60 + minute) * 60 + second.min(59);
+    // A day after the end of the month continues into the next month.
+    let month_start = utc::unix_seconds(Date::new(year as i16, month as i8, 1).ok()?);
+    let seconds = month_start + (((day - 1) * 24 + hour) * 60 + minute) * 60 + second.min(59);
     u64::try_from(seconds.checked_mul(1_000)?).ok()
 }
 
 /// Formats milliseconds since the Unix epoch as a GeneralizedTime in whole seconds.
 pub(crate) fn format_generalized_time(milliseconds: u64) -> String {
-    let seconds = i64::try_from(milliseconds / 1_000).unwrap_or_default();
-    let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let days = days + 719_468;
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let day_of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    let (hour, minute, second) = (rest / 3_600, rest / 60 % 60, rest % 60);
-    format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z")
+    let at = utc::date_time(milliseconds / 1_000).unwrap_or(DateTime::MAX);
+    at.strftime("%Y%m%d%H%M%SZ").to_string()
 }

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_mime::utc;
 use serde_json::{Value, json};
-use time::{Date, macros::format_description};
 
 use super::{CliSession, format_utc, output::Column};
 
@@ -152,9 +152,7 @@ impl DateRange {
 }
 
 fn parse_date(text: &str) -> Result<u64, String> {
-    let day = Date::parse(text, format_description!("[year]-[month]-[day]")).ok();
-    let seconds =
-        day.and_then(|day| u64::try_from(day.midnight().assume_utc().unix_timestamp()).ok());
+    let seconds = utc::parse_date(text).and_then(|day| u64::try_from(utc::unix_seconds(day)).ok());
     seconds.map(|seconds| seconds * 1000).ok_or_else(|| "write a day such as 2026-01-31".to_owned())
 }
 

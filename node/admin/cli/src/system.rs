@@ -534,10 +534,7 @@ pub(super) fn format_timestamp(value: &Value) -> String {
 
 /// Formats milliseconds since the Unix epoch as a UTC time (RFC 3339).
 pub fn format_utc(milliseconds: u64) -> String {
-    time::OffsetDateTime::from_unix_timestamp((milliseconds / 1000) as i64)
-        .ok()
-        .and_then(|at| at.format(&time::format_description::well_known::Rfc3339).ok())
-        .unwrap_or_default()
+    posthouse_mime::utc::format(milliseconds / 1000, "%FT%TZ").unwrap_or_default()
 }
 
 pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Result<()> {

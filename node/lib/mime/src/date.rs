@@ -1,6 +1,9 @@
-//! Parses dates as specified in RFC 5322 §3.3 and §4.3, and in common non-standard formats.
+//! Parses and formats dates as specified in RFC 5322 §3.3 and in RFC 3339. The RFC 5322 parser also
+//! accepts the obsolete syntax (§4.3) and common non-standard formats.
 
-use time::{OffsetDateTime, format_description::well_known::Rfc2822};
+use jiff::civil::{self, DateTime, Time};
+
+use crate::utc;
 
 const SECONDS_PER_DAY: i64 = 86_400;
 /// Maximum number of bytes of a field that are parsed. No real date is this long.
@@ -8,11 +11,7 @@ const MAX_TEXT: usize = 200;
 
 /// Formats seconds since the Unix epoch as the value of a Date field, in UTC.
 pub fn format_date(seconds: u64) -> String {
-    i64::try_from(seconds)
-        .ok()
-        .and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok())
-        .and_then(|time| time.format(&Rfc2822).ok())
-        .unwrap_or_else(|| "Thu, 01 Jan 1970 00:00:00 +0000".to_owned())
+    utc::date_time(seconds).unwrap_or(utc::EPOCH).strftime("%a, %d %b %Y %T +0000").to_string()
 }
 
 /// A date with its time and time zone.
@@ -45,6 +44,50 @@ impl Date {
             }
         }
         parser.date()
+    }
+
+    /// Parses an RFC 3339 `date-time` and discards the fraction of a second. The parsers of `jiff`
+    /// accept many further ISO 8601 forms and cannot be restricted to this one.
+    pub fn parse_rfc3339(text: &str) -> Option<Self> {
+        // Any character may separate the date from the time (RFC 3339 §5.6).
+        let date = utc::parse_date(text.get(..10)?)?;
+        let [hour, minute, second] = utc::numbers(text.get(11..19)?, ':', [2, 2, 2])?;
+        let mut zone = text.get(19..)?;
+        if let Some(fraction) = zone.strip_prefix('.') {
+            zone = fraction.strip_prefix(|c: char| c.is_ascii_digit())?;
+            zone = zone.trim_start_matches(|c: char| c.is_ascii_digit());
+        }
+        let is_leap_second = second == 60;
+        let second = if is_leap_second { 59 } else { second };
+        let time = Time::new(hour as i8, minute as i8, second as i8, 0).ok()?;
+        let parsed = Self {
+            day: utc::unix_seconds(date) / SECONDS_PER_DAY,
+            time: time.duration_since(Time::midnight()).as_secs() as u32,
+            zone: parse_rfc3339_offset(zone)?,
+        };
+        // A leap second can only end a month in UTC (§5.7).
+        let ends_month = |at: DateTime| at == at.date().last_of_month().at(23, 59, 59, 0);
+        (!is_leap_second || utc::date_time(parsed.seconds()).is_some_and(ends_month))
+            .then_some(parsed)
+    }
+
+    /// Formats the date as specified in RFC 3339, with its own offset. Returns `None` if it is
+    /// after the year 9999 in UTC.
+    pub fn to_rfc3339(self) -> Option<String> {
+        utc::date_time(self.seconds())?;
+        let offset = if self.zone == 0 { "Z".to_owned() } else { self.format_offset(":") };
+        Some(utc::format(self.local_seconds(), "%FT%T")? + &offset)
+    }
+
+    /// Formats the value of a Date field. Returns `None` before 1900, which RFC 5322 excludes.
+    pub fn to_rfc5322(self) -> Option<String> {
+        let local = utc::date_time(self.local_seconds()).filter(|local| local.year() >= 1900)?;
+        Some(format!("{} {}", local.strftime("%a, %d %b %Y %T"), self.format_offset("")))
+    }
+
+    fn format_offset(self, separator: &str) -> String {
+        let (sign, minutes) = (if self.zone < 0 { '-' } else { '+' }, self.zone.unsigned_abs());
+        format!("{sign}{:02}{separator}{:02}", minutes / 60, minutes % 60)
     }
 
     /// Returns seconds since the Unix epoch, treating the sender's local time as UTC. This serves
@@ -150,28 +193,21 @@ impl DateParser {
     }
 
     fn date(self) -> Option<Date> {
-        let (day, month, year) = (self.day?, self.month?, self.year?);
-        let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-        let length = match month {
-            2 => 28 + u32::from(is_leap),
-            4 | 6 | 9 | 11 => 30,
-            1..=12 => 31,
-            _ => return None,
-        };
-        if !(1..=length).contains(&day) || !(1900..=9999).contains(&year) {
-            return None;
-        }
-        let day = days_since_epoch(year, i64::from(month), i64::from(day));
+        let year = i16::try_from(self.year?).ok().filter(|year| *year >= 1900)?;
+        let date = civil::Date::new(year, self.month?.try_into().ok()?, self.day?.try_into().ok()?);
+        let day = utc::unix_seconds(date.ok()?) / SECONDS_PER_DAY;
         Some(Date { day, time: self.time.unwrap_or(0), zone: self.zone.unwrap_or(0) })
     }
 }
 
-/// Returns days since 1970-01-01 in the Gregorian calendar. The calculation starts each year in
-/// March, so that the leap day is the last day of its year.
-const fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    365 * year + year / 4 - year / 100 + year / 400 + of_year - 719_468
+/// Parses `Z` or an offset such as `+01:00` into minutes.
+fn parse_rfc3339_offset(text: &str) -> Option<i32> {
+    if text.eq_ignore_ascii_case("Z") {
+        return Some(0);
+    }
+    let [hours, minutes] = utc::numbers(text.strip_prefix(['+', '-'])?, ':', [2, 2])?;
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    (hours < 24 && minutes < 60).then_some(sign * i32::from(hours * 60 + minutes))
 }
 
 /// Parses a year, and expands two-digit and three-digit years (RFC 5322 §4.3).
@@ -289,6 +325,36 @@ mod tests {
         for rest in ["1T", "1:0T", "1:0+1", "(", "\u{fc}"] {
             let text = format!("{start}{}", rest.repeat(1 << 20));
             assert_eq!(Date::parse(&text), None, "{rest}");
+        }
+    }
+
+    #[test]
+    fn rfc3339_dates_keep_their_offset() {
+        for (text, rfc3339, rfc5322) in [
+            (
+                "2026-11-02t10:00:00.1234567891z",
+                "2026-11-02T10:00:00Z",
+                "Mon, 02 Nov 2026 10:00:00 +0000",
+            ),
+            (
+                "1969-12-31 23:00:00-00:30",
+                "1969-12-31T23:00:00-00:30",
+                "Wed, 31 Dec 1969 23:00:00 -0030",
+            ),
+            (
+                "2017-01-01T00:59:60+01:00",
+                "2017-01-01T00:59:59+01:00",
+                "Sun, 01 Jan 2017 00:59:59 +0100",
+            ),
+            ("9999-12-31T23:59:59Z", "9999-12-31T23:59:59Z", "Fri, 31 Dec 9999 23:59:59 +0000"),
+        ] {
+            let date = Date::parse_rfc3339(text).unwrap();
+            assert_eq!(date.to_rfc3339().unwrap(), rfc3339);
+            assert_eq!(date.to_rfc5322().unwrap(), rfc5322);
+        }
+        for time in ["10:00Z", "10:00:00", "10:00:00.Z", "10:00:60Z", "24:00:00Z", "10:00:00+0100"]
+        {
+            assert_eq!(Date::parse_rfc3339(&format!("2026-11-02T{time}")), None, "{time}");
         }
     }
 }

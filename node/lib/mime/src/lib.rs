@@ -6,6 +6,7 @@
 //! reads no clock.
 //!
 //! [`compose`] writes messages, and [`html`] sanitises HTML bodies for display.
+//! [`utc`] has the calendar conversions that the date formats of all protocols share.
 #![forbid(unsafe_code)]
 
 mod address;
@@ -22,6 +23,7 @@ mod object;
 mod params;
 mod structure;
 mod tolerances;
+pub mod utc;
 pub mod utf7;
 
 pub use address::{

@@ -1,9 +1,9 @@
 //! API types for archived messages.
 
 use mail_parser::{MessageParser, MimeHeaders};
+use posthouse_mime::utc;
 use posthouse_store::{ArchiveParty, ArchiveRecord, Direction, MailboxId, RecordContent, Uid};
 use serde::{Deserialize, Serialize};
-use time::{OffsetDateTime, macros::format_description};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
@@ -73,9 +73,7 @@ pub(crate) const fn direction_name(direction: Direction) -> &'static str {
 
 /// Formats milliseconds since the Unix epoch, as in `2026-12-24 18:00:00 UTC`.
 pub fn format_time(at: u64) -> String {
-    let form = format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
-    let time = OffsetDateTime::from_unix_timestamp((at / 1000) as i64).ok();
-    time.and_then(|time| time.format(form).ok()).unwrap_or_else(|| at.to_string())
+    utc::format(at / 1000, "%F %T UTC").unwrap_or_else(|| at.to_string())
 }
 
 pub(crate) fn message_id(volume: MailboxId, number: Uid) -> String {

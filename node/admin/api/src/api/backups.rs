@@ -10,8 +10,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_types::LastBackup;
+use posthouse_mime::utc;
 use serde::{Deserialize, Serialize};
-use time::{OffsetDateTime, macros::format_description};
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
@@ -107,7 +107,6 @@ pub(crate) async fn take_backup(
 
 /// Returns a file name such as `example.test-2026-12-23.posthouse`.
 fn file_name(context: &HttpContext, seconds: u64) -> String {
-    let day = OffsetDateTime::from_unix_timestamp(i64::try_from(seconds).unwrap_or(0)).ok();
-    let day = day.and_then(|now| now.format(format_description!("[year]-[month]-[day]")).ok());
+    let day = utc::format(seconds, "%F");
     format!("{}-{}.posthouse", context.directory.cluster_name(), day.unwrap_or_default())
 }

@@ -6,11 +6,11 @@ use posthouse_cluster::Timestamp;
 use posthouse_groupware::{
     Calendar, Card, InvalidObjectError, TimeZones, extract_metadata, ics_file,
 };
+use posthouse_mime::utc;
 use posthouse_store::{
     MailboxId, Message, ObjectChange, ObjectKind, ObjectMetadata, Precondition, Request, Response,
     Stores,
 };
-use time::OffsetDateTime;
 
 use super::{
     demo::{names, pick},
@@ -107,8 +107,7 @@ fn event(number: u32, now: Timestamp) -> String {
     let day = if day < FUTURE_DAYS { day } else { FUTURE_DAYS - 1 - day };
     let seconds = i64::try_from(now.seconds()).unwrap_or_default();
     let date = |days: i64| {
-        let at = OffsetDateTime::from_unix_timestamp(seconds + days * 86_400);
-        at.unwrap_or(OffsetDateTime::UNIX_EPOCH).date().to_string().replace('-', "")
+        utc::date_time(seconds + days * 86_400).unwrap_or(utc::EPOCH).strftime("%Y%m%d").to_string()
     };
     let (date, today, hour) = (date(day), date(0), 8 + number % 2 * 5 + number / 2 % 4);
     let rule = match (number % 500, number % 10) {

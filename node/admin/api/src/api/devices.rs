@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
-use time::UtcDateTime;
+use posthouse_mime::utc;
 
 use super::tls::internal_ca;
 use crate::{Caller, HttpContext, Problem};
@@ -53,8 +53,7 @@ pub(crate) async fn apple_profile(
         ca: internal_ca(&context),
     };
     let plist = profile.plist().into_bytes();
-    let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
-    let at = UtcDateTime::from_unix_timestamp(now).unwrap_or(UtcDateTime::UNIX_EPOCH);
+    let at = utc::date_time(context.env.clock.now().seconds()).unwrap_or(utc::EPOCH);
     let signed = context.tls.keys().iter().map(|key| sign(&plist, key, at)).find(|signed| {
         // Another certificate may have a key type that devices support.
         !matches!(signed, Err(SignError::UnsupportedKeyType))

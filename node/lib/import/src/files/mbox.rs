@@ -8,8 +8,7 @@ use std::collections::HashMap;
 
 use bytes::{Buf, Bytes, BytesMut};
 use memchr::memmem;
-use posthouse_mime::{Date, Header};
-use time::{OffsetDateTime, macros::format_description};
+use posthouse_mime::{Date, Header, utc};
 
 use super::{
     MAX_MESSAGE_SIZE, gmail_labels,
@@ -28,17 +27,14 @@ const LOOKAHEAD: usize = 1200;
 
 /// Formats a message as an mboxrd entry.
 pub fn format_message(message: &[u8], flags: &SourceFlags, received: i64) -> Vec<u8> {
-    let format = format_description!(
-        "[weekday repr:short] [month repr:short] [day padding:space] [hour]:[minute]:[second] [year]"
-    );
-    let time = OffsetDateTime::from_unix_timestamp(received).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+    let time = utc::date_time(received).unwrap_or(utc::EPOCH).strftime("%a %b %e %T %Y");
     let letters: String = STATUS_LETTERS
         .iter()
         .filter(|(_, flag)| flags.system & flag != 0)
         .map(|(letter, _)| *letter)
         .collect();
     let (read, others) = letters.split_at(usize::from(letters.starts_with('R')));
-    let (time, keywords) = (time.format(format).unwrap_or_default(), flags.keywords.join(" "));
+    let keywords = flags.keywords.join(" ");
     let mut text = format!(
         "{EXPORT_FROM_LINE}{time}\nStatus: {read}O\nX-Status: {others}\nX-Keywords: {keywords}\n"
     )

@@ -1,9 +1,10 @@
 //! Parses the filters of `calendar-query` and `addressbook-query` (RFC 4791 §9.7, RFC 6352 §10.5).
 
+use jiff::civil::{Date, Time};
 use posthouse_groupware::filter::{
     CardFilter, ComponentFilter, MatchType, ParameterFilter, PropertyFilter, TextMatch, TimeRange,
 };
-use time::{Date, Month};
+use posthouse_mime::utc;
 
 use super::Element;
 use super::error::RequestError;
@@ -83,14 +84,13 @@ pub fn parse_utc_time(text: &str) -> Option<i64> {
     if date.len() != 8 || time.len() != 6 || !digits(date) || !digits(time) {
         return None;
     }
-    let two = |part: &str, at: usize| part.get(at..at + 2)?.parse::<u8>().ok();
-    let month = Month::try_from(two(date, 4)?).ok()?;
-    let date = Date::from_calendar_date(date.get(..4)?.parse().ok()?, month, two(date, 6)?).ok()?;
+    let two = |part: &str, at: usize| part.get(at..at + 2)?.parse::<i8>().ok();
+    let date = Date::new(date.get(..4)?.parse().ok()?, two(date, 4)?, two(date, 6)?).ok()?;
     // A leap second is treated as the preceding second.
     let second = two(time, 4)?;
     let second = if second == 60 { 59 } else { second };
-    let moment = date.with_hms(two(time, 0)?, two(time, 2)?, second).ok()?;
-    Some(moment.assume_utc().unix_timestamp())
+    let time = Time::new(two(time, 0)?, two(time, 2)?, second, 0).ok()?;
+    Some(utc::unix_seconds(date.to_datetime(time)))
 }
 
 fn parse_comp_filter(filter: &Element) -> Result<ComponentFilter, RequestError> {

@@ -2,8 +2,7 @@
 
 use std::borrow::Cow;
 
-use time::OffsetDateTime;
-use time::macros::format_description;
+use posthouse_mime::utc;
 
 use super::multistatus::{PropertyResult, write_propstats};
 use super::name::{CALDAV, CS, DAV, NameRef, StaticName, cal, dav};
@@ -130,11 +129,7 @@ impl PropertyValue<'_> {
 
 /// Formats a time as `Thu, 01 Jan 2026 00:00:00 GMT`, for `getlastmodified` and HTTP headers.
 pub fn http_date(seconds: i64) -> String {
-    let format = format_description!(
-        "[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
-    );
-    let date = OffsetDateTime::from_unix_timestamp(seconds);
-    date.ok().and_then(|date| date.format(format).ok()).unwrap_or_default()
+    utc::format(seconds, "%a, %d %b %Y %T GMT").unwrap_or_default()
 }
 
 fn write_privileges(writer: &mut XmlWriter, names: &[StaticName]) {

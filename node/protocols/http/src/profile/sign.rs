@@ -1,10 +1,10 @@
 //! Signs configuration profiles with the server's certificate, so that devices show their origin.
 //! The output is CMS SignedData (RFC 5652) with the profile encapsulated.
 
+use jiff::civil::DateTime;
 use posthouse_auth::der_element as element;
 use ring::digest::{Algorithm, SHA256, SHA384, digest};
 use rustls::{SignatureScheme, sign::CertifiedKey};
-use time::{UtcDateTime, macros::format_description};
 use x509_parser::parse_x509_certificate;
 
 /// The reason why signing failed. The profile can still be served unsigned, and devices then mark
@@ -77,7 +77,7 @@ const CONTEXT_0: u8 = 0xa0;
 
 /// Returns `content` wrapped in a DER-encoded signature. `key` includes its certificate chain, leaf
 /// first, and `at` is the signing time.
-pub fn sign(content: &[u8], key: &CertifiedKey, at: UtcDateTime) -> Result<Vec<u8>, SignError> {
+pub fn sign(content: &[u8], key: &CertifiedKey, at: DateTime) -> Result<Vec<u8>, SignError> {
     let unusable = |error: rustls::Error| SignError::Unusable(error.to_string());
     // Parse every certificate, because a malformed one would invalidate the whole message.
     let names =
@@ -134,14 +134,12 @@ fn attribute(name: &[u8], value: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes a time. Years up to 2049 use the two-digit UTCTime form (§11.3).
-fn time(at: UtcDateTime) -> Vec<u8> {
-    let short = format_description!("[year repr:last_two][month][day][hour][minute][second]Z");
-    let long = format_description!("[year][month][day][hour][minute][second]Z");
-    let (tag, text) = match at.year() {
-        1950..2050 => (UTC_TIME, at.format(short)),
-        _ => (GENERALIZED_TIME, at.format(long)),
-    };
-    element(tag, text.unwrap_or_default().as_bytes())
+fn time(at: DateTime) -> Vec<u8> {
+    let text = at.strftime("%Y%m%d%H%M%SZ").to_string();
+    match at.year() {
+        1950..2050 => element(UTC_TIME, &text.as_bytes()[2..]),
+        _ => element(GENERALIZED_TIME, text.as_bytes()),
+    }
 }
 
 /// Concatenates the members of a set in the order that DER requires.
@@ -158,16 +156,20 @@ mod tests {
         process::{Command, Output},
     };
 
+    use jiff::{Timestamp, civil::datetime, tz::Offset};
     use rcgen::{
         BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
         KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519,
     };
     use tempfile::tempdir;
-    use time::macros::utc_datetime;
 
     use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 
     use super::*;
+
+    fn now() -> DateTime {
+        Offset::UTC.to_datetime(Timestamp::now())
+    }
 
     fn read(chain: &str, key: &str) -> CertifiedKey {
         let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).map(Result::unwrap).collect();
@@ -219,7 +221,7 @@ mod tests {
             let key = read(&chain, &key.serialize_pem());
             std::fs::write(folder.join("root"), root).unwrap();
             for content in [&long, ""] {
-                let signed = sign(content.as_bytes(), &key, UtcDateTime::now());
+                let signed = sign(content.as_bytes(), &key, now());
                 std::fs::write(folder.join("signed"), signed.unwrap()).unwrap();
                 for args in [
                     "smime -verify -inform DER -noverify -in signed",
@@ -238,14 +240,14 @@ mod tests {
     fn unsupported_key_or_invalid_chain_is_an_error() {
         let modern = KeyPair::generate_for(&PKCS_ED25519).unwrap();
         let key = read(&issue_chain(&modern).0, &modern.serialize_pem());
-        let found = sign(b"content", &key, UtcDateTime::now()).unwrap_err();
+        let found = sign(b"content", &key, now()).unwrap_err();
         assert!(matches!(found, SignError::UnsupportedKeyType), "{found}");
 
         let key = KeyPair::generate().unwrap();
         let (chain, key) = (issue_chain(&key).0, key.serialize_pem());
         let stray = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
         for chain in [format!("{chain}{stray}"), format!("{stray}{chain}"), String::new()] {
-            let found = sign(b"content", &read(&chain, &key), UtcDateTime::now()).unwrap_err();
+            let found = sign(b"content", &read(&chain, &key), now()).unwrap_err();
             assert!(matches!(found, SignError::Unusable(..)), "{found}");
         }
     }
@@ -253,9 +255,9 @@ mod tests {
     #[test]
     fn years_have_two_digits_until_2049() {
         for (at, written) in [
-            (utc_datetime!(2026-07-01 08:09:10.5), &b"\x17\x0d260701080910Z"[..]),
-            (utc_datetime!(2049-12-31 23:59:59), b"\x17\x0d491231235959Z"),
-            (utc_datetime!(2050-01-01 00:00:00), b"\x18\x0f20500101000000Z"),
+            (datetime(2026, 7, 1, 8, 9, 10, 500_000_000), &b"\x17\x0d260701080910Z"[..]),
+            (datetime(2049, 12, 31, 23, 59, 59, 0), b"\x17\x0d491231235959Z"),
+            (datetime(2050, 1, 1, 0, 0, 0, 0), b"\x18\x0f20500101000000Z"),
         ] {
             assert_eq!(time(at), written);
         }

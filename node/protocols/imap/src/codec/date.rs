@@ -1,28 +1,23 @@
 //! Parses and formats `date` and `date-time` (RFC 9051 §9).
 
+use jiff::civil::{Date, Time};
 use posthouse_cluster::Timestamp;
+use posthouse_mime::utc;
 use posthouse_store::MessageStructure;
-use time::{Date, Month, OffsetDateTime, Time, UtcOffset};
 
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// Formats an INTERNALDATE such as ` 1-Jan-2026 12:00:00 +0000`, always in UTC.
 pub fn format_date_time(at: Timestamp) -> String {
-    let seconds = i64::try_from(at.seconds()).unwrap_or(0);
-    let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    let month = MONTHS.get(usize::from(u8::from(at.month())) - 1).unwrap_or(&"Jan");
-    let (hour, minute, second) = at.to_hms();
-    let (day, year) = (at.day(), at.year());
-    format!("{day:2}-{month}-{year:04} {hour:02}:{minute:02}:{second:02} +0000")
+    utc::date_time(at.seconds()).unwrap_or(utc::EPOCH).strftime("%e-%b-%Y %T +0000").to_string()
 }
 
-fn month(name: &str) -> Option<Month> {
-    let at = MONTHS.iter().position(|month| month.eq_ignore_ascii_case(name))?;
-    Month::try_from(at as u8 + 1).ok()
+fn month(name: &str) -> Option<i8> {
+    MONTHS.iter().position(|month| month.eq_ignore_ascii_case(name)).map(|at| at as i8 + 1)
 }
 
-fn number(text: &str, digits: std::ops::RangeInclusive<usize>) -> Option<u16> {
+fn number(text: &str, digits: std::ops::RangeInclusive<usize>) -> Option<i16> {
     let is_valid = digits.contains(&text.len()) && text.bytes().all(|b| b.is_ascii_digit());
     if is_valid { text.parse().ok() } else { None }
 }
@@ -32,17 +27,17 @@ fn parse_calendar_date(text: &str) -> Option<Date> {
     let day = number(words.next()?, 1..=2)?;
     let month = month(words.next()?)?;
     let year = number(words.next()?, 4..=4)?;
-    Date::from_calendar_date(i32::from(year), month, u8::try_from(day).ok()?).ok()
+    Date::new(year, month, day as i8).ok()
 }
 
-/// Converts a date and time to a timestamp. Times before 1970 are clamped to the epoch.
-fn timestamp(at: OffsetDateTime) -> Timestamp {
-    Timestamp(u64::try_from(at.unix_timestamp()).unwrap_or(0) * 1000)
+/// Converts a Unix time to a timestamp. Times before 1970 are clamped to the epoch.
+fn timestamp(seconds: i64) -> Timestamp {
+    Timestamp(u64::try_from(seconds).unwrap_or(0) * 1000)
 }
 
 /// Parses `1-Jan-2026` as the start of that day in UTC.
 pub fn parse_date(text: &str) -> Option<Timestamp> {
-    Some(timestamp(parse_calendar_date(text.trim())?.midnight().assume_utc()))
+    Some(timestamp(utc::unix_seconds(parse_calendar_date(text.trim())?)))
 }
 
 /// Parses ` 1-Jan-2026 12:00:00 +0100`. A missing zone means UTC.
@@ -63,19 +58,19 @@ pub fn parse_date_time(text: &str) -> Option<Timestamp> {
         "-" => -1,
         _ => return None,
     };
-    let hours = i8::try_from(number(zone.get(1..3)?, 2..=2)?).ok()? * sign;
-    let minutes = i8::try_from(number(zone.get(3..)?, 2..=2)?).ok()? * sign;
-    let offset = UtcOffset::from_hms(hours, minutes, 0).ok()?;
+    let hours = number(zone.get(1..3)?, 2..=2).filter(|hours| *hours <= 25)?;
+    let minutes = number(zone.get(3..)?, 2..=2).filter(|minutes| *minutes < 60)?;
+    let offset = sign * i64::from(hours * 60 + minutes) * 60;
     // A leap second is treated as second 59.
-    let time = Time::from_hms(hour as u8, minute as u8, second.min(59) as u8).ok()?;
-    Some(timestamp(date.with_time(time).assume_offset(offset)))
+    let time = Time::new(hour as i8, minute as i8, second.min(59) as i8, 0).ok()?;
+    Some(timestamp(utc::unix_seconds(date.to_datetime(time)) - offset))
 }
 
 /// Parses a date such as `Thu, 24 Dec 2026 09:30:00 +0100`. Some clients send the Date header of a
 /// message as its INTERNALDATE.
 pub fn parse_rfc5322_date_time(text: &str) -> Option<Timestamp> {
     let sent = MessageStructure::parse(format!("Date: {text}\r\n\r\n").as_bytes()).envelope.sent?;
-    Some(Timestamp(u64::try_from(sent).unwrap_or(0) * 1000))
+    Some(timestamp(sent))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountKindView, AccountView, PersonView};
+use posthouse_mime::utc;
 
 use super::kinds::EntryKind;
 use crate::tree::DirectoryTree;
@@ -174,18 +175,7 @@ pub(super) fn structural_class(entry: &AccountView<'_>, _: &DirectoryTree) -> Ve
 
 /// Formats a GeneralizedTime in UTC, in whole seconds.
 pub(crate) fn generalized_time(at: Timestamp) -> String {
-    let seconds = i64::try_from(at.seconds()).unwrap_or(0);
-    let t = time::OffsetDateTime::from_unix_timestamp(seconds)
-        .unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
-    format!(
-        "{:04}{:02}{:02}{:02}{:02}{:02}Z",
-        t.year(),
-        u8::from(t.month()),
-        t.day(),
-        t.hour(),
-        t.minute(),
-        t.second()
-    )
+    utc::date_time(at.seconds()).unwrap_or(utc::EPOCH).strftime("%Y%m%d%H%M%SZ").to_string()
 }
 
 /// Formats a GeneralizedTime with a fraction, as Active Directory does.

@@ -234,9 +234,9 @@ impl OutOfOffice {
             if day.trim().is_empty() {
                 continue;
             }
-            let format = time::macros::format_description!("[year]-[month]-[day]");
-            let date = time::Date::parse(day.trim(), format)
-                .map_err(|_| format!("{day:?} is no day such as 2026-12-24"))?;
+            let date = posthouse_mime::utc::parse_date(day.trim())
+                .ok_or_else(|| format!("{day:?} is no day such as 2026-12-24"))?
+                .strftime("%F");
             tests.push(format!("currentdate :value \"{how}\" \"date\" \"{date}\""));
         }
         if !self.from.is_empty() && !self.until.is_empty() && self.from > self.until {

@@ -7,8 +7,8 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use posthouse_mime::utc;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
 use tokio::sync::{Semaphore, mpsc};
 use zip::{
     CompressionMethod, DateTime, ZipWriter,
@@ -154,14 +154,8 @@ fn write_to_zip(mut zip: Box<Zip>, frame: Frame, bytes: &[u8]) -> io::Result<Opt
 }
 
 fn dos_time(seconds: i64) -> Option<DateTime> {
-    let at = OffsetDateTime::from_unix_timestamp(seconds).ok()?;
-    DateTime::from_date_and_time(
-        at.year().try_into().ok()?,
-        at.month().into(),
-        at.day(),
-        at.hour(),
-        at.minute(),
-        at.second(),
-    )
-    .ok()
+    let at = utc::date_time(seconds)?;
+    let [month, day, hour, minute, second] =
+        [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(i8::unsigned_abs);
+    DateTime::from_date_and_time(at.year().try_into().ok()?, month, day, hour, minute, second).ok()
 }

@@ -10,11 +10,11 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, AccountKind, Change};
 use posthouse_groupware::{Calendar, Card};
 use posthouse_http::Peer;
+use posthouse_mime::utc;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
     RecoverableItemId, RecoverableItemsError, Refusal, Request, Response,
 };
-use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 use uuid::Uuid;
 
 use super::types::{
@@ -291,9 +291,7 @@ fn describe_selection(filter: &RecoverableFilter) -> String {
     let mut description =
         filter.items.as_ref().map_or("all".into(), |ids| format!("{} chosen", ids.len()));
     description.extend(filter.folder.as_ref().map(|folder| format!(" of {folder:?}")));
-    let utc =
-        |at: Timestamp| OffsetDateTime::from_unix_timestamp(i64::try_from(at.seconds()).ok()?).ok();
-    let since = filter.since.and_then(utc).and_then(|since| since.format(&Rfc3339).ok());
+    let since = filter.since.and_then(|since| utc::format(since.seconds(), "%FT%TZ"));
     description.extend(since.map(|since| format!(" deleted since {since}")));
     description
 }

@@ -1,16 +1,12 @@
 //! Formats header fields from client input. No input can terminate a field or inject another one.
 
 use posthouse_mime::{
-    MailAddress, MessageStructure,
+    Date, MailAddress, MessageStructure,
     compose::{format_text, single_line},
     write_addresses,
 };
 use serde::Deserialize;
 use serde_json::Value;
-use time::{
-    OffsetDateTime,
-    format_description::well_known::{Rfc2822, Rfc3339},
-};
 
 use super::headers::{HeaderForm, HeaderProperty};
 
@@ -66,9 +62,7 @@ fn format_value(form: HeaderForm, value: &Value) -> Option<String> {
         HeaderForm::GroupedAddresses => format_addresses(Vec::deserialize(value).ok()?),
         HeaderForm::MessageIds => format_bracketed(value, "\r\n "),
         HeaderForm::Urls => format_bracketed(value, ",\r\n "),
-        HeaderForm::Date => {
-            OffsetDateTime::parse(value.as_str()?, &Rfc3339).ok()?.format(&Rfc2822).ok()
-        }
+        HeaderForm::Date => Date::parse_rfc3339(value.as_str()?)?.to_rfc5322(),
     }
 }
 

@@ -4,7 +4,6 @@ use posthouse_mime::{
     Date, Field, Header, MailAddress, MessageStructure, decode_words, parse_addresses,
 };
 use serde_json::{Value, json};
-use time::{OffsetDateTime, UtcOffset, format_description::well_known::Rfc3339};
 use unicode_normalization::UnicodeNormalization;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,8 +185,5 @@ fn angle_bracket_values(value: &str) -> Vec<String> {
 
 /// Converts a Date field to RFC 3339, keeping the sender's UTC offset.
 pub(crate) fn parse_date(value: &str) -> Option<String> {
-    let date = Date::parse(value)?;
-    let zone = UtcOffset::from_whole_seconds(date.zone.checked_mul(60)?).ok()?;
-    let at = OffsetDateTime::from_unix_timestamp(date.seconds()).ok()?;
-    at.checked_to_offset(zone)?.format(&Rfc3339).ok()
+    Date::parse(value)?.to_rfc3339()
 }
