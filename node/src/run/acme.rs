@@ -15,8 +15,8 @@ use posthouse_api::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CER
 use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{Actor, key};
+use posthouse_jobs::{Job, Leadership};
 use posthouse_provisioning::NodeState;
-use tokio_util::sync::CancellationToken;
 
 use order::{AcmeConfig, AcmeError, ChallengePublisher};
 
@@ -33,18 +33,13 @@ const fn minutes(count: u64) -> Duration {
     Duration::from_secs(count * 60)
 }
 
-/// Runs until `stop` is cancelled.
-pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
+/// Runs until the future is dropped.
+pub(super) async fn run(parts: NodeState) {
+    let job = Job::every(CHECK_INTERVAL, &parts.env);
+    let mut job = job.only_on_leader(Leadership::WithLease, &parts.directory, parts.node);
     let manager = AcmeManager { parts, propagation_delay: CHALLENGE_PROPAGATION_DELAY };
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = manager.parts.env.clock.sleep(CHECK_INTERVAL) => {}
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = manager.order_if_due() => {}
-        }
+    while job.next_run().await {
+        manager.order_if_due().await;
     }
 }
 
@@ -54,11 +49,10 @@ struct AcmeManager {
 }
 
 impl AcmeManager {
-    /// Orders a certificate if this node is the leader, a certificate is needed and an attempt is
-    /// due.
+    /// Orders a certificate if one is needed and an attempt is due.
     async fn order_if_due(&self) {
         let directory = &self.parts.directory;
-        if !directory.flag(key::ACME) || !directory.group().leads() {
+        if !directory.flag(key::ACME) {
             return;
         }
         let config = self.current_config();

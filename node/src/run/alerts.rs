@@ -7,8 +7,8 @@ use posthouse_api::ExpiryWarning;
 use posthouse_auth::ServerTls;
 use posthouse_backup::{BackupAlert, BackupPlans};
 use posthouse_directory::{Actor, Change};
+use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
-use tokio_util::sync::CancellationToken;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The ephemeral space in the directory that records the alerts.
@@ -20,25 +20,14 @@ const SEND_LEASE: Duration = Duration::from_secs(15 * 60);
 /// How long a sent alert is remembered. This exceeds the time from the first alert to the last.
 const SENT_TTL: Duration = Duration::from_secs(60 * 24 * 3600);
 
-/// Runs until `stop` is cancelled.
-pub(super) async fn run(
-    parts: NodeState,
-    tls: ServerTls,
-    mail: Arc<posthouse_mta::Mta>,
-    stop: CancellationToken,
-) {
+/// Runs until the future is dropped.
+pub(super) async fn run(parts: NodeState, tls: ServerTls, mail: Arc<posthouse_mta::Mta>) {
     let mut last_sent = Vec::new();
     let plans = BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = parts.env.clock.sleep(CHECK_INTERVAL) => {}
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = check_certificate(&parts, &tls, &mail, &mut last_sent) => {}
-        }
-        stop.run_until_cancelled(check_backups(&parts, &plans, &mail)).await;
+    let mut job = Job::every(CHECK_INTERVAL, &parts.env);
+    while job.next_run().await {
+        check_certificate(&parts, &tls, &mail, &mut last_sent).await;
+        check_backups(&parts, &plans, &mail).await;
     }
 }
 

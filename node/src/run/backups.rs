@@ -14,7 +14,6 @@ use posthouse_cluster::Timestamp;
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Actor, Change};
 use tokio::sync::{Semaphore, mpsc};
-use tokio_util::sync::CancellationToken;
 
 /// The number of 1 MiB chunks that are buffered for the client.
 const MAX_QUEUED_CHUNKS: usize = 4;
@@ -40,8 +39,8 @@ impl BackupService {
         Self { parts, layout, host, site, exclusive: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Runs scheduled backup jobs and requested restores until `stop` is cancelled.
-    pub(super) async fn run_plans(self, stop: CancellationToken) {
+    /// Runs scheduled backup jobs and requested restores until the future is dropped.
+    pub(super) async fn run_plans(self) {
         let (parts, folder) = (self.parts.clone(), self.layout.data.join("backups"));
         let plans =
             BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
@@ -50,7 +49,7 @@ impl BackupService {
         let restores = restore::run(restores, parts.node);
         let runner =
             BackupRunner::new(parts, plans, folder, Arc::new(move |at| self.backup_header(at)));
-        stop.run_until_cancelled(async { tokio::join!(runner.run(), restores) }).await;
+        tokio::join!(runner.run(), restores);
     }
 
     async fn export_restore_point(

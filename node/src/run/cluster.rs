@@ -38,11 +38,13 @@ use parking_lot::Mutex;
 use posthouse_api::SourceControl;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
+    env::BoxFuture,
     link::{Links, Peer},
     network::{Network, Service},
 };
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
+use posthouse_jobs::Leadership;
 use posthouse_migration::{MigrationScheduler, Migrations};
 use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;
@@ -50,6 +52,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
+use super::services::{TaskResult, interruptible_task};
 use crate::{
     identity::{NodeIdentity, TrustStore},
     start::OpenNode,
@@ -144,21 +147,16 @@ impl Cluster {
     /// cancelled.
     pub(super) fn start(
         self: &Arc<Self>,
-        tasks: &mut JoinSet<super::services::TaskResult>,
+        tasks: &mut JoinSet<TaskResult>,
         stop: &CancellationToken,
     ) {
         let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
         self.parts.auth.set_netlogon_forwarder(holder);
         self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
         self.links.serve(Service::NODE, Arc::new(status::NodeRequestHandler(Arc::downgrade(self))));
-        let mut spawn =
-            |name: &'static str, task: std::pin::Pin<Box<dyn Future<Output = ()> + Send>>| {
-                let stop = stop.clone();
-                tasks.spawn(async move {
-                    tokio::select! { () = stop.cancelled() => {}, () = task => {} }
-                    (name, Ok(()))
-                });
-            };
+        let mut spawn = |name, task: BoxFuture<()>| {
+            tasks.spawn(interruptible_task(name, stop.clone(), task));
+        };
         spawn("cluster-follow", Box::pin(local_state::run(self.clone())));
         spawn("cluster-report", Box::pin(registration::run(self.clone())));
         spawn("cluster-status", Box::pin(status::run(self.clone())));
@@ -249,8 +247,7 @@ impl Cluster {
     /// Returns whether this node is the cluster controller: the leader of the domain group, with a
     /// quorum.
     fn is_controller(&self) -> bool {
-        self.parts.directory.leader() == Some(NodeId(self.parts.node))
-            && self.parts.directory.has_quorum()
+        Leadership::WithQuorum.is_held(&self.parts.directory, self.parts.node)
     }
 }
 

@@ -3,9 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_cluster::{NodeId, Timestamp};
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
+use posthouse_jobs::{Job, Leadership};
 use posthouse_mime::utc;
 use posthouse_mta::{QueueContext, SRS_SECRET, dkim_secret_name};
 use posthouse_provisioning::NodeState;
@@ -20,14 +21,10 @@ const ROTATION_MONTHS: i32 = 12;
 /// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, sender: Arc<QueueContext>, stop: CancellationToken) {
     let mut last_dns_check: Option<Duration> = None;
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = parts.env.clock.sleep(CHECK_INTERVAL) => {}
-        }
-        if parts.directory.leader() != Some(NodeId(parts.node)) {
-            continue;
-        }
+    let mut job = Job::every(CHECK_INTERVAL, &parts.env)
+        .only_on_leader(Leadership::Elected, &parts.directory, parts.node)
+        .stop_between_runs(stop);
+    while job.next_run().await {
         create_missing_keys(&parts).await;
         let now = parts.env.clock.monotonic();
         if last_dns_check.is_none_or(|at| now.saturating_sub(at) >= DNS_CHECK_INTERVAL) {

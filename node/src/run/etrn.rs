@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, EtrnServer, LocalTime, TimeSchedule};
+use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -15,11 +16,8 @@ const POLL_LEASE_SPACE: &str = "pickup";
 
 /// Runs until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, mail: Arc<posthouse_mta::Mta>, stop: CancellationToken) {
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = parts.env.clock.sleep(CHECK_INTERVAL) => {}
-        }
+    let mut job = Job::every(CHECK_INTERVAL, &parts.env).stop_between_runs(stop);
+    while job.next_run().await {
         for (id, poll) in parts.directory.etrn_servers() {
             if is_active_now(&parts, &poll) && try_acquire_lease(&parts, id, &poll).await {
                 send_etrn(&mail, poll).await;

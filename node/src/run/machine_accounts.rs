@@ -4,9 +4,8 @@
 use std::time::Duration;
 
 use posthouse_auth::membership::Membership;
-use posthouse_cluster::NodeId;
+use posthouse_jobs::{Job, Leadership};
 use posthouse_provisioning::NodeState;
-use tokio_util::sync::CancellationToken;
 
 /// The delay before the first run, which finishes a password change that a crash interrupted.
 const INITIAL_DELAY: Duration = Duration::from_secs(2);
@@ -17,32 +16,23 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(15);
 /// saved.
 const DOCTOR_DELAY: Duration = Duration::from_secs(60);
 
-/// Runs until `stop` is cancelled.
-pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
+/// Runs until the future is dropped.
+pub(super) async fn run(parts: NodeState) {
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
     let (mut delay, mut since_doctor) = (INITIAL_DELAY, Duration::ZERO);
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = parts.env.clock.sleep(delay) => {}
-        }
+    let mut job = Job::every(MAINTENANCE_INTERVAL, &parts.env).start_after(INITIAL_DELAY);
+    while job.next_run().await {
         since_doctor += delay;
         delay = MAINTENANCE_INTERVAL;
+        // Every node exports the metrics.
         membership.update_metrics();
-        if parts.directory.leader() != Some(NodeId(parts.node)) {
+        if !Leadership::Elected.is_held(&parts.directory, parts.node) {
             continue;
         }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = membership.maintain() => {}
-        }
-        if since_doctor < DOCTOR_DELAY || !membership.is_health_check_due() {
-            continue;
-        }
-        since_doctor = Duration::ZERO;
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = membership.doctor() => {}
+        membership.maintain().await;
+        if since_doctor >= DOCTOR_DELAY && membership.is_health_check_due() {
+            since_doctor = Duration::ZERO;
+            membership.doctor().await;
         }
     }
 }

@@ -10,6 +10,7 @@ use posthouse_api_types::{
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
+use posthouse_jobs::Job;
 use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;
 
@@ -71,13 +72,10 @@ impl MailService {
 
     /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
     pub(super) async fn check_dns_daily(self, stop: CancellationToken) {
-        let mut delay = INITIAL_DELAY;
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = tokio::time::sleep(delay) => {}
-            }
-            delay = DNS_CHECK_INTERVAL;
+        let mut job = Job::every(DNS_CHECK_INTERVAL, self.cluster.directory().environment())
+            .start_after(INITIAL_DELAY)
+            .stop_between_runs(stop);
+        while job.next_run().await {
             let mut missing = Vec::new();
             for domain in self.cluster.directory().domains() {
                 missing.extend(dns_warning(&domain.name, &self.mta.dns_records(&domain).await));

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
 use posthouse_store::Store;
-use tokio_util::sync::CancellationToken;
 
 /// The delay before the first scrub, which lets the node finish starting up.
 const INITIAL_DELAY: Duration = Duration::from_secs(10 * 60);
@@ -13,25 +13,13 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The rate limit of a scrub, which leaves disk bandwidth for other work.
 const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 
-/// Runs until `stop` is cancelled.
-pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
-    let mut delay = INITIAL_DELAY;
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = parts.env.clock.sleep(delay) => {}
+/// Runs until the future is dropped.
+pub(super) async fn run(parts: NodeState) {
+    let mut job = Job::every(SCRUB_INTERVAL, &parts.env).start_after(INITIAL_DELAY);
+    while job.next_run().await {
+        for store in parts.stores.local() {
+            scrub_and_collect(&store).await;
         }
-        delay = SCRUB_INTERVAL;
-        tokio::select! {
-            () = stop.cancelled() => return,
-            () = scrub_all_stores(&parts) => {}
-        }
-    }
-}
-
-async fn scrub_all_stores(parts: &NodeState) {
-    for store in parts.stores.local() {
-        scrub_and_collect(&store).await;
     }
 }
 

@@ -121,11 +121,13 @@ pub(super) async fn run(
         }
     }
     tasks.spawn(named_task("keeper", mailbox_provisioner::run(parts.clone(), stop.clone())));
-    tasks.spawn(named_task("caretaker", scrubber::run(parts.clone(), stop.clone())));
-    tasks.spawn(named_task("membership", machine_accounts::run(parts.clone(), stop.clone())));
-    let challenges = acme::challenges::run(parts.clone(), node.tls.clone(), stop.clone());
-    tasks.spawn(named_task("questions of authorities", challenges));
-    tasks.spawn(named_task("orders of certificates", acme::run(parts.clone(), stop.clone())));
+    tasks.spawn(interruptible_task("caretaker", stop.clone(), scrubber::run(parts.clone())));
+    let membership = machine_accounts::run(parts.clone());
+    tasks.spawn(interruptible_task("membership", stop.clone(), membership));
+    let challenges = acme::challenges::run(parts.clone(), node.tls.clone());
+    tasks.spawn(interruptible_task("questions of authorities", stop.clone(), challenges));
+    let orders = acme::run(parts.clone());
+    tasks.spawn(interruptible_task("orders of certificates", stop.clone(), orders));
     let learning = TrainingContext {
         directory: parts.directory.clone(),
         stores: parts.stores.clone(),
@@ -142,10 +144,10 @@ pub(super) async fn run(
     let mta = launcher.mta.clone();
     let etrn_task = etrn::run(parts.clone(), mta.clone(), stop.clone());
     tasks.spawn(named_task("mail that waits", etrn_task));
-    let alerts_task = alerts::run(parts.clone(), node.tls.clone(), mta, stop.clone());
-    tasks.spawn(named_task("notices", alerts_task));
+    let alerts_task = alerts::run(parts.clone(), node.tls.clone(), mta);
+    tasks.spawn(interruptible_task("notices", stop.clone(), alerts_task));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
-    tasks.spawn(named_task("backups", backups.run_plans(stop.clone())));
+    tasks.spawn(interruptible_task("backups", stop.clone(), backups.run_plans()));
     cluster.start(&mut tasks, &stop);
     updates.start(&mut tasks, &stop);
     launcher.start_queue(&mut tasks);
@@ -188,6 +190,16 @@ pub(super) type TaskResult = (&'static str, Result<()>);
 
 async fn named_task(name: &'static str, task: impl Future<Output = ()>) -> TaskResult {
     task.await;
+    (name, Ok(()))
+}
+
+/// Runs `task` until `stop` is cancelled, and then drops it, which interrupts any work in progress.
+pub(super) async fn interruptible_task(
+    name: &'static str,
+    stop: CancellationToken,
+    task: impl Future<Output = ()>,
+) -> TaskResult {
+    stop.run_until_cancelled(task).await;
     (name, Ok(()))
 }
 

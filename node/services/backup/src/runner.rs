@@ -4,7 +4,8 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_cluster::{NodeId, Timestamp};
+use posthouse_cluster::Timestamp;
+use posthouse_jobs::{Job, Leadership};
 
 use crate::{
     BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState,
@@ -55,15 +56,14 @@ impl BackupRunner {
     }
 
     fn is_leader(&self) -> bool {
-        let directory = &self.parts.directory;
-        directory.leader() == Some(NodeId(self.parts.node)) && directory.has_quorum()
+        Leadership::WithQuorum.is_held(&self.parts.directory, self.parts.node)
     }
 
     /// Runs until the future is dropped, which is safe at any point.
     pub async fn run(&self) {
         self.clean_work_folder().await;
-        loop {
-            self.parts.env.clock.sleep(POLL_INTERVAL).await;
+        let mut job = Job::every(POLL_INTERVAL, &self.parts.env);
+        while job.next_run().await {
             self.run_due_jobs().await;
         }
     }

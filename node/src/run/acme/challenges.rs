@@ -6,18 +6,19 @@ use std::{sync::Arc, time::Duration};
 use anyhow::{Context, Result, ensure};
 use posthouse_api::{ACME_STATE_SECRET, AcmeState};
 use posthouse_auth::ServerTls;
+use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
-use tokio_util::sync::CancellationToken;
 
 /// The interval at which the directory is checked for new challenges.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Keeps this node's challenge responses in sync with the directory until `stop` is cancelled.
-pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls, stop: CancellationToken) {
+/// Keeps this node's challenge responses in sync with the directory until the future is dropped.
+pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls) {
     let mut seen: Option<Arc<Vec<u8>>> = None;
     let mut installed = Vec::new();
-    while !stop.is_cancelled() {
+    let mut job = Job::every(POLL_INTERVAL, &parts.env).start_immediately();
+    while job.next_run().await {
         let sealed = parts.directory.secret(ACME_STATE_SECRET);
         if sealed != seen {
             seen = sealed;
@@ -29,10 +30,6 @@ pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls, stop: Cancella
                 }
                 installed = orders.challenges;
             }
-        }
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = parts.env.clock.sleep(POLL_INTERVAL) => {}
         }
     }
 }

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_archive::{Archive, SealState};
 use posthouse_directory::Directory;
+use posthouse_jobs::Job;
 
 use super::Cluster;
 
@@ -24,8 +25,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         (parts.directory.clone(), parts.stores.clone(), parts.env.clone());
     let archive = Archive { directory, stores, env };
     let (mut next, mut previous_time) = (clock.monotonic(), None);
-    loop {
-        clock.sleep(POLL_INTERVAL).await;
+    let mut job = Job::every(POLL_INTERVAL, &parts.env);
+    while job.next_run().await {
         if !cluster.is_controller() {
             previous_time = None;
             continue;

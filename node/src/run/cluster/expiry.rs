@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
+use posthouse_jobs::Job;
 
 use super::Cluster;
 
@@ -14,8 +15,8 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut before = None;
-    loop {
-        cluster.parts.env.clock.sleep(EXPIRY_INTERVAL).await;
+    let mut job = Job::every(EXPIRY_INTERVAL, &cluster.parts.env);
+    while job.next_run().await {
         let time = cluster.is_controller().then(|| cluster.median_time());
         if let (Some(last), Some(time)) = (before, time)
             && let Err(error) = cluster.parts.directory.purge_expired(time.min(last)).await

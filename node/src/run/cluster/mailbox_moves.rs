@@ -9,6 +9,7 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, MailboxMove,
     MoveState as StoredState, StoreId, key,
 };
+use posthouse_jobs::Job;
 use posthouse_store::{
     MailboxId, MoveId, MoveRateLimit, MoveRegistry, MoveRequest, MoveRunner, MoveRunnerOptions,
     MoveStatus, MoveTransition, TransitionError,
@@ -227,8 +228,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     );
     let _stop = MoveRunnerGuard(runner.clone());
     *cluster.moves.runner.lock() = Some(runner.clone());
-    loop {
-        parts.env.clock.sleep(SETTINGS_POLL_INTERVAL).await;
+    let mut job = Job::every(SETTINGS_POLL_INTERVAL, &parts.env);
+    while job.next_run().await {
         runner.set_options(cluster.move_options());
     }
 }

@@ -13,9 +13,9 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, DirectoryUpdate, DocumentSpace,
     MailboxMove, MailboxTransfer, MoveState, RetainedMailbox, Share, StoreId,
 };
+use posthouse_jobs::{Job, Leadership};
 use posthouse_retention::retained::check_not_held;
 use posthouse_store::{MailboxId, Refusal, Request, Response};
-use tokio::sync::broadcast::error::RecvError;
 
 use super::Cluster;
 
@@ -31,34 +31,22 @@ fn actor() -> Actor {
 /// Runs until the future is dropped. Only the leader of the domain group performs transfers.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let directory = &cluster.parts.directory;
-    let mut updates = directory.updates();
-    loop {
-        if cluster.is_controller() {
-            for (account, transfer) in directory.mailbox_transfers() {
-                cluster.advance_transfer(account, transfer).await;
-            }
-        }
-        tokio::select! {
-            () = cluster.parts.env.clock.sleep(POLL_INTERVAL) => {}
-            () = wait_for_change(&mut updates) => {}
+    let mut job = Job::every(POLL_INTERVAL, &cluster.parts.env)
+        .start_immediately()
+        .wake_on(directory.updates(), affects_transfers)
+        .only_on_leader(Leadership::WithQuorum, directory, cluster.parts.node);
+    while job.next_run().await {
+        for (account, transfer) in directory.mailbox_transfers() {
+            cluster.advance_transfer(account, transfer).await;
         }
     }
 }
 
-/// Waits until a transfer or a mailbox move changes.
-async fn wait_for_change(updates: &mut tokio::sync::broadcast::Receiver<DirectoryUpdate>) {
-    loop {
-        match updates.recv().await {
-            Ok(
-                DirectoryUpdate::Document(DocumentSpace::MailboxTransfer) | DirectoryUpdate::Moves,
-            )
-            | Err(RecvError::Lagged(_)) => {
-                return;
-            }
-            Ok(_) => {}
-            Err(RecvError::Closed) => std::future::pending().await,
-        }
-    }
+fn affects_transfers(update: &DirectoryUpdate) -> bool {
+    matches!(
+        update,
+        DirectoryUpdate::Document(DocumentSpace::MailboxTransfer) | DirectoryUpdate::Moves
+    )
 }
 
 impl Cluster {

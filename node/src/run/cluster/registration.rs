@@ -3,27 +3,25 @@
 
 use std::{sync::Arc, time::Duration};
 
+use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, Change, ChangeError, NodeInfo};
+use posthouse_jobs::Job;
 
 use super::Cluster;
 
 /// The interval at which the directory entry is compared with the actual values.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay after a failed directory change.
-const RETRY_DELAY: Duration = Duration::from_secs(3);
+const BACKOFF: Backoff = Backoff::Schedule(&[Duration::from_secs(3)]);
 
 /// Runs until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
-    let clock = cluster.parts.env.clock.clone();
-    loop {
-        let delay = match cluster.register().await {
-            Ok(()) => CHECK_INTERVAL,
-            Err(error) => {
-                tracing::debug!(target: "debug", %error, "this node cannot tell the directory about itself yet");
-                RETRY_DELAY
-            }
-        };
-        clock.sleep(delay).await;
+    let mut job = Job::every(CHECK_INTERVAL, &cluster.parts.env).start_immediately();
+    while job.next_run().await {
+        if let Err(error) = cluster.register().await {
+            tracing::debug!(target: "debug", %error, "this node cannot tell the directory about itself yet");
+            job.back_off(BACKOFF);
+        }
     }
 }
 

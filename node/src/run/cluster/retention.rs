@@ -5,6 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_directory::RetentionPolicy;
+use posthouse_jobs::{Job, Leadership};
 use posthouse_retention::{catch_up, expiry::ExpiryRunner, retained};
 
 use super::Cluster;
@@ -29,8 +30,8 @@ pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;
     let (mut next, mut previous_time) = (Duration::ZERO, None);
-    loop {
-        clock.sleep(CLOCK_CONFIRMATION_DELAY).await;
+    let mut job = Job::every(CLOCK_CONFIRMATION_DELAY, &cluster.parts.env);
+    while job.next_run().await {
         let now = cluster.median_time();
         if let Some(before) = previous_time.replace(now)
             && clock.monotonic() >= next
@@ -48,9 +49,10 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = &cluster.parts.env.clock;
     let (mut next_scan, mut next_check) =
         (Duration::ZERO, clock.monotonic() + CLOCK_CONFIRMATION_DELAY);
-    loop {
-        clock.sleep(POLL_INTERVAL).await;
-        if !cluster.is_controller() || directory.level() < RetentionPolicy::LEVEL {
+    let job = Job::every(POLL_INTERVAL, &cluster.parts.env);
+    let mut job = job.only_on_leader(Leadership::WithQuorum, directory, cluster.parts.node);
+    while job.next_run().await {
+        if directory.level() < RetentionPolicy::LEVEL {
             continue;
         }
         if clock.monotonic() >= next_scan {

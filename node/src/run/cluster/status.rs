@@ -16,6 +16,7 @@ use posthouse_cluster::{
     placement::PlacementRules,
 };
 use posthouse_directory::SourceId;
+use posthouse_jobs::Job;
 use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
@@ -250,18 +251,12 @@ impl Cluster {
 
 /// Polls the status of all other members until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
-    loop {
+    let mut job = Job::every(POLL_INTERVAL, &cluster.parts.env).start_immediately();
+    while job.next_run().await {
         cluster.poll_all_statuses().await;
-        let members: Vec<u64> = cluster
-            .parts
-            .directory
-            .nodes()
-            .into_iter()
-            .filter(|node| node.is_member())
-            .map(|node| node.id)
-            .collect();
+        let members = cluster.parts.directory.nodes().into_iter().filter(|node| node.is_member());
+        let members: Vec<u64> = members.map(|node| node.id).collect();
         cluster.peer_statuses.lock().retain(|node, _| members.contains(node));
-        cluster.parts.env.clock.sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use posthouse_api_types::{RoundState, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, write_file};
+use posthouse_jobs::Job;
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -30,7 +31,7 @@ use self::{
     staging::StagedUpdate,
 };
 use super::{Cluster, run_blocking};
-use crate::run::services::TaskResult;
+use crate::run::services::{TaskResult, interruptible_task};
 
 /// The interval at which the node that is being updated is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -84,19 +85,15 @@ impl UpdateManager {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
-        let (this, stop) = (self.clone(), stop.clone());
-        tasks.spawn(async move {
-            tokio::select! { () = stop.cancelled() => {}, () = this.coordinate_rollout() => {} }
-            ("updates", Ok(()))
-        });
+        tasks.spawn(interruptible_task("updates", stop.clone(), self.clone().coordinate_rollout()));
     }
 
     /// Drives the rollout, one step at a time.
-    async fn coordinate_rollout(&self) {
+    async fn coordinate_rollout(self: Arc<Self>) {
         let clock = self.cluster.parts.env.clock.clone();
         let mut step_start = (None, clock.monotonic());
-        loop {
-            clock.sleep(POLL_INTERVAL).await;
+        let mut job = Job::every(POLL_INTERVAL, &self.cluster.parts.env);
+        while job.next_run().await {
             let Some(round) = self.state.lock().rollout.clone() else { continue };
             let Some(node) = round.current_node() else { continue };
             let now = (Some((node, round.step)), clock.monotonic());

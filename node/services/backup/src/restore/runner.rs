@@ -3,8 +3,9 @@
 use std::{collections::HashSet, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use posthouse_cluster::{Backoff, NodeId};
+use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, DirectoryUpdate};
+use posthouse_jobs::Leadership;
 use tokio::sync::{
     Mutex,
     broadcast::{Receiver, error::RecvError},
@@ -28,7 +29,7 @@ const BACKOFF: Backoff =
 
 pub(super) struct RestoreRunner {
     pub(super) restores: RestoreService,
-    node: NodeId,
+    node: u64,
     /// Striped per-mailbox locks. Two concurrent jobs on one mailbox would each restore the missing
     /// items.
     mailbox_locks: [Mutex<()>; 64],
@@ -38,7 +39,7 @@ pub(super) struct RestoreRunner {
 pub async fn run(restores: RestoreService, node: u64) {
     let mut updates = restores.directory.updates();
     let mailbox_locks = std::array::from_fn(|_| Mutex::new(()));
-    let runner = &RestoreRunner { restores, node: NodeId(node), mailbox_locks };
+    let runner = &RestoreRunner { restores, node, mailbox_locks };
     let (jobs, clock) = (runner.restores.jobs(), &runner.restores.directory.environment().clock);
     let (mut busy, mut working) = (HashSet::new(), FuturesUnordered::new());
     loop {
@@ -73,8 +74,7 @@ async fn wait_for_job_change(updates: &mut Receiver<DirectoryUpdate>) {
 
 impl RestoreRunner {
     fn is_leader(&self) -> bool {
-        let directory = &self.restores.directory;
-        directory.leader() == Some(self.node) && directory.has_quorum()
+        Leadership::WithQuorum.is_held(&self.restores.directory, self.node)
     }
 
     pub(super) fn check_active(&self, job: Uuid) -> Result<(), RestoreError> {

@@ -1,0 +1,17 @@
+//! Periodic background jobs.
+//!
+//! A [`Job`] declares when its work runs, on which node, and how it stops. By default, a job runs
+//! on every node. [`Leadership`] restricts it to the leader of the domain group.
+//!
+//! The runs of a job never overlap on one node. They can overlap between nodes after a change of
+//! leader, because losing the leadership does not interrupt a run. Work that must not be repeated
+//! therefore needs its own guard in the directory.
+#![forbid(unsafe_code)]
+
+mod job;
+mod leadership;
+#[cfg(test)]
+mod tests;
+
+pub use job::Job;
+pub use leadership::Leadership;
